@@ -369,7 +369,8 @@ func (h *JobHandle) warnUnserved(ctx context.Context) {
 
 // Cancel cancels the job. It waits up to `wait` (at most 20 s) for the executor to stop, and tells whether it has.
 func (h *JobHandle) Cancel(ctx context.Context, wait time.Duration) (isStopped bool, err error) {
-	fields := map[string]any{"job_id": h.ID}
+	// With this id, a request that is sent again does not end a retry of the job.
+	fields := map[string]any{"job_id": h.ID, "cancel_id": newID()}
 	if wait > 0 {
 		fields["wait_ms"] = wait.Milliseconds()
 	}

@@ -25,6 +25,7 @@ type StoredTerms = Pick<
   JobLabels & {
     readonly spent: number;
     readonly newPriority?: number | undefined;
+    readonly cancelId?: string | undefined;
     readonly foreign?: NonNullable<Job['foreign']> | undefined;
     /** Absent before 0.5.0. */
     readonly submitter?: Submitter;
@@ -103,7 +104,7 @@ export function termsText(job: Job): string | null {
     // A program's plain job is read back as such, and keeps the cheaper row.
     origin.submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
-    (newPriority ?? foreign ?? suspension ?? step ?? refusedStep) === null &&
+    (newPriority ?? job.cancelId ?? foreign ?? suspension ?? step ?? refusedStep) === null &&
     Object.values(labelsOf(origin)).every((label) => label === undefined) &&
     (hasTaskRetries ?? availabilityKey) === undefined
   )
@@ -119,6 +120,7 @@ export function termsText(job: Job): string | null {
     availabilityKey,
     spent,
     newPriority: newPriority ?? undefined,
+    cancelId: job.cancelId ?? undefined,
     foreign: foreign ?? undefined,
     suspension: suspension ?? undefined,
     ...origin,
@@ -157,6 +159,7 @@ export function jobOf(row: JobRow): Job {
   job.attempt = row.attempt;
   job.spentAttempts = spent;
   job.newPriority = newPriority;
+  job.cancelId = terms.cancelId ?? null;
   job.foreign = foreign;
   job.suspension = suspension;
   job.step = step;

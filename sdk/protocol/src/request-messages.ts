@@ -243,7 +243,12 @@ export type Request =
   | Enqueue
   | (Base<'status'> & { readonly job_id: string })
   | (Base<'result'> & { readonly job_id: string })
-  | (Base<'cancel'> & { readonly job_id: string; readonly wait_ms: number; readonly if_waiting?: boolean })
+  | (Base<'cancel'> & {
+      readonly job_id: string;
+      readonly wait_ms: number;
+      readonly if_waiting?: boolean;
+      readonly cancel_id?: string;
+    })
   | Schedule
   | (Base<'cancel_schedule'> & { readonly schedule_id: string })
   | (Base<'schedule_status'> & { readonly schedule_id: string })

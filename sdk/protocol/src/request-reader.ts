@@ -196,7 +196,17 @@ function readJobRequest(
   }
   const if_waiting = extension ? (envelope.value('if_waiting') ?? false) : false;
   if (typeof if_waiting !== 'boolean') return refuse('invalid_request', 'if_waiting must be a boolean');
-  return accept({ type, request_id, job_id, wait_ms, ...(if_waiting && { if_waiting }) });
+  const cancel_id = extension ? (envelope.value('cancel_id') ?? undefined) : undefined;
+  if (cancel_id !== undefined && !isJobId(cancel_id))
+    return refuse('invalid_request', 'cancel_id must be 32 lower-case hex digits, not all zero');
+  return accept({
+    type,
+    request_id,
+    job_id,
+    wait_ms,
+    ...(if_waiting && { if_waiting }),
+    ...(cancel_id && { cancel_id }),
+  });
 }
 
 function readEnqueue(envelope: Envelope, extension: boolean, limits: RequestLimits): RequestResult {

@@ -251,7 +251,8 @@ export class BrokerClient implements ConnectionOwner {
     options: { readonly waitMs?: number | undefined; readonly ifWaiting?: boolean | undefined } = {},
   ): Promise<CancelReply> {
     const { waitMs, ifWaiting } = options;
-    const fields = { job_id: jobId, if_waiting: ifWaiting };
+    // With this id, a request that is sent again does not end a retry of the job.
+    const fields = { job_id: jobId, if_waiting: ifWaiting, cancel_id: randomJobId() };
     const patient = (waitMs ?? 0) > 0;
     if (patient && !this.#connection.hasPatientPlace) {
       // There is no place for a delayed reply, so cancel now and wait afterwards.

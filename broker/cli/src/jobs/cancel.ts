@@ -179,6 +179,9 @@ async function cancelJob(
     const manner = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
     const replies = await Promise.all(live.map((op) => client.cancel(op.id, manner)));
     const stopped = replies.every((reply) => reply.stopped !== false);
+    // The reply was lost, and the kept files belong to the new run.
+    if (replies.some((reply) => reply.job !== undefined && reply.job.state !== 'cancelled'))
+      return { id: job.id, stopped, text: `${shortId(job)} was cancelled, and has been retried since` };
     const steps = await stepsWithChunks(client, job, stateDir);
     for (const { id, task, state } of [job, ...steps]) {
       if (task !== LOCAL_RUN_TASK || state === 'done') continue;

@@ -6,17 +6,18 @@ import { jobText } from '../jobs/job-view.js';
 import { markForeign } from '../jobs/ownership.js';
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
-import { isFinal } from '../model/job.js';
+import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, type RequestOf, refuse, reply } from '../state.js';
 import { executionsWithin } from '../steps/step-records.js';
 
-/** Handles `cancel`. A second cancel of the same job succeeds too. */
+/** Handles `cancel`. A second cancel of the same job succeeds too, and a resent one does not end a retry. */
 export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>): void {
   const { job_id: id, wait_ms: waitMs, request_id: requestId } = request;
   const job = findJob(core, id);
   if (job === null) return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
   if (job === 'expired') return refuse(core, peer, request, 'cancel_rejected', 'the job is finished');
+  if (job.cancelId === request.cancel_id && job.state !== 'cancelled') return confirm(core, peer, requestId, job, true);
   if (job.state === 'completed' || job.state === 'discarded') {
     return refuse(core, peer, request, 'cancel_rejected', `the job is ${job.state}`);
   }
@@ -26,18 +27,14 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   const executions = executionsWithin(core, job);
   let isStopped = !executions.some((execution) => execution.connection === null && !hasEnded(core, execution));
   if (!isFinal(job.state)) {
+    job.cancelId = request.cancel_id ?? job.cancelId;
     // The moment of a cancel decides where the output ends.
     if (peer.isForeign) markForeign(core, job, 'cancelled');
     // A step's own client passes on the signal that ends its script, whose next attempt may continue the work.
     if (peer.withinJob === job.step?.parent) abortSteps(core, [job], stepInterruption('its parent has stopped it'));
     else abort(core, job);
   }
-  // Plain Tay does not know `stopped`.
-  const answer = (): void => {
-    const more = peer.extension ? `,"stopped":${isStopped && running.size === 0}` : '';
-    const fields = `,"status":"${job.state}","job":${jobText(core, peer, job, false)}${more}`;
-    reply(core, peer, 'cancelled', requestId, fields);
-  };
+  const answer = (): void => confirm(core, peer, requestId, job, isStopped && running.size === 0);
   const running = new Set(executions.filter(({ executionId }) => core.executions.has(executionId)));
   if (running.size === 0 || waitMs === 0) return answer();
   const onEnd = (execution: Execution, stopped: boolean): void => {
@@ -53,4 +50,10 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   });
   peer.outstanding.add(requestId);
   for (const { cancels } of running) cancels.add(onEnd);
+}
+
+function confirm(core: Core, peer: Peer, requestId: string, job: Job, isStopped: boolean): void {
+  // Plain Tay does not know `stopped`.
+  const more = peer.extension ? `,"stopped":${isStopped}` : '';
+  reply(core, peer, 'cancelled', requestId, `,"status":"${job.state}","job":${jobText(core, peer, job, false)}${more}`);
 }

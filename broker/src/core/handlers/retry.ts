@@ -106,6 +106,7 @@ function replace(core: Core, old: Job): Job {
   job.createdAt = old.createdAt;
   job.dueAt = core.now.wall;
   job.newPriority = old.newPriority;
+  job.cancelId = old.cancelId;
   job.foreign = foreignAfterRetry(old);
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;

@@ -192,6 +192,8 @@ export class Job {
   order = 0;
   /** From `set_priority`. It replaces the priority of the definition. */
   newPriority: number | null = null;
+  /** The `cancel_id` of the request that last cancelled it. A retry keeps it. */
+  cancelId: string | null = null;
   /** See ownership.ts. */
   foreign: ForeignPart | null = null;
   /** Null unless it is a step of another job. */

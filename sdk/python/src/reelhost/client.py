@@ -200,7 +200,8 @@ class _Requests(Generic[H]):
 
     def cancel(self, job_id: str, wait: float = 0) -> Future[bool]:
         """Cancels a job. True when its executor has reported the end within `wait` seconds (at most 20)."""
-        fields = {"job_id": job_id, "wait_ms": round(wait * 1000) or None}
+        # With this id, a request that is sent again does not end a retry of the job.
+        fields = {"job_id": job_id, "wait_ms": round(wait * 1000) or None, "cancel_id": uuid.uuid4().hex}
         return self._ask("cancel", fields, lambda reply: reply.fields.get("stopped") is True, more=wait)
 
     def retry(self, job_id: str) -> Future[list[str]]:
