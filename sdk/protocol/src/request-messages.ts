@@ -248,6 +248,7 @@ export type Request =
       readonly wait_ms: number;
       readonly if_waiting?: boolean;
       readonly cancel_id?: string;
+      readonly undelivered?: boolean;
     })
   | Schedule
   | (Base<'cancel_schedule'> & { readonly schedule_id: string })

@@ -199,6 +199,8 @@ function readJobRequest(
   const cancel_id = extension ? (envelope.value('cancel_id') ?? undefined) : undefined;
   if (cancel_id !== undefined && !isJobId(cancel_id))
     return refuse('invalid_request', 'cancel_id must be 32 lower-case hex digits, not all zero');
+  const undelivered = extension ? (envelope.value('undelivered') ?? false) : false;
+  if (typeof undelivered !== 'boolean') return refuse('invalid_request', 'undelivered must be a boolean');
   return accept({
     type,
     request_id,
@@ -206,6 +208,7 @@ function readJobRequest(
     wait_ms,
     ...(if_waiting && { if_waiting }),
     ...(cancel_id && { cancel_id }),
+    ...(undelivered && { undelivered }),
   });
 }
 

@@ -51,17 +51,18 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     const id = await queue(
       'repeatable',
       `reelhost submit --no-outputs --step same -- sh print mark > same & same=$!
-       reelhost submit --no-outputs --step other -- sh -c 'sh print $$mark' > other || echo $?
+       reelhost submit --no-outputs --step other -- sh -c 'sh print $$mark' > other 2> said || echo $? >> said
        wait $same`,
     );
     await until(() => read('same').endsWith('mark\n') && read('other').endsWith('mark\n'), PATIENT);
     const [same, other] = [read('same'), read('other')];
     await user.ok('restart', COMMAND_PARTS.withUses, '--now');
     user.write('go');
-    expect((await end(id)).result).toMatchObject({
-      stdout: '1\n',
-      stderr: expect.stringContaining('step "other" ran again with other output'),
+    expect((await end(id)).error).toMatchObject({
+      type: 'step_unfinished',
+      message: expect.stringContaining('whole output of its step "other"'),
     });
+    expect(read('said')).toMatch(/step "other" ran again with other output.*\n1\n$/);
     expect([read('same') === `${same}end\n`, read('other') === other]).toEqual([true, true]);
   });
 

@@ -93,7 +93,7 @@ export class StepOutput {
     const delivery = await this.#printRest(stdout);
     if (outcome.state !== 'completed') return;
     if (delivery === 'differs')
-      throw this.#error(
+      throw await this.#undelivered(
         'ran again with other output after a part was passed on; for its last output, retry the script',
       );
     if (delivery === 'lost') throw await this.#notWhole(stdout);
@@ -218,7 +218,15 @@ export class StepOutput {
       this.step.parent === undefined
         ? 'outside a job, only max_output_bytes are kept'
         : await startAfresh(this.client, this.step.parent);
-    return this.#error(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
+    return await this.#undelivered(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
+  }
+
+  /** Tells the broker first, because a script that ignores this command's exit code must not be done. */
+  async #undelivered(what: string): Promise<CommandError> {
+    // The broker takes note, and then refuses to cancel a step that has ended.
+    if (this.step.parent !== undefined)
+      await this.client.cancel(this.handle.jobId, { undelivered: true }).catch(() => undefined);
+    return this.#error(what);
   }
 
   #error(what: string): CommandError {

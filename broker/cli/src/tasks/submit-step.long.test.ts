@@ -128,6 +128,15 @@ describe('a step', { timeout: 240_000 }, () => {
     expect(read('cut')).toBe('');
   });
 
+  it('fails a script that ignores a replay without output, also within another step', async () => {
+    const inner = script('step large -- head -c 9000000 /dev/zero | cksum; test -e second');
+    const id = await queue(`step inner -- sh ${inner} 2> /dev/null`);
+    await end(id);
+    user.write('second');
+    expect((await again(id)).error).toBeDefined();
+    expect(await user.ok('jobs', id, '--json')).toContain('did not get the whole output');
+  });
+
   it('warns of input that its command does not get, and leaves it to the script', async () => {
     const id = await queue(`
       seq 2 | while read n; do step "loop $n" -- sh -c "cat; echo $n"; done

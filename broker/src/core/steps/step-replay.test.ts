@@ -175,6 +175,19 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     expect(h.step('slow')).toBe(expected);
   });
 
+  it.each([
+    ['its own client', true, 'step_unfinished'],
+    ['a client outside it', false, undefined],
+  ])('judges a script after %s has reported an undelivered output', (_, isWithin, type) => {
+    const h = new Script(restarts);
+    const { id } = h.begin('a');
+    h.end(id);
+    h.request(h.client(isWithin ? { within_job: h.id } : {}), 'cancel', { job_id: id, undelivered: true });
+    h.step('b');
+    h.end(h.id);
+    expect([h.job(h.id).error?.type, h.job(id).state]).toEqual([type, 'completed']);
+  });
+
   it('fails a script that goes on after a refused step, but not its next attempt', () => {
     const h = new Script(restarts);
     h.step('a');
