@@ -53,20 +53,23 @@ export class StepOutput {
   /** Another run has begun after something was printed. */
   #isMixed = false;
   #isInLine = false;
+  #hasMetGap = false;
 
   constructor(
     private readonly client: BrokerClient,
     private readonly step: Step,
     private readonly handle: JobHandle,
-    isRecorded: boolean,
+    private readonly isRecorded: boolean,
   ) {
     this.#folder = outputDirOf(requireStateDir(client));
-    if (!isRecorded && handle.job?.maxAttempts === 1) this.#passed = 'all';
+    // A failed step may have no recorded output, so its replay passes on the files, as its run has done.
+    const hasValue = isRecorded && handle.job?.state === 'completed';
+    if (!hasValue && handle.job?.maxAttempts === 1) this.#passed = 'all';
     // A reader that leaves early, such as `head`, must not end the wait. `#write` sees every error.
     process.stdout.removeAllListeners('error').on('error', () => undefined);
   }
 
-  /** Resolves after the job's end. @throws CommandError if the job has succeeded, but its output cannot be given */
+  /** Resolves after the job's end. @throws CommandError if the job has succeeded or is replayed, but its output cannot be given */
   async copy(): Promise<void> {
     if (this.handle.job?.state === 'completed') await this.#prepareReplay();
     await this.#copyFiles();
@@ -88,9 +91,14 @@ export class StepOutput {
 
   async #finish(outcome: JobOutcome): Promise<void> {
     const stdout = stdoutOf(outcome);
-    if (stdout === undefined) return;
+    const isFailureReplayed = this.isRecorded && outcome.state !== 'completed';
+    if (stdout === undefined) {
+      if (isFailureReplayed && this.#hasMetGap) throw await this.#failureNotWhole();
+      return;
+    }
     if (this.#run === 0 && stdout.hasStderr) this.#note(`the standard error of step "${this.step.name}" is not kept`);
     const delivery = await this.#printRest(stdout);
+    if (isFailureReplayed && delivery !== 'whole') throw await this.#failureNotWhole();
     if (outcome.state !== 'completed') return;
     if (delivery === 'differs')
       throw await this.#undelivered(
@@ -147,6 +155,7 @@ export class StepOutput {
       this.#run = part.run;
       this.#isMixed ||= this.#printedBytes > 0;
     } else if (part.kind === 'gap') {
+      this.#hasMetGap = true;
       this.#note(gapText(part, this.step.parent !== undefined));
       if (this.#passed === 'all') this.#passed = undefined;
     } else if (part.stream === 'stderr' || (!this.#isMixed && [this.#run, 'all'].includes(this.#passed ?? ''))) {
@@ -219,6 +228,11 @@ export class StepOutput {
         ? 'outside a job, only max_output_bytes are kept'
         : await startAfresh(this.client, this.step.parent);
     return await this.#undelivered(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
+  }
+
+  /** A program such as `diff` exits with 1 although its output is what the script needs. */
+  #failureNotWhole(): Promise<CommandError> {
+    return this.#undelivered('has failed before, and its output is no longer whole; a retry runs it again');
   }
 
   /** Tells the broker first, because a script that ignores this command's exit code must not be done. */

@@ -137,6 +137,18 @@ describe('a step', { timeout: 240_000 }, () => {
     expect(await user.ok('jobs', id, '--json')).toContain('did not get the whole output');
   });
 
+  it('fails a script whose replayed failure lacks its output, and then runs that step again', async () => {
+    const id = await queue(`
+      step diff -- sh -c 'if test -e small; then echo new; else head -c 9000000 /dev/zero; fi; exit 1' > patch || :
+      step past -- true
+      touch passed; ${gate('small')}`);
+    await appears('passed');
+    await user.ok('cancel', id);
+    user.write('small');
+    expect((await again(id)).error?.type).toBe('step_unfinished');
+    expect([(await again(id)).result?.exitCode, read('patch')]).toEqual([0, 'new\n']);
+  });
+
   it('warns of input that its command does not get, and leaves it to the script', async () => {
     const id = await queue(`
       seq 2 | while read n; do step "loop $n" -- sh -c "cat; echo $n"; done

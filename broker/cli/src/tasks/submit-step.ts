@@ -73,9 +73,7 @@ export async function awaitStep(
 ): Promise<number> {
   const isCommand = isCommandTask(task);
   if (isRecorded) await warnIfStale(client, handle.jobId);
-  // A failed step may have no recorded output, so its replay passes on the files, as its run has done.
-  const hasValue = isRecorded && handle.job?.state === 'completed';
-  const output = isCommand && !json ? new StepOutput(client, step, handle, hasValue) : undefined;
+  const output = isCommand && !json ? new StepOutput(client, step, handle, isRecorded) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
   if (step.parent === undefined) {
     const interrupt = interruptSignal(ended);

@@ -78,9 +78,10 @@ export class Capture {
     this.#log.end();
   }
 
-  /** Puts a step's standard output on the disk, unless its result holds all of it. */
-  async flush(): Promise<void> {
-    if (this.#stdout.truncated || !isUtf8(this.#stdout.bytes())) await this.#files?.flushValue();
+  /** Puts a step's standard output on the disk, unless its outcome holds all of it. A failure may be replayed too. */
+  async flush(hasFailed = false): Promise<void> {
+    const kept = hasFailed ? this.#stdoutTail : this.#stdout;
+    if (kept.truncated || !isUtf8(kept.bytes())) await this.#files?.flushValue();
   }
 
   /** The fields of a result. `stdoutBytes` lets a dependent job check the files, if it must read them. */

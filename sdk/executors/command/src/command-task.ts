@@ -126,6 +126,7 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   }
   const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;
   const { latestLine } = capture;
+  await capture.flush(true);
   const tails = capture.tails();
   const hint = await sandbox?.hintFor([...launch.argv, tails['stdout'], tails['stderr']].join('\n'));
   // Unlike a warning, this reaches neither the job's output nor its sender.
