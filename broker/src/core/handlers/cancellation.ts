@@ -10,7 +10,7 @@ import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, type RequestOf, refuse, reply } from '../state.js';
 import { executionsWithin } from '../steps/step-records.js';
-import { noteUndelivered } from '../steps/unfinished-steps.js';
+import { noteCancel, noteUndelivered } from '../steps/unfinished-steps.js';
 
 /** Handles `cancel`. A second cancel of the same job succeeds too, and a resent one does not end a retry. */
 export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>): void {
@@ -20,6 +20,7 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   if (job === 'expired') return refuse(core, peer, request, 'cancel_rejected', 'the job is finished');
   if (job.cancelId === request.cancel_id && job.state !== 'cancelled') return confirm(core, peer, requestId, job, true);
   if (request.undelivered === true) noteUndelivered(core, peer, job);
+  else noteCancel(core, peer, job);
   if (job.state === 'completed' || job.state === 'discarded') {
     return refuse(core, peer, request, 'cancel_rejected', `the job is ${job.state}`);
   }

@@ -18,6 +18,8 @@ export class Execution implements StoredExecution {
   started = false;
   /** A coordinator with work of its own; not durable. */
   isBusy = false;
+  /** The latest work that one of its programs has cancelled, and when, in UTC ms; not durable. */
+  lastCancel: { readonly title: string; readonly at: number } | null = null;
   /**
    * - `running`
    * - `stopping`: the broker has asked the executor to stop, and the job waits for its report

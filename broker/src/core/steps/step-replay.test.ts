@@ -224,6 +224,25 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
   });
 });
 
+it.each([
+  ['a step that has succeeded', 'after', true, 'step_unfinished'],
+  ['a step that has succeeded', 'before', true, undefined],
+  ['an independent job', 'after', true, 'step_unfinished'],
+  ['an independent job', 'after', false, undefined],
+  ['an independent job', 'before', true, undefined],
+])('ends a script whose client for %s is ended %s its exit, with leftovers killed: %s', (what, when, killed, error) => {
+  const h = new Script();
+  const id = what === 'an independent job' ? h.submit('work', LONG) : h.begin('dump').id;
+  if (what !== 'an independent job') h.end(id);
+  h.pass(100);
+  const early = h.wall;
+  h.pass(100);
+  h.request(h.client({ within_job: h.id }), 'cancel', { job_id: id, wait_ms: 0 });
+  h.pass(100);
+  h.end(h.id, 'succeeded', { leftovers: [{ since: when === 'after' ? early : h.wall, until: h.wall, killed }] });
+  expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([error ? 'discarded' : 'completed', error]);
+});
+
 it("does not blame a program's leftovers for a later step, or for one of the handler itself", () => {
   const h = new Script();
   const since = h.wall;

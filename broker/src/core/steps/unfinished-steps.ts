@@ -5,7 +5,7 @@ import { isInterruptedStep } from '@reelhost/protocol/internal';
 import { executionOf } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
-import { hasFailed, type Job } from '../model/job.js';
+import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type StepTerms, stepTitle } from '../model/step-record.js';
 import type { Core } from '../state.js';
@@ -15,6 +15,8 @@ import { ledgerOf } from './step-records.js';
 export function whyUnfinished(core: Core, execution: Execution, report: Succeeded): string | undefined {
   const step = unfinishedStep(core, execution, report);
   if (step !== undefined) return `it ended before its ${stepTitle(step)} did; let it wait for all its steps`;
+  const cut = cutOffWork(execution, report);
+  if (cut !== undefined) return `it ended before the command of ${cut} did; let it wait for that command`;
   const { refusedStep } = execution.job;
   return refusedStep?.askedIn === execution.executionId ? `it went on although ${refusedStep.text}` : undefined;
 }
@@ -24,15 +26,39 @@ export function whyUnfinished(core: Core, execution: Execution, report: Succeede
  * notice, so its attempt ends as after a refused step.
  */
 export function noteUndelivered(core: Core, peer: Peer, { step }: Job): void {
-  const script = core.jobs.get(peer.withinJob ?? '');
-  const execution = script === undefined ? null : executionOf(core, script);
-  if (step === null || execution?.phase !== 'running') return;
+  const execution = scriptOf(core, peer);
+  if (step === null || execution === undefined) return;
   const { job, executionId: askedIn } = execution;
   // A replayed step can be the child of an earlier job of the same script, so only the roots are compared.
   if (step.root !== (job.step?.root ?? job.id) || job.refusedStep?.askedIn === askedIn) return;
-  if (peer.isForeign && job.foreign !== 'served' && execution.connection?.isForeign !== true) return;
   job.refusedStep = { askedIn, text: `it did not get the whole output of its ${stepTitle(step)}; its log says why` };
   core.records.jobs.add(job);
+}
+
+/**
+ * Records a script's `cancel`, which the command of a step or of a plain `run` sends when it gets a signal. A step counts
+ * even if it has ended, because its command was still passing on the output.
+ */
+export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): void {
+  const execution = scriptOf(core, peer);
+  if (execution === undefined || (step === null && isFinal(state))) return;
+  execution.lastCancel = { title: step === null ? `job ${id}` : `its ${stepTitle(step)}`, at: core.now.wall };
+}
+
+/** The running job within which a client is. Another user is believed only for a job that such a user's executor runs. */
+function scriptOf(core: Core, peer: Peer): Execution | undefined {
+  const script = core.jobs.get(peer.withinJob ?? '');
+  const execution = script === undefined ? null : executionOf(core, script);
+  if (execution?.phase !== 'running') return undefined;
+  const isServedByOther = execution.job.foreign === 'served' || execution.connection?.isForeign === true;
+  return !peer.isForeign || isServedByOther ? execution : undefined;
+}
+
+/** The work whose command was among the leftovers that the executor has ended. */
+function cutOffWork({ lastCancel }: Execution, { leftovers = [] }: Succeeded): string | undefined {
+  if (lastCancel === null) return undefined;
+  const { title, at } = lastCancel;
+  return leftovers.some(({ since, until, killed }) => killed && at > since && at <= until) ? title : undefined;
 }
 
 /** A step that still runs, or one that outlived the program of the job and has not come to a good end. */
