@@ -112,3 +112,22 @@ test('a silent store times out, also after a garbage collection', async () => {
   server.on('request', collectGarbage);
   await expect(openBucket({ ...bucketOptions(url, KEYS), timeoutMs: 500 }).list('')).rejects.toThrow('does not answer');
 });
+
+/** The store answers only when this many requests wait. */
+const DELETES_AT_ONCE = 20;
+
+test('removes many objects side by side, but only so many at once', async () => {
+  const { url, server } = await store();
+  const waiting = [];
+  const removed = [];
+  server.on('request', (request, response) => {
+    removed.push(request.url);
+    if (waiting.push(response) === DELETES_AT_ONCE) for (const each of waiting.splice(0)) each.writeHead(204).end();
+  });
+  let connections = 0;
+  server.on('connection', () => (connections += 1));
+  const keys = Array.from({ length: 10 * DELETES_AT_ONCE }, (_, at) => `log/${at}`);
+  await openBucket(bucketOptions(url, KEYS)).remove(keys);
+  expect(removed.sort()).toEqual(keys.map((key) => `/videos/${key}`).sort());
+  expect(connections).toBeLessThan(keys.length / 2);
+});

@@ -15,6 +15,8 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 /** A copy of 5 GiB takes minutes, and Amazon may cancel one whose caller leaves. */
 const COPY_TIMEOUT_FACTOR = 20;
 const RETRY_PAUSES_MS = [500, 2_000, 5_000];
+/** Work with an `executionId` ends by removing one object for each of its ops. */
+const DELETES_AT_ONCE = 20;
 const MAX_MESSAGE_CHARS = 300;
 /** Faults of the configuration, by the store's code. */
 const FIX_BY_CODE = new Map([
@@ -102,7 +104,8 @@ export function openBucket(options: BucketOptions): FileStore {
   };
 
   const remove = async (keys: readonly string[]): Promise<void> => {
-    for (const key of keys) await call('DELETE', urlOf(key));
+    for (let at = 0; at < keys.length; at += DELETES_AT_ONCE)
+      await Promise.all(keys.slice(at, at + DELETES_AT_ONCE).map(async (key) => call('DELETE', urlOf(key))));
   };
   return {
     remove,
