@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/internal';
 import { afterAll, expect, test } from 'vitest';
 import { planExecutors } from '../up/executor-plan.js';
 import { checkConfig } from './config.js';
@@ -55,7 +56,17 @@ test('the executor gets absolute paths, and the names of the variables without t
   expect(JSON.parse(flags[flags.indexOf('--sandbox') + 1])).toMatchObject({
     read: [`${homedir()}/models`, `${root}/config/tools`],
     variables: ['A', 'B', 'C'],
-    secrets: expect.arrayContaining(['/etc/reelhost']),
   });
   expect(flags.join(' ')).not.toContain('canary');
+});
+
+test('the files to hide are on no command line, because a token_file may be a pasted token', () => {
+  const watch =
+    '[[watch]]\nfolder = "/in"\nout = "/out"\npreset = "web-1080p"\ngateway = "https://gateway.example.com"';
+  const text = `${watch}\ntoken_file = "canary"\n[[task]]\nname = "ocr"\ncommand = ["cat"]\nsandbox = true`;
+  const { args, env } = planExecutors(checkConfig(text, places), 'info', {}).find(({ name }) => name === 'task ocr');
+  expect(args.join(' ')).not.toContain('canary');
+  expect(JSON.parse(env[SECRET_FILES_VARIABLE])).toEqual(
+    expect.arrayContaining(['/etc/reelhost', `${root}/config/canary`]),
+  );
 });

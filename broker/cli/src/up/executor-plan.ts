@@ -10,6 +10,7 @@ import {
   hasOrdersFolder,
   type Offer,
   RETRY_FAULTS_VARIABLE,
+  SECRET_FILES_VARIABLE,
   TOKEN_FILE_VARIABLE,
 } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
@@ -269,14 +270,18 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
       ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
       ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
       ...flag('--stdin', block.stdin),
-      ...flag('--sandbox', sandbox && JSON.stringify(sandbox)),
+      ...flag('--sandbox', sandbox && JSON.stringify({ ...sandbox, secrets: undefined })),
       ...flag('--max-memory-gib', block.max_memory_gib),
       ...flag('--max-processes', block.max_processes),
       ...flag('--fill-env', filled.join(',') || undefined),
       '--',
       ...block.command,
     ],
-    env: { ...base.env, [PARENT_PIPE_VARIABLE]: '1' },
+    env: {
+      ...base.env,
+      [PARENT_PIPE_VARIABLE]: '1',
+      ...(sandbox && { [SECRET_FILES_VARIABLE]: JSON.stringify(sandbox.secrets) }),
+    },
     workingDir: dirname((host.config.source ?? host.config).file),
     isOurs: true,
     isShared: true,

@@ -1,5 +1,11 @@
 /** The sandbox of a `[[task]]`, as `up` passes it on, and the paths that it may never show. docs/reference/task-sandbox.md */
 
+/**
+ * `up` passes `secrets` in this variable, as a JSON array. A `token_file` among them may be the token itself, pasted by
+ * mistake, and other users can read a command line.
+ */
+export const SECRET_FILES_VARIABLE = 'REELHOST_UP_SECRET_FILES';
+
 /** All paths are absolute. */
 export interface TaskSandbox {
   /** Further files and folders that a job may read. */

@@ -7,6 +7,7 @@ import {
   isCommandTask,
   programProblem,
   readStdinPlaceholder,
+  SECRET_FILES_VARIABLE,
   STDIN_RULE,
   type TaskSandbox,
 } from '@reelhost/daemon/internal';
@@ -108,7 +109,11 @@ export function readInvocation(
   const [program = '', ...templates] = command;
   const workingDir = folder === undefined ? undefined : resolve(folder);
   const ofHost = { home: homedir(), state: options['state-dir'], socket: options.socket };
-  const sandbox = options.sandbox && { ...options.sandbox, places: options.sandbox.places ?? ofHost };
+  const sandbox = options.sandbox && {
+    ...options.sandbox,
+    places: options.sandbox.places ?? ofHost,
+    secrets: JSON.parse(env[SECRET_FILES_VARIABLE] ?? '[]') as string[],
+  };
   if (isOrdered && sandbox !== undefined) throw new UsageError('--sandbox needs a command');
   const task: CommandTask = {
     program: locate(program, env['HOME'] || homedir(), workingDir ?? from),
@@ -143,14 +148,14 @@ function readOutputs(json: string): string[] {
   throw new UsageError('must be an array of paths, such as ["{name}.txt"]');
 }
 
-/** `up` adds `places` and `secrets`. */
-function readSandbox(json: string): Omit<TaskSandbox, 'places'> & Partial<TaskSandbox> {
+/** `up` adds `places`. */
+function readSandbox(json: string): Pick<TaskSandbox, 'read' | 'variables'> & Partial<TaskSandbox> {
   const isObject = json.trimStart().startsWith('{');
-  const { read = [], variables = [], secrets = [], places, ...unknown } = isObject ? JSON.parse(json) : {};
+  const { read = [], variables = [], places, ...unknown } = isObject ? JSON.parse(json) : {};
   const isList = (list: unknown): boolean => Array.isArray(list) && list.every((each) => typeof each === 'string');
-  const isValid = [read, variables, secrets].every(isList) && Object.keys(unknown).length === 0;
-  if ((isObject || json === 'true') && isValid && [...read, ...secrets].every((path) => isAbsolute(path)))
-    return { read, variables, secrets, places };
+  const isValid = [read, variables].every(isList) && Object.keys(unknown).length === 0;
+  if ((isObject || json === 'true') && isValid && read.every((path: string) => isAbsolute(path)))
+    return { read, variables, places };
   throw new UsageError('must be true, or an object such as {"read": ["/opt/models"]}');
 }
 

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/internal';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';
@@ -64,8 +65,11 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     desk.write('etc/settings', 'settings ');
     desk.write('etc/reelhost/device.key', SECRET);
     const secrets = [desk.write('etc/token', SECRET), desk.path('etc/reelhost'), desk.path('etc/reelhost/device.key')];
-    const sandbox = { read: [desk.path('etc')], secrets };
-    const seen = await both(desk, sh('cd ~/etc; cat settings token reelhost/device.key'), { sandbox });
+    const options = {
+      sandbox: { read: [desk.path('etc')] },
+      env: { [SECRET_FILES_VARIABLE]: JSON.stringify(secrets) },
+    };
+    const seen = await both(desk, sh('cd ~/etc; cat settings token reelhost/device.key'), options);
     expect(seen).toEqual({ confined: 'settings ', control: `settings ${SECRET}${SECRET}` });
   });
 
