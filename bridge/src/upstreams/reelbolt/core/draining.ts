@@ -14,7 +14,7 @@ import { endJob, failure } from './endings.js';
 import { endForOwner, OWNER_STOPPED } from './hand-back.js';
 import { beat } from './leases.js';
 import { noise } from './noise.js';
-import { isReplayed } from './phase.js';
+import { cannotBeRebuilt, isReplayed } from './phase.js';
 import type { Assignment, Drain, OpenLink } from './state.js';
 import { hasCalls, holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
 
@@ -70,8 +70,11 @@ export function drainOn(turn: Turn): void {
 
 function endOn(turn: Turn, drain: Drain): void {
   if (turn.state.ended) return;
-  for (const job of turn.state.jobs.values()) {
-    if (job.ending !== null || turn.now < abandonAt(turn, drain, job)) continue;
+  const open = [...turn.state.jobs.values()].filter(({ ending }) => ending === null);
+  const lastAt = Math.max(...open.map((job) => abandonAt(turn, drain, job)));
+  for (const job of open) {
+    // To end such a session before the other jobs would lose its workspace, and the drain would be no shorter.
+    if (turn.now < (cannotBeRebuilt(turn.state, job) ? lastAt : abandonAt(turn, drain, job))) continue;
     if (drain.fast) endForOwner(turn, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
     else
       endJob(turn, job, failure('shutting_down', 'this runner is shutting down', true), {

@@ -175,6 +175,14 @@ describe("at ReelBolt's gateway", () => {
     ).toEqual([undefined]);
   });
 
+  it('a bridge that stops keeps an idle Remotion session for as long as it waits for another job', () => {
+    const rig = session().held({ jobId: NEXT }).input(stop).advance(60_000);
+    const open = () => statusOf(rig.state, rig.now).jobs.flatMap(({ jobId, ending }) => (ending ? [] : jobId));
+    expect(open()).toEqual([JOB, NEXT]);
+    rig.input({ ...cancel, jobId: NEXT });
+    expect(open()).toEqual([]);
+  });
+
   it('a Remotion session on a host that never drained ends at its age limit', () => {
     const rig = session().advance(60_000).running('op-2', 'exec').settled('op-2');
     expect([rig.advance(54_900).did('closeSession').length, rig.advance(100).did('closeSession').length]).toEqual([
