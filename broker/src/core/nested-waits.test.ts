@@ -118,6 +118,15 @@ it('lists who waits for a job, and all jobs that cannot end for lack of an execu
   expect(heldJobs(h).map(({ stalled }) => stalled)).toEqual([true, true, true]);
 });
 
+it('lists a job as stalled until the start time of the job that it waits for', () => {
+  const { h, script } = running();
+  const later = h.submit('work', { delay: 3 });
+  wait(h, script, h.submit('work', { after: [later] }));
+  expect(heldJobs(h).map(({ stalled }) => stalled)).toEqual([true]);
+  h.pass(3_000);
+  expect(heldJobs(h).map(({ stalled }) => stalled)).toEqual([undefined, undefined]);
+});
+
 describe('a script whose job is lost in a stop', () => {
   const ALL_DRAIN = { draining: true, executors: { script: { draining: true }, work: { draining: true } } };
 

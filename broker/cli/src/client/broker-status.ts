@@ -15,7 +15,7 @@ export interface HeldJob {
   readonly repeatable: boolean;
   /** The ids of the running jobs that wait for it, unless it is a step. */
   readonly awaitedBy?: readonly string[];
-  /** It cannot end before a job that no executor serves, and that is not a step. */
+  /** It waits for an independent job that has no executor, or whose start time has not come. */
   readonly stalled?: true;
 }
 

@@ -48,7 +48,7 @@ export async function stop(options: StopOptions): Promise<number> {
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
-    else print(...announcement(jobs, limited, local?.stopSec, local?.cancellable));
+    else print(...announcement(jobs, local));
     if (limited > 0 && local?.hasSteps === true && !wasStopping) print(KEEPS_STEPS);
     if (local === null) print(CANNOT_TELL);
     if (continues && patience !== 'none') print(CONTINUES);
@@ -74,15 +74,21 @@ export async function stop(options: StopOptions): Promise<number> {
   return ExitCode.done;
 }
 
-/**
- * How many local jobs the stop waits for, and how many get `stop_sec`. `cancellable`: those of the former that may end with
- * an interrupted script. Null if that is not known.
- */
-async function localJobs(
-  host: PathOptions,
-  up: UpStatus,
-  patience: Patience,
-): Promise<{ awaited: number; limited: number; cancellable?: number; hasSteps?: boolean; stopSec?: number } | null> {
+/** How many local jobs the stop waits for, and how many get `stop_sec`. */
+interface LocalJobs {
+  readonly awaited: number;
+  readonly limited: number;
+  /** Those of the awaited jobs that may end with an interrupted script. */
+  readonly cancellable?: number;
+  /** Those of the awaited jobs that themselves wait for a job which cannot start now. */
+  readonly stalled?: number;
+  readonly hasSteps?: boolean;
+  /** An earlier host does not tell it. */
+  readonly stopSec?: number;
+}
+
+/** Null if that is not known. */
+async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): Promise<LocalJobs | null> {
   if (patience === 'none') return { awaited: 0, limited: 0 };
   // The stop must not be late for the sake of its message. `up` itself waits for the next broker.
   const broker = await askWhatRuns({ ...host, brokerWithinMs: 0 }).catch((error: unknown) => {
@@ -104,9 +110,13 @@ async function localJobs(
   const finishing = awaitedJobs(broker, executors, patience) ?? [];
   const nested = local.filter(({ id }) => mayEndWithScript(broker, id, finishing));
   const cancellable = nested.filter(({ id }) => finishing.some(({ jobId }) => jobId === id)).length;
+  const stalled = local.filter(
+    (job) => !nested.includes(job) && finishing.some(({ jobId, stalled }) => jobId === job.id && stalled),
+  ).length;
   return {
     awaited: countOf(patience),
     cancellable,
+    stalled,
     limited: Math.max(0, countOf('all') - countOf(patience) - (nested.length - cancellable)),
     hasSteps,
     stopSec,
@@ -139,9 +149,9 @@ function priceLines(remote: readonly BridgeJob[]): string[] {
   ];
 }
 
-/** An earlier host does not tell its `stopSec`. */
-function announcement(jobs: number, limited: number, stopSec = 0, cancellable = 0): string[] {
-  const awaited = jobs - cancellable;
+function announcement(jobs: number, local: LocalJobs | null): string[] {
+  const { limited = 0, stopSec = 0, cancellable = 0, stalled = 0 } = local ?? {};
+  const awaited = jobs - cancellable - stalled;
   const unless = 'unless the script is interrupted first';
   const time = stopSec === 0 ? 'as long as the setting stop_sec allows' : `for up to ${stopSec} s more (stop_sec)`;
   return [
@@ -150,5 +160,6 @@ function announcement(jobs: number, limited: number, stopSec = 0, cancellable = 
       ? []
       : [`${count(limited, 'job')} may run ${time}, and will otherwise start over at the next start`]),
     ...(cancellable === 0 ? [] : [`it finishes ${count(cancellable, 'job')} that a script waits for, ${unless}`]),
+    ...(stalled === 0 ? [] : [`it interrupts ${count(stalled, 'script')} soon, unless the awaited work can start`]),
   ];
 }

@@ -1,6 +1,7 @@
 /**
  * Keeps a stop from waiting for ever for a job whose work has no executor. A step is cancelled, and the job sees that. Any
  * other awaited job is independent and stays queued, so the stop gives up on the job that waits, and interrupts it.
+ * It does the same if the awaited job has a later start time.
  */
 import { askBroker, type BrokerStatus, type HeldJob } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';

@@ -36,8 +36,13 @@ export function waitersOf(core: Core, job: Job): Execution[] {
   return [...waiters];
 }
 
-/** The awaited jobs that are due and have not started. Parts are left out: each job's parts have a lane to themselves. */
+/** The awaited jobs that are due and have not started. */
 export function dueAwaitedJobs(core: Core): Job[] {
+  return awaitedJobs(core).filter(({ state }) => state === 'available');
+}
+
+/** The unfinished ones. Parts are left out: each job's parts have a lane to themselves. */
+function awaitedJobs(core: Core): Job[] {
   const ids = new Set<string>();
   for (const { watches } of waitingClients(core)) {
     let left = MAX_EXAMINED;
@@ -46,13 +51,13 @@ export function dueAwaitedJobs(core: Core): Job[] {
       if (--left === 0) break;
     }
   }
-  const due: Job[] = [];
+  const jobs: Job[] = [];
   for (const id of ids) {
     const job = core.jobs.get(id);
-    if (job?.state === 'available' && job.step === null) due.push(job);
+    if (job?.step === null) jobs.push(job);
     for (const dependency of job?.definition.after ?? []) ids.add(dependency);
   }
-  return due;
+  return jobs;
 }
 
 /** Whether it has steps, or one of its programs waits for a job. */
@@ -61,10 +66,13 @@ export function waitsForJobs(core: Core, execution: Execution): boolean {
   return waitingClients(core).some((client) => enclosingRun(core, client) === execution);
 }
 
-/** The executions that cannot end before an awaited job which no executor serves. */
+/** The executions that cannot end before an awaited job which no executor serves, or whose start time has not come. */
 export function stalledWaiters(core: Core): Set<Execution> {
-  const unserved = dueAwaitedJobs(core).filter((job) => serversOf(core, job).length === 0);
-  const stalled = new Set(unserved.flatMap((job) => waitersOf(core, job)));
+  const cannotStart = (job: Job): boolean =>
+    job.state === 'available'
+      ? serversOf(core, job).length === 0
+      : job.state === 'scheduled' && (job.dueAt ?? 0) > core.now.wall;
+  const stalled = new Set(awaitedJobs(core).flatMap((job) => (cannotStart(job) ? waitersOf(core, job) : [])));
   for (const { job } of stalled) for (const outer of enclosingRuns(core, job)) stalled.add(outer);
   return stalled;
 }
