@@ -8,6 +8,7 @@
  */
 import { hash } from 'node:crypto';
 import type { JsonObject } from '@reelhost/reelbolt-protocol';
+import { memberSpan } from '@reelhost/reelbolt-protocol/internal';
 import { MOST_ROWS } from '../core/fleet.js';
 import { ONLY_ORG } from '../files/file-store.js';
 import { answerFilesCall, type FileStore } from '../files/index.js';
@@ -74,6 +75,7 @@ async function create({ parts, request, sender }: Call): Promise<HttpAnswer> {
     executionId: storedExecutionId(job.executionId, sender),
     // The text of an operator's key always has a `|`, and this one never.
     idempotencyKey: hash('sha256', `${sender.id}:${job.idempotencyKey}`),
+    spec: storedSpec(job.spec, sender),
     senderId: sender.id,
     sender: sender.name,
   });
@@ -165,6 +167,13 @@ function ownOrg(named: unknown, { name, orgId }: Caller): string {
 function storedExecutionId(executionId: string, { id }: Caller): string {
   if (executionId.length <= MAX_EXECUTION_ID_LENGTH) return `${executionId}@${id}`;
   throw bad(`executionId of a sender must have at most ${MAX_EXECUTION_ID_LENGTH} characters`);
+}
+
+/** A runner knows a piece of work by the `executionId` of its spec. The rest of the text stays as the sender wrote it. */
+function storedSpec(spec: string, { id }: Caller): string {
+  const [start, end] = memberSpan(spec, 'executionId') ?? [0, 0];
+  const value = spec.slice(start, end).trim();
+  return value.startsWith('"') ? `${spec.slice(0, start)}${value.slice(0, -1)}@${id}"${spec.slice(end)}` : spec;
 }
 
 function withOwnNames(job: Record<string, unknown>, { id }: Caller): Record<string, unknown> {

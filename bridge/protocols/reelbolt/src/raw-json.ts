@@ -50,7 +50,13 @@ export function skipSpace(text: string, at: number): number {
  * keys counts, as for `JSON.parse`.
  */
 export function memberText(text: string, key: string): string | undefined {
-  let found: string | undefined;
+  const span = memberSpan(text, key);
+  return span && text.slice(...span).trim();
+}
+
+/** Where {@link memberText} stands in `text`, with the white space around it. */
+export function memberSpan(text: string, key: string): [start: number, end: number] | undefined {
+  let found: [number, number] | undefined;
   let depth = 0;
   let name = '';
   /** Where the value of the present member begins, or -1 before its colon. */
@@ -65,7 +71,7 @@ export function memberText(text: string, key: string): string | undefined {
     else if (code === 0x3a && depth === 1) start = at + 1;
     else if (code === 0x2c || code === 0x7d || code === 0x5d) {
       if (depth === 1 && start >= 0) {
-        if ((name.includes('\\') ? JSON.parse(name) : name.slice(1, -1)) === key) found = text.slice(start, at).trim();
+        if ((name.includes('\\') ? JSON.parse(name) : name.slice(1, -1)) === key) found = [start, at];
         start = -1;
       }
       if (code !== 0x2c) depth -= 1;
