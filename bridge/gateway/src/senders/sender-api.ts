@@ -80,7 +80,6 @@ async function create({ parts, request, sender }: Call): Promise<HttpAnswer> {
     sender: sender.name,
   });
   const view = await createJob(parts, { job, lane });
-  await parts.senders.confirmJob(sender);
   return json(view.created ? 201 : 200, withOwnNames(view, sender));
 }
 

@@ -25,8 +25,6 @@ export class Senders {
   /** By the hash of the token. */
   readonly #checked = new Map<string, { readonly caller: Caller; readonly at: number }>();
   readonly #revoked = new Set<string>();
-  /** Revoked senders whose jobs this replica has cancelled. */
-  readonly #stopped = new Set<string>();
 
   constructor(private readonly parts: Context & { readonly jobsInHand: JobsInHand }) {}
 
@@ -56,24 +54,14 @@ export class Senders {
     return caller;
   }
 
-  /** Learns of revocations at any replica, and cancels the jobs of those senders. @throws {DatabaseAway} */
-  async look(): Promise<void> {
-    const fresh = (await this.parts.store.senders.revokedIds()).filter((id) => !this.#stopped.has(id));
-    for (const id of fresh) this.#revoked.add(id);
-    for (const id of fresh) {
-      await this.#cancelJobs(id);
-      this.#stopped.add(id);
-    }
-  }
-
   /**
-   * Call this after a job was stored. A revocation that came in between has missed that job, so it is cancelled here.
-   * @throws {HttpError} 401
+   * Learns of revocations at any replica, and cancels the jobs of those senders. That includes a job which a replica stored
+   * before it knew. @throws {DatabaseAway}
    */
-  async confirmJob(sender: Sender): Promise<void> {
-    if (!this.#revoked.has(sender.id)) return;
-    await this.#cancelJobs(sender.id);
-    throw revokedError(sender);
+  async look(): Promise<void> {
+    const revoked = await this.parts.store.senders.revoked();
+    for (const { id } of revoked) this.#revoked.add(id);
+    for (const { id, hasJobs } of revoked) if (hasJobs) await this.#cancelJobs(id);
   }
 
   /** The reason is `user`, because `revoked` would tell a runner that it was revoked itself. */

@@ -3,7 +3,7 @@
  * invitations are apart from those of runners, so a replica of 0.6.0 cannot pair a runner with one.
  */
 import type { Database } from './database.js';
-import { fromRow } from './rows.js';
+import { fromRow, HELD } from './rows.js';
 
 /** Whom a sender's token stands for. */
 export interface Sender {
@@ -79,9 +79,15 @@ export class SenderTable {
     return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
   }
 
-  async revokedIds(): Promise<string[]> {
-    const [rows = []] = await this.database.run(['SELECT id FROM senders WHERE revoked_at IS NOT NULL']);
-    return rows.map((row) => String(row['id']));
+  /** `hasJobs`: the sender has an unfinished job that nobody has cancelled yet. */
+  async revoked(): Promise<{ id: string; hasJobs: boolean }[]> {
+    const [rows = []] = await this.database.run([
+      `SELECT id, CASE WHEN EXISTS (SELECT 1 FROM runner_jobs WHERE state = 'Queued' AND sender_id = senders.id)
+         OR id IN (SELECT sender_id FROM runner_jobs WHERE state IN ${HELD} AND cancel_deadline IS NULL)
+         THEN 1 ELSE 0 END AS has_jobs
+       FROM senders WHERE revoked_at IS NOT NULL`,
+    ]);
+    return rows.map((row) => ({ id: String(row['id']), hasJobs: Number(row['has_jobs']) === 1 }));
   }
 
   async hasJob(id: string, job: string): Promise<boolean> {
