@@ -59,10 +59,10 @@ export async function senderInvitation(
   }
 }
 
-async function knownAuthority({ caFile, places, url }: JoinRequest): Promise<string | undefined> {
+async function knownAuthority({ caFile, places, url, replace }: JoinRequest): Promise<string | undefined> {
   if (caFile !== undefined) return caFile;
   // A configuration that waits for this token is not valid yet.
-  const bridge = await configuredBridge(places).catch(() => undefined);
+  const bridge = replace ? undefined : await configuredBridge(places).catch(() => undefined);
   const isSame = bridge?.gateway !== undefined && new URL(bridge.gateway).origin.replace(/^ws/, 'http') === url.origin;
   return (isSame ? bridge.ca_file : undefined) ?? storedCredential(places.config, url.origin).caFile;
 }

@@ -14,6 +14,17 @@ const refusing = await refusingPort();
 const scope = new Scope();
 afterEach(() => scope.close());
 
+it('--replace does not need the CA file of the configuration that it replaces', async () => {
+  const gateway = spawnReelhost(scope, ['gateway', '--port', '0'], { env: { REELHOST_HOME: join(dir, 'home') } });
+  const url = String((await gateway.event('gateway.ready', { timeoutMs: 30_000 }))['url']);
+  const config = join(dir, 'old.toml');
+  const bridge = `gateway = "${url.replace('http', 'ws')}"\ndevice_id = "old"\ndevice_key = "old.pem"`;
+  writeFileSync(config, `[bridge]\n${bridge}\nca_file = "removed.pem"\n`, { mode: 0o600 });
+  const { joinCode } = JSON.parse(reelhost('gateway', 'invite', '--json').out);
+  const { out } = reelhost('join', url, joinCode, '--config', config, '--replace', '--no-start', '--json');
+  expect(JSON.parse(out)).toMatchObject({ schema: 'reelhost.join/1', config });
+}, 120_000);
+
 it('a lost answer costs nothing: the same line works again, and only for this computer', async () => {
   const home = (name: string) => ({ env: { REELHOST_HOME: join(dir, name) } });
   const gateway = spawnReelhost(scope, ['gateway', '--port', '0'], home('home'));
