@@ -1,10 +1,13 @@
 /**
  * Tries each gateway that this host sends work to, with the address, the CA and the token that a job would use. It only
  * reads, and it sends a token only where a job would send it.
+ *
+ * Unless the token is known to be a sender's, only the gateway's refusal fails the check. Scripts rely on a `doctor` that
+ * passes with the internal token while the gateway is away, or while only the service can read the token.
  */
 import { readFileSync } from 'node:fs';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
-import { type CheckResult, fail, pass } from '@reelhost/daemon/host-check';
+import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
 import { senderIdOf } from '@reelhost/daemon/internal';
 import { z } from 'zod';
 import { connectionFailure, requestGateway } from '../client/gateway-call.js';
@@ -36,25 +39,29 @@ export function checkSenders(config: UpConfig | undefined, file: string): Promis
     .map((gateway) => ({ gateway, ...storedCredential(file, gateway) }))
     .filter((one) => configured.every(({ tokenFile }) => tokenFile !== one.tokenFile));
   const different = new Map([...configured, ...joined].map((access) => [JSON.stringify(access), access]));
-  return Promise.all([...different.values()].map(checkAccess));
+  return Promise.all([...different.values()].map((access) => checkAccess(access, file)));
 }
 
-async function checkAccess(access: Access): Promise<CheckResult> {
+async function checkAccess(access: Access, file: string): Promise<CheckResult> {
   const { gateway, tokenFile = '', caFile } = access;
-  let token: string;
-  let ca: string | undefined;
+  let token = '';
+  const untried = (message: string, fix: string | null): CheckResult =>
+    senderIdOf(token) !== undefined || tokenFile === storedCredential(file, gateway).tokenFile
+      ? fail(CODE, message, fix)
+      : skip(CODE, `${message}; ${fix}`);
   try {
     token = readFileSync(tokenFile, 'utf8').trim();
   } catch (error) {
     // The path is not repeated: it may be the token itself, given by mistake.
     const { code } = error as NodeJS.ErrnoException;
-    return fail(CODE, `the token for ${gateway} cannot be read (${code})`, `correct token_file, or ${REJOIN}`);
+    return untried(`the token for ${gateway} cannot be read (${code})`, `correct token_file, or ${REJOIN}`);
   }
-  if (!/^[ -~]+$/.test(token)) return fail(CODE, `${tokenFile} does not hold a token on one line`, REJOIN);
+  if (!/^[ -~]+$/.test(token)) return untried(`${tokenFile} does not hold a token on one line`, REJOIN);
+  let ca: string | undefined;
   try {
     ca = caFile === undefined ? undefined : readCaFile(caFile);
   } catch (error) {
-    return fail(CODE, (error as Error).message, `correct ca_file, or ${REJOIN}`);
+    return untried((error as Error).message, `correct ca_file, or ${REJOIN}`);
   }
   const url = new URL(
     `${gateway.replace(/\/$/, '')}/internal/v1${senderIdOf(token) === undefined ? NO_JOB : '/sender'}`,
@@ -62,9 +69,11 @@ async function checkAccess(access: Access): Promise<CheckResult> {
   try {
     const headers = { authorization: `Bearer ${token}` };
     const reply = await requestGateway(url, { method: 'GET', trust: { ca }, headers, withinMs: ANSWER_WITHIN_MS });
-    return resultOf(access, reply.status, reply.said);
+    const result = resultOf(access, reply.status, reply.said);
+    return result.state === 'pass' || reply.status === 401 ? result : untried(result.message, result.fix);
   } catch (error) {
-    return { ...connectionFailure(url, error as Error), code: CODE };
+    const { message, fix } = connectionFailure(url, error as Error);
+    return untried(message, fix);
   }
 }
 
