@@ -1,5 +1,5 @@
 /** Tries the sandbox of each task that has one, and suggests one where strangers may choose a task's input. */
-import { type CheckResult, warn } from '@reelhost/daemon/host-check';
+import { type CheckResult, skip } from '@reelhost/daemon/host-check';
 import type { UpConfig } from '../config/config.js';
 import type { TaskConfig } from '../config/work-tables.js';
 import { planExecutors } from '../up/executor-plan.js';
@@ -23,10 +23,11 @@ async function trySandbox({ name }: TaskConfig, config: UpConfig): Promise<Check
   return plan && checkSandbox(plan.args.slice(LEADING_WORDS), plan.env, plan.workingDir);
 }
 
+/** It is no warning, because `doctor --strict` must accept a configuration that does not have the key. */
 function suggestSandbox({ name, sandbox, offer, gateway }: TaskConfig, { watch }: UpConfig): CheckResult | undefined {
   const isWatched = watch.some(({ task }) => task === name);
   if (sandbox === false || gateway !== undefined || !(offer === true || isWatched)) return undefined;
   const source = offer === true ? 'files that senders choose' : 'the files of a watched folder';
   const fix = 'add sandbox = true to its [[task]], or sandbox = false if you trust those files';
-  return warn('task_sandbox', `task ${name} runs as you, unconfined, on ${source}`, fix);
+  return { ...skip('task_sandbox', `task ${name} runs as you, unconfined, on ${source}`), fix };
 }
