@@ -14,8 +14,9 @@ import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { awakeClock } from '@reelhost/daemon/internal';
-import { isTakenDown, SANDBOX_FDS, type SandboxLink, sandboxStdio } from '../sandbox/sandbox-link.js';
+import { isTakenDown, SANDBOX_FDS, type SandboxLink } from '../sandbox/sandbox-link.js';
 import type { Guardian } from './guardian.js';
+import { coversFrom } from './inherited-files.js';
 import { withOomScore } from './kernel-limits.js';
 import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
 import { MARKER_VARIABLE } from './marker.js';
@@ -66,6 +67,8 @@ export interface ChildRequest {
   leftovers?: LeftoverGrace;
   /** For a task's sandbox. Its leftovers may finish too, but none can leave the tree. */
   sandbox?: SandboxLink;
+  /** Keeps the descriptors that this process has inherited from the program. `sandbox` implies it. */
+  hidesInherited?: boolean;
 }
 
 /** Why a run was stopped before its own end. */
@@ -212,8 +215,9 @@ function launch(request: ChildRequest): ChildProcess {
   }
   if (request.sandbox) {
     while (stdio.length < SANDBOX_FDS.info) stdio.push('ignore');
-    stdio.push(...sandboxStdio(request.sandbox));
+    stdio.push('pipe', 'pipe', ...request.sandbox.files);
   }
+  if (request.sandbox || request.hidesInherited === true) stdio.push(...coversFrom(stdio.length));
   const child = spawn(request.program, request.argv, {
     cwd: request.cwd,
     env: { ...request.env, [MARKER_VARIABLE]: request.marker },

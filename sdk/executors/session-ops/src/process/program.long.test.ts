@@ -1,5 +1,14 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { writeHostFile } from '@reelhost/daemon/host-files';
@@ -290,6 +299,26 @@ describe('the session directory of an order', () => {
     chownSync(sessionDir, 65_534, 65_534);
     expect(await stat(sessionDir, base)).toBe('invalid_path');
   });
+});
+
+it.runIf(process.platform === 'linux')('a program gets no descriptor that its executor has inherited', () => {
+  writeFileSync(join(base, 'private'), 'canary');
+  const from = (name: string) =>
+    `await import(${JSON.stringify(build.path(`sdk/executors/session-ops/dist/process/${name}.js`))})`;
+  const script = `const { runChild } = ${from('child')}, { runProgram } = ${from('program')};
+const { ResourceWatch, resourceBounds } = ${from('resource-watch')}, { WorkHold } = ${from('work-hold')};
+const { markerSequence, ownerMarker } = ${from('marker')};
+const nextMarker = markerSequence(ownerMarker());
+const bounds = { maxOutputBytes: 1e6, sessionQuotaBytes: 1e6, sessionMaxFiles: 10, hostReserveBytes: 0 };
+const services = { ...bounds, nextMarker, priority: 'low', hold: new WorkHold(), resources: new ResourceWatch(resourceBounds()) };
+const run = { ...bounds, services, sessionDir: 'session', signal: new AbortController().signal, timeLimitMs: 60_000, progress() {} };
+const cat = { program: '/bin/cat', argv: ['/dev/fd/200'], onStdout: (chunk) => process.stdout.write(chunk) };
+await runChild({ ...cat, cwd: '/', env: {}, marker: nextMarker() });
+process.stdout.write(', then ');
+console.log((await runProgram(run, { ...cat, name: 'cat', environment: {} })).exitCode);`;
+  const node = [build.node, '--input-type=module', '-e', script];
+  const { stdout } = spawnSync('bash', ['-c', 'exec 200<private; exec "$@"', 'bash', ...node], { cwd: base });
+  expect(stdout.toString()).toBe('canary, then 0\n');
 });
 
 it('an ordinary user can close a session in which a program left closed folders', () => {

@@ -93,6 +93,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       marker: services.nextMarker(),
       signal: run.signal,
       stdio: request.stdio,
+      hidesInherited: true,
       ...(request.inputs && { inputs: request.inputs }),
       timeoutMs: (request.timeoutSec ?? MAX_TIMEOUT_SEC) * 1_000,
       ...(request.onStdout && { onStdout: request.onStdout }),
