@@ -1,5 +1,5 @@
 /** How much memory this host offers, and how much its processes use. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { ps } from './ps.js';
 
@@ -40,11 +40,26 @@ export function proportionalMemory(pids: readonly number[]): MemoryUse {
 
 /** `statm` would count pages, whose size depends on the kernel. Emulated kernels may lack `RssAnon`. */
 function residentUse(pid: number): MemoryUse {
-  const bytesOf = sizesIn(`/proc/${pid}/status`);
+  const bytesOf = statusOf(pid);
   return {
     privateBytes: (bytesOf('RssAnon') ?? bytesOf('VmRSS') ?? 0) + (bytesOf('VmSwap') ?? 0),
     sharedBytes: bytesOf('RssShmem') ?? 0,
   };
+}
+
+/** A process whose first thread has ended shows its memory only in the files of its other threads. */
+function statusOf(pid: number): ReturnType<typeof sizesIn> {
+  const first = sizesIn(`/proc/${pid}/status`);
+  if (first('VmRSS') !== undefined) return first;
+  try {
+    for (const thread of readdirSync(`/proc/${pid}/task`)) {
+      const bytesOf = sizesIn(`/proc/${pid}/task/${thread}/status`);
+      if (bytesOf('VmRSS') !== undefined) return bytesOf;
+    }
+  } catch {
+    // It has ended.
+  }
+  return first;
 }
 
 /** A process can close this file to us, and kernels before 5.3 lack its fields. Then the upper bound counts. */

@@ -176,6 +176,24 @@ describe.runIf(isUsable)('an error', SLOW, () => {
   });
 });
 
+test.runIf(isUsable)('a cancel sends SIGTERM to a process whose first thread has ended', SLOW, async () => {
+  const script = `import ctypes, os, signal, threading, time
+def wait():
+    while "State:\\tZ" not in open("/proc/self/status").read(): time.sleep(0.01)
+    os.write(2, b"ready\\n")
+    signal.sigwait([signal.SIGTERM])
+    os.write(2, b"terminated\\n")
+    os._exit(0)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+threading.Thread(target=wait).start()
+ctypes.CDLL(None).pthread_exit(0)`;
+  const cancel = new AbortController();
+  const lines: string[] = [];
+  const progress = ({ detail }) => lines.push(detail) && detail === 'ready' && cancel.abort();
+  await (await makeDesk()).run(['python3', '-c', script], { job: { signal: cancel.signal, progress } });
+  expect(lines).toContain('terminated');
+});
+
 describe.runIf(isUsable)('a limit', SLOW, () => {
   const flags = ['--max-memory-gib', '0.125'];
   const hold = (mib: number, sec: number) =>
@@ -194,6 +212,14 @@ describe.runIf(isUsable)('a limit', SLOW, () => {
   test('for memory holds for a process that has left its parent, its session and its marker', async () => {
     const script = `(REELHOST_CHILD= setsid ${hold(200, 60)} &); sleep 60`;
     expect((await (await makeDesk()).run(sh(script), { flags })).error).toMatchObject({ code: 'memory_limit' });
+  });
+
+  test('for memory holds for a process whose first thread has ended', async () => {
+    const script = `import ctypes, threading, time
+threading.Thread(target=lambda: (time.sleep(0.5), b"x" * (200 << 20), time.sleep(10))).start()
+ctypes.CDLL(None).pthread_exit(0)`;
+    const { error } = await (await makeDesk()).run(['python3', '-c', script], { flags });
+    expect(error).toMatchObject({ code: 'memory_limit' });
   });
 
   test('for memory counts the files in the home, /tmp and /dev/shm, and bounds each folder', async () => {

@@ -78,7 +78,12 @@ function markedMembers({ marker }: ProcessTree, table: ReadonlyMap<number, Proce
 /** The processes of a tree that have not ended. */
 export function livingMembers(tree: ProcessTree): number[] {
   const table = processTable();
-  return treeMembers(tree, table).filter((pid) => table.get(pid)?.isAlive);
+  return treeMembers(tree, table).filter((pid) => hasLivingThread(table.get(pid)));
+}
+
+/** A process counts as a zombie once its first thread has ended, although its other threads go on. */
+function hasLivingThread(facts: ProcessFacts | undefined): boolean {
+  return facts !== undefined && (facts.isAlive || facts.threads > 1);
 }
 
 /** Sends each process of the tree the signal once. @returns whether any was there. */
@@ -92,7 +97,9 @@ export function signalTree(tree: ProcessTree, signal: NodeJS.Signals): boolean {
 /** The living members that a signal to the leader's group does not reach. */
 function outsideGroup(tree: ProcessTree): number[] {
   const table = processTable();
-  return treeMembers(tree, table).filter((pid) => table.get(pid)?.isAlive && table.get(pid)?.group !== tree.leader);
+  return treeMembers(tree, table).filter(
+    (pid) => hasLivingThread(table.get(pid)) && table.get(pid)?.group !== tree.leader,
+  );
 }
 
 /**
