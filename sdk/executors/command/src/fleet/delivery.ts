@@ -17,6 +17,12 @@ const FILES_AT_ONCE = 8;
 /** One process serves a task, so the task's folders with another id are left from a crash. */
 const PROCESS_ID = randomUUID();
 
+/** Paths that lead to the folder in which the outputs wait, and to the folder of `out`. */
+export interface Places {
+  readonly from: string;
+  readonly to: string;
+}
+
 export class Delivery {
   #folder: string;
   readonly #name: string;
@@ -82,14 +88,19 @@ export class Delivery {
     await this.#refuseAliasIn(named.filter(({ file }) => file).map(({ to }) => to));
   }
 
-  /** Replaces files and adds to folders. If anything is in the way, nothing moves. @throws TaskError `output_blocked` */
-  async commit(): Promise<void> {
+  /**
+   * Replaces files and adds to folders. If anything is in the way, nothing moves.
+   * @param places from a caller that holds the folders open, so that no rename or link can redirect the move
+   * @throws TaskError `output_blocked`
+   */
+  async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<void> {
+    const { from, to } = places;
     const input = await stat(this.input).catch(() => undefined);
-    const names = await this.#moves('', input);
-    const folders = new Set(names.map((name) => dirname(this.#folder + name)));
-    for (const folder of folders) await this.#requireReachable(folder);
-    for (const name of names) await rename(this.#partial + name, this.#folder + name);
-    for (const folder of folders) await flushFolder(folder);
+    const names = await this.#moves(places, '', input);
+    const inners = new Set(names.map((name) => name.slice(0, name.lastIndexOf('/'))));
+    for (const inner of inners) await this.#requireReachable(places, inner);
+    for (const name of names) await rename(from + name, to + name);
+    for (const inner of inners) await flushFolder(to + inner);
   }
 
   async discard(): Promise<void> {
@@ -116,12 +127,13 @@ export class Delivery {
   }
 
   /** A rename that fails after others have succeeded would leave the outputs of two runs side by side. */
-  async #requireReachable(folder: string): Promise<void> {
-    const problem = await access(folder, constants.W_OK).then(
-      async () => (await stat(folder)).dev !== (await stat(this.#partial)).dev && 'on another file system',
+  async #requireReachable({ from, to }: Places, inner: string): Promise<void> {
+    const problem = await access(to + inner, constants.W_OK).then(
+      async () => (await stat(to + inner)).dev !== (await stat(from)).dev && 'on another file system',
       () => 'not writable',
     );
-    if (problem) throw new TaskError('output_blocked', `an output cannot move into ${folder}: it is ${problem}`);
+    if (problem)
+      throw new TaskError('output_blocked', `an output cannot move into ${this.#folder + inner}: it is ${problem}`);
   }
 
   #checked(suffix: string): string {
@@ -132,15 +144,15 @@ export class Delivery {
   }
 
   /** The entries below `inner` that move with one rename each. */
-  async #moves(inner: string, input: Stats | undefined): Promise<string[]> {
+  async #moves(places: Places, inner: string, input: Stats | undefined): Promise<string[]> {
     const names: string[] = [];
-    for (const entry of await readdir(this.#partial + inner, { withFileTypes: true })) {
+    for (const entry of await readdir(places.from + inner, { withFileTypes: true })) {
       const name = `${inner}/${entry.name}`;
-      const there = await entryAt(this.#folder + name);
+      const there = await entryAt(places.to + name);
       const obstacle = there && obstacleOf(there, entry.isDirectory(), input);
       if (obstacle)
         throw new TaskError('output_blocked', `an output cannot replace ${this.#folder + name}: it is ${obstacle}`);
-      names.push(...(there?.isDirectory() ? await this.#moves(name, input) : [name]));
+      names.push(...(there?.isDirectory() ? await this.#moves(places, name, input) : [name]));
     }
     return names;
   }

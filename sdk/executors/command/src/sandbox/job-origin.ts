@@ -1,4 +1,4 @@
-/** Asks the broker where a job comes from. Only a job whose input has a link in its path needs that. */
+/** Asks the broker where a job comes from. Only a job with a link in the path of its input or of `out` needs that. */
 import { BrokerClient, type TaskContext } from '@reelhost/sdk';
 import { fieldsOf } from '../fleet/task-op.js';
 

@@ -1,5 +1,5 @@
 /** What a sandboxed job can do: its program, its outputs, its errors and its limits. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, test } from 'vitest';
 import { makeDesk, SYSTEM_PATH, sh } from './task.test-kit.js';
@@ -77,12 +77,11 @@ echo >done/stray; echo >scratch; echo >"$1.bak"`;
     expect(Object.fromEntries(texts)).toEqual({ 'scan.png': 'pixels', 'scan.txt': 'pixels' });
   });
 
-  test('may go to working_dir, which stays readable, and through a link', async () => {
+  test('may go to working_dir, which stays readable', async () => {
     const desk = await makeDesk();
     desk.write('project/lib/data', 'data');
     desk.write('project/a.txt', 'earlier');
-    symlinkSync('../project', desk.path('work/link'));
-    const options = { args: { out: 'link/a' }, flags: ['--working-dir', desk.path('project')] };
+    const options = { args: { out: '../project/a' }, flags: ['--working-dir', desk.path('project')] };
     expect(await desk.run(sh('cp lib/data "$1.txt"', '{out}'), options)).toMatchObject({ log: [], result: {} });
     expect(filesIn(desk.path('project'))).toEqual(['a.txt', 'lib', 'lib/data']);
     expect(readFileSync(desk.path('project/a.txt'), 'utf8')).toBe('data');
@@ -92,6 +91,23 @@ echo >done/stray; echo >scratch; echo >"$1.bak"`;
     const desk = await makeDesk();
     await desk.print(['bash', '-c', 'echo late > >(sleep 1; cat >"$0")', '{out}'], { args: { out: 'a' } });
     expect(readFileSync(desk.path('work/a'), 'utf8')).toBe('late\n');
+  });
+
+  test.each([
+    ['renamed', (folder: string) => renameSync(folder, `${folder}-old`)],
+    ['removed', (folder: string) => rmSync(folder, { recursive: true })],
+  ])('fail the job if their folder is %s while it runs', async (_, change) => {
+    const desk = await makeDesk();
+    const gate = desk.write('gate');
+    const progress = ({ detail }) => {
+      if (detail !== 'written' || readFileSync(gate, 'utf8') !== '') return;
+      change(desk.path('work/done'));
+      desk.write('gate', 'open');
+    };
+    const script = 'echo >"$2"; echo written >&2; until [ -s "$1" ]; do sleep 0.05; done';
+    const options = { args: { file: gate, out: 'done/a' }, job: { progress } };
+    const { error } = await desk.run(sh(script, '{file}', '{out}'), options);
+    expect(error).toMatchObject({ code: 'output_blocked', message: expect.stringContaining('moved or removed') });
   });
 
   test('of a failed job are dropped', async () => {

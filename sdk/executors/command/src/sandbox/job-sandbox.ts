@@ -15,7 +15,7 @@ import { shortList } from '../fleet/output-rule.js';
 import type { Launch } from '../launch.js';
 import { hiddenPathsIn } from './hidden-paths.js';
 import { isFromWatch } from './job-origin.js';
-import { JobView } from './job-view.js';
+import { isAt, JobView, type StandIn } from './job-view.js';
 import { Layout } from './layout.js';
 import { brokenSandbox, findMechanism, type Mechanism } from './mechanism.js';
 import { sandboxVariables, taskFilter } from './profile.js';
@@ -38,7 +38,8 @@ export class JobSandbox {
   #mechanism: Mechanism | undefined;
   #view = new JobView(new Layout());
   #start = new SandboxStart([], []);
-  #output: { readonly delivery: Delivery; readonly standIn: string; folder?: string } | undefined;
+  #delivery: Delivery | undefined;
+  #standIn: StandIn | undefined;
   /** The folders in memory where a program is likely to put a result, with the prefix that names them in a warning. */
   readonly #listed = new Map<string, string>();
   #home: string | undefined;
@@ -70,10 +71,9 @@ export class JobSandbox {
       for (const input of inputs)
         this.#listed.set(dirname(await view.addInput(input, mayFollowLinks)), 'beside file: ');
       if (out !== undefined) {
-        const delivery = new Delivery(out, inputs[0] ?? '', job);
-        await delivery.prepare();
-        this.#output = { delivery, standIn: await delivery.open() };
-        this.#output.folder = await view.addStandIn(out, this.#output.standIn);
+        this.#delivery = new Delivery(out, inputs[0] ?? '', job);
+        await this.#delivery.prepare();
+        this.#standIn = await view.addStandIn(out, await this.#delivery.open(), mayFollowLinks);
       }
     } catch (error) {
       throw fileError(error);
@@ -141,18 +141,26 @@ export class JobSandbox {
   async close(): Promise<void> {
     this.#start.close();
     await this.#view.close();
-    await this.#output?.delivery.discard().catch(() => undefined);
+    await this.#delivery?.discard().catch(() => undefined);
   }
 
   async #commit(): Promise<string[]> {
-    const { delivery, standIn = '', folder } = this.#output ?? {};
-    if (delivery === undefined || folder === undefined) return [];
+    const standIn = this.#standIn;
+    if (standIn === undefined) return [];
+    const { folder } = standIn;
     const scaffold = new Set([...this.#view.layout.scaffoldIn(folder)].map((path) => relative(folder, path)));
-    const { hasOutputs, ignored } = await prune(standIn, basename(this.launch.files?.out ?? ''), scaffold);
+    const { hasOutputs, ignored } = await prune(`${standIn.from}/.`, basename(this.launch.files?.out ?? ''), scaffold);
+    if (!(await isAt(standIn.from, standIn.path)))
+      throw new TaskError(
+        'output_blocked',
+        `the outputs waited in ${folder}, but were moved or removed while the job ran`,
+      );
     if (hasOutputs && this.launch.outputs?.length !== 0)
-      await flushTree(standIn, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true).catch(flushFailed);
+      await flushTree(standIn.path, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true).catch(
+        flushFailed,
+      );
     this.job.signal.throwIfAborted();
-    if (hasOutputs) await delivery.commit();
+    if (hasOutputs) await this.#delivery?.commit(standIn);
     return ignored.filter((name) => !this.#isSetting(folder, name));
   }
 

@@ -4,8 +4,10 @@
  */
 import { access, constants, type FileHandle, open, readdir, readlink } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import { isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
+import type { Places } from '../fleet/delivery.js';
 import type { Layout, MountKind } from './layout.js';
 import { routeOf } from './route.js';
 import type { MemoryFolder } from './task-view.js';
@@ -15,9 +17,19 @@ const O_PATH = 0o10000000;
 /** Each takes a descriptor and a mount. */
 const MAX_ENTRIES_BESIDE_OUT = 500;
 
+/** Its `from` and `to` lead through descriptors, so they stay true whatever others rename in the folder of `out`. */
+export interface StandIn extends Places {
+  /** The real path of the stand-in when the job started. */
+  readonly path: string;
+  /** That of the folder of `out`. */
+  readonly folder: string;
+}
+
 export class JobView {
   /** They become the descriptors from `SANDBOX_FDS.files` on. */
   readonly handles: FileHandle[] = [];
+  /** The real folder of `out`, which the sandbox must not get. */
+  #outFolder: FileHandle | undefined;
 
   constructor(readonly layout: Layout) {}
 
@@ -31,29 +43,30 @@ export class JobView {
     if (route === undefined) throw new TaskError('invalid_args', `${path} does not exist or cannot be reached`);
     const isSwapped = route.links.length > 0 && !(await mayFollowLinks());
     if (!isSwapped && !route.stats.isFile()) throw new TaskError('invalid_args', `${path} is not a regular file`);
-    if (isSwapped || !(await this.#pin(route.real, route.real, 'shown', true)))
-      throw new TaskError(
-        'invalid_args',
-        `${path} has become a link or lies behind one, so the sandbox does not show it`,
-      );
+    if (isSwapped || !(await this.#pin(route.real, route.real, 'shown', true))) throw swapped(path, 'show it');
     this.layout.lead(route);
     return route.real;
   }
 
   /**
    * Puts `standIn` in the place of the folder of `out`.
-   * @returns the real path of that folder
+   * @param mayFollowLinks false for the results of a watch, whose folder had no link in its path
    * @throws TaskError `invalid_args`, `output_blocked`
    */
-  async addStandIn(out: string, standIn: string): Promise<string> {
+  async addStandIn(out: string, standIn: string, mayFollowLinks: () => Promise<boolean>): Promise<StandIn> {
     const route = await routeOf(dirname(out));
     if (route === undefined || route.real === '/')
       throw new TaskError('invalid_args', `a sandbox cannot write to ${dirname(out)}; choose another folder for out`);
+    const isSwapped = (route.links.length > 0 && !(await mayFollowLinks())) || !isWithin(standIn, route.real);
+    this.#outFolder = isSwapped ? undefined : await openExactly(route.real, false);
+    if (this.#outFolder === undefined) throw swapped(dirname(out), 'write there');
     const there = this.layout.mountOf(route.real);
     if (there?.kind === 'shown' && there.path === route.real) await this.#showEntries(route.real, basename(out));
     this.layout.lead(route);
-    if (await this.#pin(standIn, route.real, 'standIn', false)) return route.real;
-    throw new TaskError('output_blocked', `the outputs cannot wait in ${standIn}: it is a link`);
+    const handle = await this.#pin(standIn, route.real, 'standIn', false);
+    if (handle === undefined)
+      throw new TaskError('output_blocked', `the outputs cannot wait in ${standIn}: it is a link`);
+    return { path: standIn, folder: route.real, from: pathOf(handle), to: pathOf(this.#outFolder) };
   }
 
   /** @returns its real path, or undefined if it cannot be entered */
@@ -71,7 +84,7 @@ export class JobView {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.handles.splice(0).map((handle) => handle.close()));
+    await Promise.all([...this.handles.splice(0), this.#outFolder].map((handle) => handle?.close()));
   }
 
   /** The stand-in covers a folder that the owner has granted, so its entries are shown one by one. */
@@ -91,18 +104,38 @@ export class JobView {
     }
   }
 
-  /** Mounts the file that is at `source` now. @returns false if a link has got into that path */
-  async #pin(source: string, path: string, kind: MountKind, mustBeFile: boolean): Promise<boolean> {
-    const handle = await open(source, O_PATH | constants.O_NOFOLLOW);
-    const [stats, opened] = await Promise.all([handle.stat(), readlink(`/proc/self/fd/${handle.fd}`)]);
-    // A file system that ignores case may report another spelling.
-    if (stats.isSymbolicLink() || (mustBeFile && !stats.isFile()) || opened.toLowerCase() !== source.toLowerCase()) {
-      await handle.close();
-      return false;
-    }
+  /** Mounts the file that is at `source` now. @returns undefined if a link has got into that path */
+  async #pin(source: string, path: string, kind: MountKind, mustBeFile: boolean): Promise<FileHandle | undefined> {
+    const handle = await openExactly(source, mustBeFile);
+    if (handle === undefined) return undefined;
     const fd = String(SANDBOX_FDS.files + this.handles.push(handle) - 1);
     const words = [kind === 'shown' ? '--ro-bind-fd' : '--bind-fd', fd, path];
     this.layout.mount({ path, kind, words, isPinned: true });
-    return true;
+    return handle;
   }
+}
+
+/** Whether the open file behind a path in `/proc/self/fd` is at `real`. A disk that ignores case may change the spelling. */
+export async function isAt(descriptorPath: string, real: string): Promise<boolean> {
+  return (await readlink(descriptorPath)).toLowerCase() === real.toLowerCase();
+}
+
+/** Undefined if a link has got into the path. */
+async function openExactly(real: string, mustBeFile: boolean): Promise<FileHandle | undefined> {
+  const handle = await open(real, O_PATH | constants.O_NOFOLLOW);
+  const [stats, isThere] = await Promise.all([handle.stat(), isAt(pathOf(handle), real)]);
+  if (isThere && (mustBeFile ? stats.isFile() : !stats.isSymbolicLink())) return handle;
+  await handle.close();
+  return undefined;
+}
+
+function pathOf({ fd }: FileHandle): string {
+  return `/proc/self/fd/${fd}`;
+}
+
+function swapped(path: string, refused: string): TaskError {
+  return new TaskError(
+    'invalid_args',
+    `${path} has become a link or lies behind one, so the sandbox does not ${refused}`,
+  );
 }
