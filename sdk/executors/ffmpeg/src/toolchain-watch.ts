@@ -28,7 +28,7 @@ const MAX_RETRY_MS = 30_000;
 export interface ToolchainListener {
   /** While true, the periodic check waits: it would disturb a benchmark. */
   isHostTaken(): Promise<boolean>;
-  /** `isNew` is false for a later reason of a fault that lasts. */
+  /** `isNew` is false if the fault is found again, as after each failed attempt to end it. */
   faulted(fault: ExecutorFault, isNew: boolean): void;
   /** `ended` is the fault that this toolchain ends, if there was one. */
   reopened(toolchain: Toolchain, ended: ExecutorFault | undefined): void;
@@ -77,7 +77,7 @@ export class ToolchainWatch {
   }
 
   report(fault: ExecutorFault): void {
-    if (this.#fault?.message === fault.message || this.#isClosed) return;
+    if (this.#isClosed) return;
     const isNew = this.#fault === undefined;
     this.#fault = fault;
     this.listener.faulted(fault, isNew);

@@ -5,7 +5,7 @@ import { media, Rig } from './rig.test-kit.js';
 const registry = (...runtimes) => ({ kind: 'runtimesChanged', runtimes });
 const awake = { ...media(), name: 'ffmpeg' };
 const asleep = { ...awake, standby: 'stopped' };
-const faulty = (name) => ({ name, tasks: { [EXECUTOR_FAULT_TASK]: {} } });
+const faulty = (name, triedAt = 1) => ({ name, tasks: { [EXECUTOR_FAULT_TASK]: { attributes: { triedAt } } } });
 const host = (runtime) => new Rig().connected().answered().input(registry(runtime));
 const failures = (rig) => rig.of('fail').map(({ payload }) => payload);
 
@@ -14,17 +14,19 @@ it('a host keeps its connection and its offer through standby, and accepts a job
   expect(['hello', 'accept', 'drain', 'bye'].map((type) => rig.of(type).length)).toEqual([1, 1, 0, 0]);
 });
 
-it('a job goes back within seconds if its executor comes out of standby with a fault', () => {
+it('a job goes back within seconds if its executor fails to start twice after standby', () => {
   const rig = host(asleep).held().running('op-1');
-  rig.input(registry(faulty('ffmpeg'))).input(registry(faulty('ffmpeg')));
-  expect(failures(rig.advance(5_000))).toMatchObject([
+  rig.input(registry(faulty('ffmpeg'))).input(registry(faulty('ffmpeg', 2)));
+  rig.input(registry(faulty('ffmpeg', 2)));
+  expect(failures(rig.advance(2_000))).toMatchObject([
     { class: 'runner', code: 'executor_unavailable', retryable: true, message: expect.stringContaining('standby') },
   ]);
 });
 
 it.each([
-  ['that was awake has a fault', [registry(awake), registry(faulty('ffmpeg'))]],
-  ['starts slowly while another one has a fault', [registry(faulty('remotion'))]],
+  ['that was awake has a fault', [registry(awake), registry(faulty('ffmpeg')), registry(faulty('ffmpeg', 2))]],
+  ['is still repeating a start that has failed once', [registry(faulty('ffmpeg')), registry(faulty('ffmpeg'))]],
+  ['starts slowly while another one has a fault', [registry(faulty('remotion')), registry(faulty('remotion', 2))]],
 ])('a job still waits if an executor %s', (_, updates) => {
   const rig = host(asleep).held().running('op-1');
   for (const update of updates) rig.input(update);

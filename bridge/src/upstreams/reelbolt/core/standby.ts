@@ -7,7 +7,10 @@ import type { RegisteredRuntime } from '../../../core/work.js';
 export interface Sleeper {
   readonly name: string | undefined;
   readonly jobTypes: readonly string[];
-  readonly phase: 'standby' | 'failed';
+  /** A probe can time out on a busy host, so a start has only `failed` once its repetition has failed too. */
+  readonly phase: 'standby' | 'retrying' | 'failed';
+  /** The time of its first failed start. The executor reports a new one after each attempt. */
+  readonly firstTriedAt?: unknown;
 }
 
 export function sleepersOf(runtimes: readonly RegisteredRuntime[], before: readonly Sleeper[]): Sleeper[] {
@@ -15,7 +18,11 @@ export function sleepersOf(runtimes: readonly RegisteredRuntime[], before: reado
     if (standby !== undefined)
       return { name, jobTypes: Object.keys(tasks).flatMap((key) => jobTypeOfTask(key) ?? []), phase: 'standby' };
     const known = before.find((each) => each.name === name);
-    return known !== undefined && EXECUTOR_FAULT_TASK in tasks ? { ...known, phase: 'failed' } : [];
+    const fault = tasks[EXECUTOR_FAULT_TASK];
+    if (known === undefined || fault === undefined) return [];
+    const triedAt = fault.attributes?.['triedAt'];
+    const { firstTriedAt = triedAt } = known;
+    return { ...known, firstTriedAt, phase: triedAt === firstTriedAt ? 'retrying' : 'failed' };
   });
 }
 

@@ -9,8 +9,6 @@ import type { Turn } from './turn.js';
 
 /** Long enough for an executor to restart. */
 const EXECUTOR_AWAY_MS = 30_000;
-/** An executor that has come out of standby with a fault has done nothing for the job. It retries after 1 s. */
-const FAILED_WAKE_MS = 2_000;
 /** Executors keep working while their broker is away, so this wait can save an encode. */
 const BROKER_AWAY_MS = 120_000;
 const ANSWER_MS = 2_000;
@@ -37,8 +35,9 @@ function limitOf({ state }: Turn, { jobType }: Assignment): { ms: number; code: 
     return { ms: BROKER_AWAY_MS, code: 'broker_unavailable', what };
   }
   const code = 'executor_unavailable';
+  // An executor that cannot start after standby has done nothing for the job.
   return hasSleeper(state.sleepers, jobType, 'failed')
-    ? { ms: FAILED_WAKE_MS, code, what: `the executor of ${jobType} could not start after standby` }
+    ? { ms: 0, code, what: `the executor of ${jobType} could not start after standby` }
     : { ms: EXECUTOR_AWAY_MS, code, what: `no executor has served ${jobType} for ${EXECUTOR_AWAY_MS / 1_000} s` };
 }
 
