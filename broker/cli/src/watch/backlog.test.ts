@@ -76,6 +76,15 @@ it.each([
   expect(await poll()).toBe(name);
 });
 
+it('scans a slow folder when the timer for its next scan fires a millisecond early', async () => {
+  const { backlog, poll } = watch(0);
+  isRemote.mockImplementation(() => Boolean(vi.advanceTimersByTime(200)));
+  await poll();
+  writeFileSync(inFolder('new.txt'), 'x');
+  expect(await poll(1_000)).toBeUndefined();
+  expect(await poll(backlog.msUntilScan - 1)).toBe('new.txt');
+});
+
 it("does not trust a folder's times within a tick of its last change", async () => {
   const { poll } = watch(0);
   vi.setSystemTime(vi.getRealSystemTime());

@@ -29,6 +29,8 @@ export interface Work {
 
 /** Scanning takes at most this part of the time, however many files there are. */
 const SCAN_SHARE = 0.05;
+/** Node's timers count whole milliseconds, so a pause until the next scan can end this much too early. */
+const TIMER_SLACK_MS = 2;
 const STILL_MS = 5_000;
 /** Another host may write with pauses, and nobody here sees it. */
 const STILL_REMOTE_MS = 60_000;
@@ -79,7 +81,7 @@ export class Backlog {
 
   /** Chooses up to `slots` files besides those that are `running`. It lists the folder only if that may find news. */
   async next(running: ReadonlySet<string>, slots: number): Promise<Work> {
-    if (this.#isOutdated === undefined || this.msUntilScan <= 0) {
+    if (this.#isOutdated === undefined || this.msUntilScan <= TIMER_SLACK_MS) {
       const startedAt = performance.now();
       if (this.#growing.size > 0 || (this.#isOutdated?.() ?? true)) await this.#list(running, slots);
       this.#nextScanAt = startedAt + (performance.now() - startedAt) / SCAN_SHARE;
