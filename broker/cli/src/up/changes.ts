@@ -7,6 +7,9 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { changesBetween, type HostPlan } from './host-parts.js';
 import { requireStartable } from './part-check.js';
 
+/** The command waits a minute for its reply, and later requests, such as `stop`, wait for it too. A check takes 20 s at most. */
+const BEGIN_CHECKS_WITHIN_MS = 30_000;
+
 type Settings = Readonly<Record<string, unknown>>;
 
 /** What a change of plans would do. @throws CommandError badConfig if a running host cannot take it */
@@ -27,6 +30,7 @@ export async function checkReload(
     file,
     after.parts.filter(({ name }) => toStart.includes(name)),
     warn,
+    BEGIN_CHECKS_WITHIN_MS,
   );
   const applied = differing(liveSettings(before), liveSettings(after)).filter((name) => !toStart.includes(name));
   return { ...changes, applied };

@@ -25,6 +25,17 @@ it('checks 24 parts four at a time, and lists the faults in their order', async 
   expect(Math.max(...counts)).toBeLessThanOrEqual(4);
 });
 
+it('asks no further part after its time, but still finds a missing program', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => vi.useRealTimers());
+  const parts = Array.from({ length: 6 }, (_, at) => part(`t${at}`, 'true'));
+  const warnings = [];
+  const faults = checkParts([...parts, { ...part('gone', ''), file: '/gone' }], (text) => warnings.push(text), 30_000);
+  vi.advanceTimersByTime(30_001);
+  expect(await faults).toEqual([expect.stringMatching(/^gone: /)]);
+  expect(warnings).toEqual([expect.stringMatching(/^t4: not checked/), expect.stringMatching(/^t5: not checked/)]);
+});
+
 it('warns of a part that does not answer in time, and finds no fault in it', async () => {
   // execa takes its timer from node:timers/promises, which fake timers do not replace.
   vi.resetModules();

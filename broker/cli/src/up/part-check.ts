@@ -16,11 +16,16 @@ const CHECKS_AT_ONCE = 4;
 /** The {@link Refusal.code} of a program that has not answered. That says nothing about its flags and files. */
 export const UNANSWERED = 'check_timeout';
 
-/** One sentence for each part that could not start. `warn` gets one for each part that could not be checked. */
+/**
+ * One sentence for each part that could not start. `warn` gets one for each part that could not be checked.
+ * @param beginWithinMs after this time no further program is asked
+ */
 export async function checkParts(
   plans: readonly PartPlan[],
   warn: (text: string) => void = (text) => remark(`warning: ${text}`),
+  beginWithinMs = Number.POSITIVE_INFINITY,
 ): Promise<string[]> {
+  const until = performance.now() + beginWithinMs;
   // The processes of one block are all the same.
   const kinds = new Map(
     plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.workingDir, plan.env['PATH']]), plan]),
@@ -28,7 +33,7 @@ export async function checkParts(
   const refusals = new Map<PartPlan, Refusal | null>();
   const unchecked = kinds.values();
   const checkInTurn = async (): Promise<void> => {
-    for (const plan of unchecked) refusals.set(plan, await refusalOf(plan));
+    for (const plan of unchecked) refusals.set(plan, await refusalOf(plan, performance.now() > until));
   };
   await Promise.all(Array.from({ length: CHECKS_AT_ONCE }, checkInTurn));
   const faults: string[] = [];
@@ -45,15 +50,19 @@ export async function requireStartable(
   file: string,
   plans: readonly PartPlan[],
   warn?: (text: string) => void,
+  beginWithinMs?: number,
 ): Promise<void> {
-  const faults = await checkParts(plans, warn);
+  const faults = await checkParts(plans, warn, beginWithinMs);
   if (faults.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  ${faults.join('\n  ')}`);
 }
 
-async function refusalOf(plan: PartPlan): Promise<Refusal | null> {
+async function refusalOf(plan: PartPlan, isLate: boolean): Promise<Refusal | null> {
   const reason = missingProgram(plan);
   if (reason !== null) return { code: '', reason };
-  return plan.isOurs ? askProgram(plan) : null;
+  if (!plan.isOurs) return null;
+  return isLate
+    ? { code: UNANSWERED, reason: 'not checked, because the other checks took too long' }
+    : askProgram(plan);
 }
 
 /** Why a program of ours cannot start. */
