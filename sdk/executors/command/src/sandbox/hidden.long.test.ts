@@ -43,6 +43,15 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     expect(await both(desk, ['~/bin/reader'])).toEqual({ confined: '', control: SECRET });
   });
 
+  test("shows a prefix's fonts and their configuration, but not its other settings", async () => {
+    const desk = await makeDesk();
+    desk.write('env/etc/fonts/fonts.conf', 'rules ');
+    desk.write('env/fonts/Sans.ttf', 'font ');
+    desk.write('env/etc/conda/activate.d/keys.sh', SECRET);
+    desk.write('env/bin/draw', '#!/bin/sh\ncd ~/env; cat etc/fonts/* fonts/* etc/conda/*/*\n', 0o755);
+    expect(await both(desk, ['~/env/bin/draw'])).toEqual({ confined: 'rules font ', control: `rules font ${SECRET}` });
+  });
+
   test("grants nothing for a job's other values, or for a folder that the command names", async () => {
     const desk = await makeDesk();
     const args = { other: desk.write('private/a', SECRET) };

@@ -7,7 +7,9 @@ import { basename, dirname, isAbsolute } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import { type Route, routeOf, routesOf } from './route.js';
 
-const PREFIX_PARTS = /^(?:bin|lib.*|share|pyvenv\.cfg)$/;
+const PREFIX_PARTS = /^(?:bin|lib.*|share|fonts|pyvenv\.cfg)$/;
+/** Without it, conda's fontconfig picks other fonts. The rest of a prefix's `etc` may hold keys. */
+const FONT_RULES = 'etc/fonts';
 const HEAD_BYTES = 4_096;
 /** Their launchers need a daemon, or a sandbox of their own. */
 const PACKAGES = {
@@ -97,6 +99,6 @@ async function partsOf(prefix: string, home: string): Promise<Route[]> {
   if (isWithin(home, prefix) || isWithin(prefix, '/usr')) return [];
   const names = (await readdir(prefix).catch(() => [])).filter((name) => PREFIX_PARTS.test(name));
   const personal = [home, (await routeOf(`${home}/.local/share`))?.real ?? home];
-  const parts = await routesOf(names.map((name) => `${prefix}/${name}`));
+  const parts = await routesOf([...names, FONT_RULES].map((name) => `${prefix}/${name}`));
   return parts.filter(({ real }) => !personal.some((folder) => isWithin(folder, real)));
 }
