@@ -10,6 +10,7 @@ import { Agent, request } from 'node:https';
 import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import tls from 'node:tls';
+import { readCaFile } from './extra-ca.js';
 import { ProxyRoutes } from './proxy-routes.js';
 
 export interface RoutedInit extends RequestInit {
@@ -17,9 +18,14 @@ export interface RoutedInit extends RequestInit {
   readonly timeoutMs?: number;
 }
 
+interface Agents {
+  readonly direct: Agent;
+  readonly proxies: ProxyRoutes;
+}
+
 /** As in `fetch`. */
 const SILENCE_MS = 300_000;
-const agents = new AsyncLocalStorage<{ readonly direct: Agent; readonly proxies: ProxyRoutes }>();
+const agents = new AsyncLocalStorage<() => Agents>();
 const defaultProxies = new ProxyRoutes();
 
 subscribe('undici:client:connected', repeatMissedClose);
@@ -38,11 +44,32 @@ function repeatMissedClose(message: unknown): void {
 /** Inside `work`, engines also trust these PEM certificates, for the gateway and its store. Create the engine there. */
 export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promise<T> {
   if (ca === undefined) return work();
+  const trusting = agentsFor(ca);
+  return agents.run(() => trusting, work).finally(() => trusting.direct.destroy());
+}
+
+/** Like {@link withCa}, but each request trusts what the file holds by then. @throws what `readCaFile` throws */
+export function withCaFile<T>(path: string | undefined, work: () => Promise<T>): Promise<T> {
+  if (path === undefined) return work();
+  let ca = readCaFile(path);
+  let trusting = agentsFor(ca);
+  const current = (): Agents => {
+    try {
+      const latest = readCaFile(path);
+      if (latest !== ca) [ca, trusting] = [latest, agentsFor(latest)];
+    } catch {
+      // The file may be in the middle of a replacement, so its earlier certificates stay.
+    }
+    return trusting;
+  };
+  return agents.run(current, work).finally(() => trusting.direct.destroy());
+}
+
+function agentsFor(ca: string): Agents {
   // Since Node 22.15. Unlike the bundled list, it includes NODE_EXTRA_CA_CERTS and --use-system-ca.
   const trusted = (tls as { getCACertificates?: () => string[] }).getCACertificates?.() ?? tls.rootCertificates;
   const secureContext = tls.createSecureContext({ ca: [...trusted, ca] });
-  const direct = new Agent({ keepAlive: true, secureContext });
-  return agents.run({ direct, proxies: new ProxyRoutes(secureContext) }, work).finally(() => direct.destroy());
+  return { direct: new Agent({ keepAlive: true, secureContext }), proxies: new ProxyRoutes(secureContext) };
 }
 
 /** `fetch`, for a body that is text or a stream. Inside {@link withCa} and through a proxy it follows no redirect. */
@@ -50,7 +77,7 @@ export function send(url: string, { timeoutMs, ...init }: RoutedInit, userAgent:
   const sendThrough = (agent: Agent | undefined): Promise<Response> =>
     sendBy(agent, url, timeoutMs === undefined ? init : { ...init, signal: AbortSignal.timeout(timeoutMs) }, userAgent);
   if (!url.startsWith('https:')) return sendThrough(undefined);
-  const { direct, proxies = defaultProxies } = agents.getStore() ?? {};
+  const { direct, proxies = defaultProxies } = agents.getStore()?.() ?? {};
   return proxies.send(new URL(url), userAgent, (agent) => sendThrough(agent ?? direct));
 }
 

@@ -43,9 +43,10 @@ const TOO_LARGE = new Set([413, 414, 431]);
 const NO_ROUTE = new Set([404, 405]);
 /** The routes that every gateway has. */
 const SPECIFIED = /^(?:POST \/jobs$|(?:GET|DELETE) \/jobs\/|POST \/sessions\/|GET \/runners)/;
-const UNKNOWN_CA = /self.signed certificate|issuer certificate|verify the first certificate/;
+const UNKNOWN_CA =
+  /self.signed certificate|issuer certificate|verify the first certificate|certificate signature failure/;
 const TRUST_ADVICE =
-  'name a private CA, such as authority.pem, with --ca-file, as ca_file in the configuration, or for a program in NODE_EXTRA_CA_CERTS';
+  'name a private CA, such as authority.pem, with --ca-file, as ca_file in the configuration, or for a program in NODE_EXTRA_CA_CERTS; if the gateway has a new CA, a sender must join again';
 
 /** One gateway. */
 export class GatewayApi {

@@ -3,8 +3,9 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import type { Logger } from '@reelhost/daemon';
 import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { withCaFile } from '@reelhost/daemon/internal/http-client';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { Engine, withCa } from '@reelhost/engine';
+import { Engine } from '@reelhost/engine';
 import { createExecutor, type JsonObject, type TaskDefinition, TaskError } from '@reelhost/sdk';
 import { runExecutor } from '@reelhost/session-ops/internal';
 import {
@@ -30,7 +31,15 @@ const OPTIONS = {
     initial: '',
     read: anyText,
   },
-  'ca-file': { ...SESSION_OPTIONS['ca-file'], help: 'PEM file with an additional CA' },
+  'ca-file': {
+    value: 'FILE',
+    help: 'PEM file with an additional CA',
+    // It is checked here, and read again later, because `join` may replace it.
+    read(path: string): string {
+      SESSION_OPTIONS['ca-file'].read(path);
+      return path;
+    },
+  },
   org: { value: 'NAME', help: 'the organisation whose hosts do the work', read: anyText },
   defaults: {
     value: 'JSON',
@@ -52,7 +61,7 @@ export function serveSent(argv: readonly string[]): Promise<number> {
     usage: describeOptions(OPTIONS),
     read: () => read(argv),
     logLevel: (options) => options['log-level'],
-    serve: (options, log) => withCa(options['ca-file'], () => serve(options, log)),
+    serve: (options, log) => withCaFile(options['ca-file'], () => serve(options, log)),
   });
 }
 
