@@ -72,7 +72,9 @@ async function checkAccess(access: Access, file: string): Promise<CheckResult> {
     const result = resultOf(access, reply.status, reply.said);
     return result.state === 'pass' || reply.status === 401 ? result : untried(result.message, result.fix);
   } catch (error) {
-    const { message, fix } = connectionFailure(url, error as Error);
+    const { code, message, fix } = connectionFailure(url, error as Error);
+    if (code === 'tls' && senderIdOf(token) !== undefined)
+      return untried(message, `if the gateway has a new CA, ask for a new invitation and join again; ${fix}`);
     return untried(message, fix);
   }
 }
