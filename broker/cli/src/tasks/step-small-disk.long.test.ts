@@ -10,6 +10,8 @@ const MIB = 1_048_576;
 const PATIENT = { timeout: 60_000 };
 const CONFIG = `[broker]
 args = ["--limit", "host_reserve_bytes=8MiB"]
+[resources]
+lane = 1
 [[task]]
 name = "script"
 command = ["sh", "{file}"]
@@ -53,6 +55,18 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     expect(delivered).toEqual([expected, expected]);
     expect(read('notes')).toMatch(/step "b" cannot be replayed, as its output is not kept: the disk .* is full/);
     expect(usedMib()).toBeLessThan(20);
+  });
+
+  it('a step gets its output through while another has filled the disk', async () => {
+    user.write(
+      'script',
+      `reelhost submit --no-outputs --step full -- sh dump | { until test -e sum; do sleep 0.1; done; cksum; } > full &
+       until test "$(df -Pk home/state | awk 'NR == 2 { print $4 }')" -lt 16384; do sleep 0.1; done
+       reelhost submit --no-outputs --uses lane --step beside -- seq 2000000 | cksum > beside; touch sum; wait`,
+    );
+    await user.ok('submit', '--wait', 'script', 'script');
+    const { out } = await user.spawn('sh', '-c', 'sh dump | cksum; seq 2000000 | cksum').ended;
+    expect(read('full') + read('beside')).toBe(out);
   });
 
   it('the output of a step whose reader was killed is freed too', async () => {

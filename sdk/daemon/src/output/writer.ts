@@ -189,6 +189,7 @@ export class OutputWriter {
     else {
       while (this.#reusableBytes < MEASURE_EVERY_BYTES) {
         const oldest = this.#oldestValue(run);
+        if (oldest === undefined && this.#mayUseMargin()) break;
         if (oldest === undefined) throw noSpace();
         if (this.#reusableBytes > -OVERDRAFT_BYTES && this.#isUnread(oldest, run)) break;
         this.#removeAtReserve(oldest, run);
@@ -196,6 +197,11 @@ export class OutputWriter {
       this.#reusableBytes -= MEASURE_EVERY_BYTES;
     }
     this.#unmeasured = 0;
+  }
+
+  /** Another step may have filled the disk. This one then needs room for the pieces that it can reuse. */
+  #mayUseMargin(): boolean {
+    return this.limits.maxValueBytes !== undefined && this.#spareBytes + MARGIN_BYTES >= MEASURE_EVERY_BYTES;
   }
 
   /** A piece of a step's earlier run, or else the oldest of its value, unless that is being written. */
