@@ -32,6 +32,7 @@ it('restarts an executor only after a removed bridge has drained', async () => {
   const bridge = new EventEmitter();
   const supervisor = {
     parts: before.parts.map((part) => ({ ...part, state: { phase: 'waiting' } })),
+    part: (name) => supervisor.parts.find((part) => part.name === name),
     stop(name) {
       steps.push(`stop ${name}`);
       return name === 'bridge' && once(bridge, 'drained');
