@@ -31,7 +31,7 @@ export async function readSkippedSteps(client: Broker, id: string): Promise<Skip
   };
 }
 
-function hasSucceeded({ state, failure }: JobView): boolean {
+export function hasSucceeded({ state, failure }: JobView): boolean {
   return state === 'completed' && failure === undefined;
 }
 
@@ -44,7 +44,8 @@ export function skippedStepsText(id: string, { done, failed }: SkippedSteps): st
   return parts.length === 0 ? undefined : `${parts.join('; it ')}; ${afreshAdvice(id)}`;
 }
 
-function listed(names: readonly string[]): string {
+/** The quoted names. A long list is shortened. */
+export function listed(names: readonly string[]): string {
   return ends(names.map(quoted), KEPT_NAMES, (left) => `${left} more`).join(', ');
 }
 
@@ -68,7 +69,12 @@ export function staleWarning({
 
 /** The warnings of all steps of a job. Without `isWhole`, a long list is shortened. */
 export async function readStaleWarnings(client: Broker, id: string, isWhole = false): Promise<string[]> {
-  const warnings = (await readStepViews(client, id)).flatMap((step) => staleWarning(step) ?? []);
+  return staleWarnings(id, await readStepViews(client, id), isWhole);
+}
+
+/** The same for steps that are already read. */
+export function staleWarnings(id: string, steps: readonly JobView[], isWhole = false): string[] {
+  const warnings = steps.flatMap((step) => staleWarning(step) ?? []);
   const rest = (left: number): string =>
     `warning: the same holds for ${count(left, 'other step')}; see: reelhost jobs ${shortId({ id })} --log`;
   return isWhole ? warnings : ends(warnings, KEPT_WARNINGS, rest);

@@ -7,6 +7,7 @@ import { shortId } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs } from '../client/job-wait.js';
 import type { WaitLimit } from '../client/next-broker.js';
+import { readStepWarnings } from '../client/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -75,6 +76,8 @@ export async function follow(
       bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage),
   }).finally(() => bar.clear());
   for (const end of ends.slice(printed)) if (end !== undefined) printEnd(end, asRecords);
+  const endedIds = interrupt.aborted ? [] : ends.flatMap((end) => end?.id ?? []);
+  for (const warning of await readStepWarnings(client, endedIds)) remark(warning);
   if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
   const left = jobs.length - ended;
   const rest = only ? `the job continues: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;

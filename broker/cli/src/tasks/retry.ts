@@ -7,10 +7,9 @@ import { requireStateDir } from '../client/connection.js';
 import { hasFailedWithDependency, inBatches, type JobEntry, type JobState, newestFirst } from '../client/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
-import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { fieldsOf } from '../client/json-fields.js';
-import { readSkippedSteps, readStaleWarnings, skippedStepsText } from '../client/step-replays.js';
+import { readSkippedSteps, skippedStepsText } from '../client/step-replays.js';
 import { stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -90,9 +89,6 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
       tell: order ? (id, outcome) => tellEncode(id, outcome, kindOf(order)) : undefined,
       interrupt: interruptSignal(),
     });
-    // After Ctrl-C the broker may be away.
-    const warnings = await inBatches(code === INTERRUPTED ? [] : queued, ({ id }) => readStaleWarnings(client, id));
-    for (const warning of warnings.flat()) remark(warning);
     return code || (refused.length === 0 ? ExitCode.done : ExitCode.unexpected);
   });
 }

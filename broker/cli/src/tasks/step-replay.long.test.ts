@@ -131,3 +131,27 @@ it('lets watch --retry name the skipped steps, with a command that makes all par
   await user.ok(.../reelhost (rerun \w+)$/.exec(note)[1].split(' '), '--wait');
   expect(readdirSync(path('work'))).toEqual(['a.1', 'a.2']);
 }, 240_000);
+
+it('warns whoever waits for a job that is done without a step that was cut short', async () => {
+  user.write('left/a.txt', 'a');
+  utimesSync(path('left/a.txt'), 1, 1);
+  // As make does, it takes half of a file for the whole. The fallback's failure is no news at a replay.
+  user.write(
+    'parts.sh',
+    `exec 2>/dev/null
+step encode -- sh -c 'step gpu -- false || step cpu -- true'
+test -e half || step half -- sh -c 'touch half; exit 1'
+step check -- false || :`,
+  );
+  const watch = (...flags) => user.run('watch', 'left', '--task', 'parts', '--out', 'halves', '--once', ...flags);
+  const [, id] = /"job":"(\w+)"/.exec((await watch()).out);
+  const short = id.slice(0, 8);
+  const warning = `warning: ${short} is done without 1 step that an earlier attempt left unfinished: "half"; remove any incomplete files, then: reelhost rerun ${short}`;
+  expect((await watch('--retry')).out).toContain(JSON.stringify(warning));
+  expect(await user.run('wait', id)).toMatchObject({ code: 0, err: `${warning}\n` });
+  expect((await user.run('wait', '--task', 'parts', '--since', '1h')).err).toContain(warning);
+
+  const script = 'exec 2>/dev/null; test -e cut || step cut -- sh -c "touch cut; exit 1"';
+  const { code, err } = await user.run('submit', '--retries', '1', '--wait', '--', 'sh', '-c', script);
+  expect([code, err]).toEqual([0, expect.stringContaining('left unfinished: "cut"')]);
+}, 240_000);

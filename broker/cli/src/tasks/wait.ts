@@ -16,6 +16,7 @@ import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { type AskOptions, WaitLimit } from '../client/next-broker.js';
+import { readStepWarnings } from '../client/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
@@ -38,6 +39,8 @@ export interface WaitOptions extends AskOptions, FilterFlags {
 interface Awaited {
   readonly ids: readonly string[];
   readonly ends?: readonly JobEnd[];
+  /** About the steps of `ends`. */
+  readonly warnings?: readonly string[];
 }
 
 /** @returns 0 if all jobs succeeded, else 1; 130 after Ctrl-C */
@@ -116,12 +119,15 @@ async function remarkOnFailures(filter: JobFilter, awaited: readonly string[], o
 async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promise<Awaited> {
   const ids = singleJobIds(jobs);
   if (jobs.some(({ endedAt }) => endedAt === null)) return { ids };
-  return { ids, ends: await inBatches(ids, async (id) => endOf(id, await client.attach(id).outcome)) };
+  const ends = await inBatches(ids, async (id) => endOf(id, await client.attach(id).outcome));
+  return { ids, ends, warnings: await readStepWarnings(client, ids) };
 }
 
-async function untilEnded({ ids, ends }: Awaited, options: WaitOptions, manner: FollowOptions): Promise<number> {
+async function untilEnded(awaited: Awaited, options: WaitOptions, manner: FollowOptions): Promise<number> {
+  const { ids, ends, warnings = [] } = awaited;
   if (ends !== undefined) {
     for (const end of ends) printEnd(end, manner.asRecords);
+    for (const warning of warnings) remark(warning);
     return ends.every(({ state }) => state === 'done') ? ExitCode.done : ExitCode.unexpected;
   }
   const client = await awaitHost(options, 'wait');

@@ -15,7 +15,8 @@ import { asCommandError } from '../client/broker-access.js';
 import { EndlessWait } from '../client/endless-wait.js';
 import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { untilLost } from '../client/local-host.js';
-import { readStaleWarnings, skippedStepsText } from '../client/step-replays.js';
+import { skippedStepsText } from '../client/step-replays.js';
+import { readStepWarnings } from '../client/step-warnings.js';
 import { takeOwnerUmask } from '../config/owner-umask.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { isFolder } from '../config/paths.js';
@@ -200,7 +201,7 @@ class Watcher {
     if (outcome === undefined) return;
     if (isContinued && outcome.state === 'discarded' && (await hasChangedStep(client, job.jobId).catch(() => false)))
       return this.#backlog.startAfresh(memo, job.jobId);
-    for (const message of isContinued ? await readStaleWarnings(client, job.jobId).catch(() => []) : [])
+    for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       voice.tell({ event: 'warning', file: memo.name, job: job.jobId, message });
     this.#backlog.record(memo, job.jobId, outcome);
     // A paused host may have started its executor only after the job was submitted.

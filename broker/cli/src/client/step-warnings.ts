@@ -1,0 +1,56 @@
+/** What somebody who waits for a job must hear about its steps. A script may hide its own standard error. */
+import type { JobView } from '@reelhost/protocol/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { count } from '../terminal/amounts.js';
+import { inspect } from './connection.js';
+import { inBatches } from './history.js';
+import { shortId } from './job-ids.js';
+import { stepName } from './job-names.js';
+import { untilEnd } from './job-wait.js';
+import { hasSucceeded, listed, staleWarnings } from './step-replays.js';
+import { readStepViews } from './steps.js';
+
+/** A host that stops with its last job may be gone before it answers. */
+const ANSWER_WITHIN_MS = 5_000;
+
+/** For jobs that have ended. It never fails, and leaves out a job for which the broker gives no answer. */
+export async function readStepWarnings(client: BrokerClient, ids: readonly string[]): Promise<string[]> {
+  const ask = async <T>(question: () => Promise<T>): Promise<T | undefined> => {
+    if (!client.isConnected) return undefined;
+    return (await untilEnd(question(), undefined, ANSWER_WITHIN_MS).catch(() => undefined)) as T | undefined;
+  };
+  // One question spares a large batch one for each of its jobs.
+  if (ids.length > 1 && (await ask(() => keepsSteps(client))) !== true) return [];
+  return (await inBatches(ids, async (id) => (await ask(() => warningsOf(client, id))) ?? [])).flat();
+}
+
+async function keepsSteps(client: BrokerClient): Promise<boolean> {
+  const { steps } = (await inspect(client, 'stats')).data;
+  // A broker before 0.6.0 does not count them.
+  return steps === undefined || Object.values(steps.jobs).some((number) => number > 0);
+}
+
+async function warningsOf(client: BrokerClient, id: string): Promise<string[]> {
+  const steps = await readStepViews(client, id);
+  const warnings = staleWarnings(id, steps);
+  if (steps.every(hasSucceeded)) return warnings;
+  const { data: job } = await inspect(client, 'job', { id });
+  const names = (hasSucceeded(job) ? abandonedSteps(job, steps) : []).map(({ step_path: path = [] }) => stepName(path));
+  if (names.length === 0) return warnings;
+  const what = `${shortId(job)} is done without ${count(names.length, 'step')} that an earlier attempt left unfinished`;
+  // A new job alone would not help, because the script would find the same files.
+  const advice = `remove any incomplete files, then: reelhost rerun ${shortId(job)}`;
+  return [...warnings, `warning: ${what}: ${listed(names)}; ${advice}`];
+}
+
+/**
+ * The steps that had failed or were cut short before the last attempt of their script, which has not asked for them again.
+ * `make` does that when it finds half of a target. A failure that the script had gone past is left out.
+ */
+function abandonedSteps(job: JobView, steps: readonly JobView[]): JobView[] {
+  const byPath = new Map([job, ...steps].map((each) => [JSON.stringify(each.step_path ?? []), each]));
+  return steps.filter((step) => {
+    const script = byPath.get(JSON.stringify(step.step_path?.slice(0, -1)));
+    return !hasSucceeded(step) && step.passed !== true && (step.completed_at ?? 0) <= (script?.started_at ?? 0);
+  });
+}
