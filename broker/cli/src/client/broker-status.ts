@@ -4,7 +4,7 @@ import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/execut
 import type { RuntimeView, StatsView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { codeOf, connect, inspect } from './connection.js';
-import { type Activity, findEntries, inBatches, type JobEntry, readActivity } from './history.js';
+import { type Activity, findEntries, findHolder, inBatches, type JobEntry, readActivity } from './history.js';
 import { textOf } from './json-fields.js';
 
 /** A job that occupies an executor, also while it is being cancelled. */
@@ -124,7 +124,8 @@ export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_
 
 async function readSlotHolders(client: BrokerClient, stats: StatsView, reason: string): Promise<JobEntry[]> {
   const slots = stats.held_slots?.filter((slot) => slot.reason === reason) ?? [];
-  return (await inBatches(slots, ({ job_id }) => findEntries(client, job_id))).flat();
+  const find = reason === 'starting' ? findHolder : findEntries;
+  return (await inBatches(slots, ({ job_id }) => find(client, job_id))).flat();
 }
 
 /** A small part of {@link readBrokerStatus}, for callers that ask regularly. Never throws. */

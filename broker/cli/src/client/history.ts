@@ -245,12 +245,25 @@ export async function findEntries(client: Broker, id: string): Promise<JobEntry[
   const listed = all.filter((job) => wholeOf(job) === undefined);
   const found = listed.length > 0 ? listed : all;
   const ops = found.filter((job) => job.id.startsWith(id));
-  if (ops.length > 0) return ops.map((op) => entryOf([{ ...op, session_id: undefined, session: undefined }]));
+  if (ops.length > 0) return ops.map(entryOfOp);
   if (found.length > 0) return [entryOf(found)];
   // Only its session knows the gateway's id of a job.
   const sessions = await inspect(client, 'sessions', { id, limit: MOST_SESSIONS });
   const each = await inBatches(sessions.data, (session) => jobsOf(client, session.session_id));
   return each.filter((jobs) => jobs.length > 0).map(entryOf);
+}
+
+/** The entry of the job with this id, unless it is gone. An op of a gateway's job stands for that job. */
+export async function findHolder(client: Broker, id: string): Promise<JobEntry[]> {
+  const found = (await jobsOf(client, id)).filter((job) => job.id === id);
+  return found.map((job) => {
+    const entry = entryOf([job]);
+    return entry.from === 'gateway' ? entry : entryOfOp(job);
+  });
+}
+
+function entryOfOp(op: JobView): JobEntry {
+  return entryOf([{ ...op, session_id: undefined, session: undefined }]);
 }
 
 /** The entry of a session, with all its ops. */

@@ -39,9 +39,11 @@ export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
   }
   if (activity === null) return broker;
   const { running } = activity;
-  const starting = activity.starting.filter(
-    (job) => job.endedAt === null && !running.some(({ id }) => id === (job.root ?? job.id)),
+  // The root of an offered task's step is an op of the gateway's job.
+  const listed = new Set(
+    running.flatMap((job) => [job, ...(job.from === 'gateway' ? job.ops : [])]).map(({ id }) => id),
   );
+  const starting = activity.starting.filter((job) => job.endedAt === null && !listed.has(job.root ?? job.id));
   return { ...broker, activity: { ...activity, running: [...running, ...starting] } };
 }
 

@@ -13,6 +13,7 @@ export interface ActiveJob extends Pick<JobEntry, 'id' | 'from' | 'what' | 'name
 /** The broker's come first, the oldest first. */
 export function activeJobs({ broker, bridge, bencher }: HostStatus): ActiveJob[] {
   const running = broker.activity?.running ?? [];
+  const starting = broker.activity?.starting ?? [];
   const held = bridge.alive ? bridge.jobs : [];
   const jobs: ActiveJob[] = running.map((entry) => ({
     ...namesOf(held.find(({ jobId }) => jobId === entry.id)),
@@ -21,7 +22,9 @@ export function activeJobs({ broker, bridge, bencher }: HostStatus): ActiveJob[]
   }));
   for (const job of held) {
     if (job.ending || running.some(({ id }) => id === job.jobId)) continue;
-    jobs.push({ id: job.jobId, from: 'gateway', what: job.jobType, ...namesOf(job), phase: 'between two ops' });
+    const isStarting = starting.some(({ id }) => id === job.jobId);
+    const phase = isStarting ? 'waiting for its executor to start' : 'between two ops';
+    jobs.push({ id: job.jobId, from: 'gateway', what: job.jobType, ...namesOf(job), phase });
   }
   for (const { jobId, jobType, op, ending } of bencher.alive ? bencher.jobs : []) {
     if (!ending && op !== 'running') jobs.push({ id: jobId, from: 'bencher', what: jobType, phase: op ?? 'waiting' });
