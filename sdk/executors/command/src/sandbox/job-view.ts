@@ -9,7 +9,7 @@ import { TaskError } from '@reelhost/sdk';
 import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
 import type { Places } from '../fleet/delivery.js';
 import type { Layout, MountKind } from './layout.js';
-import { routeOf } from './route.js';
+import { type Route, routeOf } from './route.js';
 import type { MemoryFolder } from './task-view.js';
 
 /** Linux's flag for a descriptor that only names a file. */
@@ -41,9 +41,9 @@ export class JobView {
   async addInput(path: string, mayFollowLinks: () => Promise<boolean>): Promise<string> {
     const route = await routeOf(path);
     if (route === undefined) throw new TaskError('invalid_args', `${path} does not exist or cannot be reached`);
-    const isSwapped = route.links.length > 0 && !(await mayFollowLinks());
-    if (!isSwapped && !route.stats.isFile()) throw new TaskError('invalid_args', `${path} is not a regular file`);
-    if (isSwapped || !(await this.#pin(route.real, route.real, 'shown', true))) throw swapped(path, 'show it');
+    await checkLinks(path, route, mayFollowLinks, 'show it');
+    if (!route.stats.isFile()) throw new TaskError('invalid_args', `${path} is not a regular file`);
+    if (!(await this.#pin(route.real, route.real, 'shown', true))) throw swapped(path, 'show it');
     this.layout.lead(route);
     return route.real;
   }
@@ -57,8 +57,8 @@ export class JobView {
     const route = await routeOf(dirname(out));
     if (route === undefined || route.real === '/')
       throw new TaskError('invalid_args', `a sandbox cannot write to ${dirname(out)}; choose another folder for out`);
-    const isSwapped = (route.links.length > 0 && !(await mayFollowLinks())) || !isWithin(standIn, route.real);
-    this.#outFolder = isSwapped ? undefined : await openExactly(route.real, false);
+    await checkLinks(dirname(out), route, mayFollowLinks, 'write there');
+    this.#outFolder = isWithin(standIn, route.real) ? await openExactly(route.real, false) : undefined;
     if (this.#outFolder === undefined) throw swapped(dirname(out), 'write there');
     const there = this.layout.mountOf(route.real);
     if (there?.kind === 'shown' && there.path === route.real) await this.#showEntries(route.real, basename(out));
@@ -131,6 +131,19 @@ async function openExactly(real: string, mustBeFile: boolean): Promise<FileHandl
 
 function pathOf({ fd }: FileHandle): string {
   return `/proc/self/fd/${fd}`;
+}
+
+/** The owner's own link, in a watch's `--args` or in a step, cannot be told from one that a stranger has put there. */
+async function checkLinks(
+  path: string,
+  route: Route,
+  mayFollow: () => Promise<boolean>,
+  refused: string,
+): Promise<void> {
+  const [link] = route.links;
+  if (link === undefined || (await mayFollow())) return;
+  const advice = `; a watched job follows no link, so if the link ${link.path} is your own, write its target instead`;
+  throw swapped(path, refused + advice);
 }
 
 function swapped(path: string, refused: string): TaskError {
