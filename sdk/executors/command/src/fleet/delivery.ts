@@ -103,10 +103,12 @@ export class Delivery {
     for (const inner of inners) await flushFolder(to + inner);
   }
 
-  async discard(): Promise<void> {
-    await removeTree(this.#partial);
+  /** @param folder another path to the folder of `out`, from a caller that holds it open */
+  async discard(folder = this.#folder): Promise<void> {
+    const through = (path: string): string => folder + path.slice(this.#folder.length);
+    await removeTree(through(this.#partial));
     try {
-      rmdirSync(this.#hidden);
+      rmdirSync(through(this.#hidden));
     } catch {
       // It was never made, or another job uses it.
     }

@@ -108,6 +108,7 @@ echo >done/stray; echo >scratch; echo >"$1.bak"`;
     const options = { args: { file: gate, out: 'done/a' }, job: { progress } };
     const { error } = await desk.run(sh(script, '{file}', '{out}'), options);
     expect(error).toMatchObject({ code: 'output_blocked', message: expect.stringContaining('moved or removed') });
+    expect(filesIn(desk.path('work')).filter((name) => name.includes('.partial'))).toEqual([]);
   });
 
   test('of a failed job are dropped', async () => {

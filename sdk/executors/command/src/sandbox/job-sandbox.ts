@@ -140,8 +140,8 @@ export class JobSandbox {
 
   async close(): Promise<void> {
     this.#start.close();
+    await this.#delivery?.discard(this.#standIn?.to).catch(() => undefined);
     await this.#view.close();
-    await this.#delivery?.discard().catch(() => undefined);
   }
 
   async #commit(): Promise<string[]> {
