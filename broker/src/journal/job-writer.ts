@@ -44,7 +44,10 @@ export class JobWriter {
   write(job: Job): void {
     if (!job.stored) this.#writeNew(job);
     else if (job.state !== 'completed') this.#writeChange(job);
-    if (job.stored && (job.newPriority ?? job.cancelId ?? job.foreign ?? job.refusedStep ?? job.suspension) !== null)
+    if (
+      job.stored &&
+      (job.newPriority ?? job.cancelId ?? job.foreign ?? job.undeliveredStep ?? job.suspension) !== null
+    )
       this.sql('UPDATE jobs SET terms = ? WHERE seq = ?').run(termsText(job), job.seq);
     if (job.completedAt === null) return;
     const { seq, completedAt, resultBytes, failure } = job;

@@ -30,7 +30,7 @@ type StoredTerms = Pick<
     /** Absent before 0.5.0. */
     readonly submitter?: Submitter;
     readonly step?: StepTerms | undefined;
-    readonly refusedStep?: NonNullable<Job['refusedStep']> | undefined;
+    readonly undeliveredStep?: NonNullable<Job['undeliveredStep']> | undefined;
     readonly suspension?: NonNullable<Job['suspension']> | undefined;
   };
 
@@ -95,7 +95,7 @@ export const STATE_NUMBER: Readonly<Record<string, number>> = Object.fromEntries
 );
 
 export function termsText(job: Job): string | null {
-  const { definition, spentAttempts: spent, newPriority, foreign, suspension, origin, step, refusedStep } = job;
+  const { definition, spentAttempts: spent, newPriority, foreign, suspension, origin, step, undeliveredStep } = job;
   const { priority, after, runIf, needs, cwd, umask, hasTaskRetries, availabilityKey } = definition;
   const isPlain = priority === 0 && after.length === 0 && needs === null && cwd === null && umask === undefined;
   if (
@@ -104,7 +104,7 @@ export function termsText(job: Job): string | null {
     // A program's plain job is read back as such, and keeps the cheaper row.
     origin.submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
-    (newPriority ?? job.cancelId ?? foreign ?? suspension ?? step ?? refusedStep) === null &&
+    (newPriority ?? job.cancelId ?? foreign ?? suspension ?? step ?? undeliveredStep) === null &&
     Object.values(labelsOf(origin)).every((label) => label === undefined) &&
     (hasTaskRetries ?? availabilityKey) === undefined
   )
@@ -125,7 +125,7 @@ export function termsText(job: Job): string | null {
     suspension: suspension ?? undefined,
     ...origin,
     step: step ?? undefined,
-    refusedStep: refusedStep ?? undefined,
+    undeliveredStep: undeliveredStep ?? undefined,
   } satisfies StoredTerms);
 }
 
@@ -163,7 +163,7 @@ export function jobOf(row: JobRow): Job {
   job.foreign = foreign;
   job.suspension = suspension;
   job.step = step;
-  job.refusedStep = terms.refusedStep ?? null;
+  job.undeliveredStep = terms.undeliveredStep ?? null;
   job.hasSecrets = row.needsSecrets === 1;
   job.interruptions = row.interruptions;
   job.dueAt = endState === null ? row.dueAt : null;

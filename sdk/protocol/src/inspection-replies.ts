@@ -234,6 +234,7 @@ const job = object(
     failed_step: object({ id: text, step_path: list(text), failure: text }, { error_type: text }),
     passed: flag,
     stale_after: list(text),
+    refused: text,
   },
 );
 

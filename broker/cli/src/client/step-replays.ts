@@ -67,6 +67,16 @@ export function staleWarning({
   return `warning: step ${name} is replayed, but step ${quoted(stepName(earlier))} before it has run again; ${advice}`;
 }
 
+/** Undefined unless a job is done although a request for this step was refused. */
+function refusalWarning({ id, root = id, step_path: path = [], refused }: JobView): string | undefined {
+  if (refused === undefined) return undefined;
+  const name = quoted(stepName(path));
+  if (refused === 'duplicate')
+    return `warning: the job went on although a second step named ${name} was refused; give each step its own name`;
+  const advice = `if its earlier result is not enough, run all steps afresh: reelhost rerun ${shortId({ id: root })}`;
+  return `warning: the job went on although step ${name} was refused, because its arguments have changed; ${advice}`;
+}
+
 /** The warnings of all steps of a job. Without `isWhole`, a long list is shortened. */
 export async function readStaleWarnings(client: Broker, id: string, isWhole = false): Promise<string[]> {
   return staleWarnings(id, await readStepViews(client, id), isWhole);
@@ -74,7 +84,7 @@ export async function readStaleWarnings(client: Broker, id: string, isWhole = fa
 
 /** The same for steps that are already read. */
 export function staleWarnings(id: string, steps: readonly JobView[], isWhole = false): string[] {
-  const warnings = steps.flatMap((step) => staleWarning(step) ?? []);
+  const warnings = steps.flatMap((step) => refusalWarning(step) ?? staleWarning(step) ?? []);
   const rest = (left: number): string =>
     `warning: the same holds for ${count(left, 'other step')}; see: reelhost jobs ${shortId({ id })} --log`;
   return isWhole ? warnings : ends(warnings, KEPT_WARNINGS, rest);

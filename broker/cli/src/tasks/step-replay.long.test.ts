@@ -155,3 +155,9 @@ step check -- false || :`,
   const { code, err } = await user.run('submit', '--retries', '1', '--wait', '--', 'sh', '-c', script);
   expect([code, err]).toEqual([0, expect.stringContaining('left unfinished: "cut"')]);
 }, 240_000);
+
+it('lets a script go on after a refused step, and warns whoever waits', async () => {
+  const script = `step notify -- echo $$ 2>/dev/null || true; test -e notified || { touch notified; exit 1; }`;
+  const { code, err } = await user.run('submit', '--retries', '1', '--wait', '--', 'sh', '-ec', script);
+  expect([code, err]).toEqual([0, expect.stringMatching(/went on although step "notify" was refused.*reelhost rerun/)]);
+}, 240_000);

@@ -7,7 +7,7 @@ import { type EnqueueOptions, type JobState, partsQueue } from '@reelhost/protoc
 import type { AllLabels, DependencyView, ResourceUnits, Submitter } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
-import type { RefusedStep, StepLedger, StepTerms } from './step-record.js';
+import type { StepLedger, StepTerms, UndeliveredStep } from './step-record.js';
 import type { Suspension } from './suspension.js';
 import type { Timer } from './timers.js';
 
@@ -204,8 +204,8 @@ export class Job {
   stepCount: number | null = null;
   /** The records of those steps. Null until somebody asks, and after its end. */
   stepLedger: StepLedger | null = null;
-  /** The first step of its program that the broker has refused in one attempt. */
-  refusedStep: RefusedStep | null = null;
+  /** The first step of one attempt whose output has not reached its program. */
+  undeliveredStep: UndeliveredStep | null = null;
   isInLane = false;
   /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
   isClaiming = false;

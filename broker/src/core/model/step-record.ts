@@ -37,11 +37,14 @@ export interface StepCourse {
   readonly isPassed?: true | undefined;
   /** The path of a step that came before this one, and had run again when this one was last replayed. */
   readonly staleAfter?: string | undefined;
+  /** Why the latest request for its name was refused. */
+  readonly refused?: 'changed' | 'duplicate' | undefined;
   /** UTC ms of the latest request, if that came from a program that the parent runs. */
   readonly programAskedAt?: number | undefined;
 }
 
-export interface RefusedStep {
+/** A step whose output has not reached its script whole. */
+export interface UndeliveredStep {
   readonly askedIn: string;
   /** Names the step, and gives the reason. */
   readonly text: string;

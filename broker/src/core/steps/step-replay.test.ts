@@ -188,19 +188,23 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     expect([h.job(h.id).error?.type, h.job(id).state]).toEqual([type, 'completed']);
   });
 
-  it('fails a script that goes on after a refused step, but not its next attempt', () => {
+  it('marks a refused step once its script has succeeded without it', () => {
     const h = new Script(restarts);
+    const [a, b, c] = ['a', 'b', 'c'].map((name) => h.begin(name).id);
+    for (const id of [a, b, c]) h.end(id);
+    expect(h.begin('c').id).toBeUndefined();
+    h.again('crash');
     h.step('a');
-    expect(h.begin('a').id).toBeUndefined();
+    h.step('c');
+    expect([h.begin('a').id, h.begin('b', { other: true }).id]).toEqual([undefined, undefined]);
+    expect(h.job(b).refused).toBeUndefined();
     h.end(h.id);
-    expect(h.job(h.id).error).toMatchObject({
-      type: 'step_unfinished',
-      message: expect.stringContaining('already used'),
-    });
-    h.ask('retry', { job_id: h.id });
-    expect(h.started()).toEqual([h.id]);
-    h.finish(h.id);
-    expect(h.job(h.id).state).toBe('completed');
+    expect([h.job(h.id).state, ...[a, b, c].map((id) => h.job(id).refused)]).toEqual([
+      'completed',
+      'duplicate',
+      'changed',
+      undefined,
+    ]);
   });
 
   it.each([

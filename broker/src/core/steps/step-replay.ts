@@ -21,10 +21,16 @@ export function newRun(ledger: StepLedger, earlier: StepRecord | undefined): Ste
 
 /** Records a request that gets the job of an earlier attempt. */
 export function recordReplay(core: Core, ledger: StepLedger, record: StepRecord, job: Job): void {
-  const course = { ...record.course, asked: ++ledger.requests, staleAfter: lastRepeatedBefore(ledger, record)?.path };
+  const staleAfter = lastRepeatedBefore(ledger, record)?.path;
+  const course = { ...record.course, asked: ++ledger.requests, staleAfter, refused: undefined };
   const replayed = { ...record, course };
   recordStep(core, replayed);
   if (!hasFailed(job)) passFailures(core, ledger, replayed);
+}
+
+/** Records a refused request, because a script without `set -e` goes on as if the step had run. */
+export function recordRefusal(core: Core, record: StepRecord, refused: StepCourse['refused']): void {
+  recordStep(core, { ...record, course: { ...record.course, refused } });
 }
 
 /** Among the steps that had ended before this one ran, and have run again since: the one that ended last. */

@@ -14,7 +14,7 @@ import type { Peer } from '../model/peer.js';
 import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import { type Core, log } from '../state.js';
 import { countSteps, ledgerOf, linkStep, recordStep } from './step-records.js';
-import { isReplayable, newRun, recordReplay } from './step-replay.js';
+import { isReplayable, newRun, recordRefusal, recordReplay } from './step-replay.js';
 
 /** A step that needs a new job. */
 export interface NewStep {
@@ -37,17 +37,6 @@ function refusal(reason: string, text: string): Refusal {
 export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string): StepAnswer {
   const execution = runningParent(core, peer, request, request.options.parent ?? '');
   if ('reason' in execution) return execution;
-  const answer = answerWithin(core, peer, execution, request, id);
-  const { job, executionId: askedIn } = execution;
-  // A handler gets an exception, but a script without `set -e` goes on as if the step had run.
-  if (answer.kind === 'refused' && peer.withinJob === job.id && job.refusedStep?.askedIn !== askedIn) {
-    job.refusedStep = { askedIn, text: `step "${request.options.step}" was refused: ${answer.text}` };
-    core.records.jobs.add(job);
-  }
-  return answer;
-}
-
-function answerWithin(core: Core, peer: Peer, execution: Execution, request: Enqueue, id: string): StepAnswer {
   const { parent: parentId = '', step: name = '', fingerprint } = request.options;
   const { root = parentId, path: outer = [] } = execution.job.step ?? {};
   const path = [...outer, name];
@@ -62,6 +51,7 @@ function answerWithin(core: Core, peer: Peer, execution: Execution, request: Enq
     return limitFault(core, terms) ?? { ...anew, old: null };
   if (earlier.askedIn === record.askedIn) {
     if (earlier.askedAs === id) return { kind: 'known', job: old };
+    recordRefusal(core, earlier, 'duplicate');
     return refusal('duplicate', `this attempt has already used ${stepTitle(terms)}; give each step its own name`);
   }
   // The job of an earlier attempt has ended with that attempt.
@@ -74,6 +64,7 @@ function answerWithin(core: Core, peer: Peer, execution: Execution, request: Enq
     if (hasFailed(old)) return { ...anew, old };
     // `watch --retry` reads this event, so it must pass every `log_level`.
     log(core, 'error', 'step.changed', { jobId: root, step: record.path });
+    recordRefusal(core, earlier, 'changed');
     return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
   }
   recordReplay(core, ledger, { ...record, job: old.id, course: { ...earlier.course, programAskedAt } }, old);

@@ -2,7 +2,8 @@
 import { BROKER_FAILURES, type WaitingView } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import { jobMembers, rawJobMember } from '../jobs/job-view.js';
-import { isFinal, type Job } from '../model/job.js';
+import { findJob } from '../lookup.js';
+import { hasFailed, isFinal, type Job } from '../model/job.js';
 import { pathOfKey } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { findStep, openSteps } from './step-records.js';
@@ -27,11 +28,20 @@ export function stepMembers(core: Core, job: Job, waitOf: (step: Job) => Waiting
 }
 
 /** What the record of a finished step says about its replays. */
-function replayMembers(core: Core, { id, state, step }: Job): Pick<JobView, 'passed' | 'stale_after'> {
+function replayMembers(core: Core, { id, state, step }: Job): Pick<JobView, 'passed' | 'stale_after' | 'refused'> {
   const record = step !== null && isFinal(state) ? findStep(core, step.root, step.path) : null;
   if (record?.job !== id) return {};
-  const { isPassed, staleAfter } = record.course;
-  return { ...(isPassed && { passed: true }), ...(staleAfter !== undefined && { stale_after: pathOfKey(staleAfter) }) };
+  const { isPassed, staleAfter, refused } = record.course;
+  return {
+    ...(isPassed && { passed: true }),
+    ...(staleAfter !== undefined && { stale_after: pathOfKey(staleAfter) }),
+    ...(refused !== undefined && isDone(core, step?.parent ?? '') && { refused }),
+  };
+}
+
+function isDone(core: Core, id: string): boolean {
+  const job = findJob(core, id);
+  return job !== null && job !== 'expired' && isFinal(job.state) && !hasFailed(job);
 }
 
 /** The step that failed last in a failed job's last attempt, or the innermost failed one inside it. */

@@ -17,21 +17,24 @@ export function whyUnfinished(core: Core, execution: Execution, report: Succeede
   if (step !== undefined) return `it ended before its ${stepTitle(step)} did; let it wait for all its steps`;
   const cut = cutOffWork(execution, report);
   if (cut !== undefined) return `it ended before the command of ${cut} did; let it wait for that command`;
-  const { refusedStep } = execution.job;
-  return refusedStep?.askedIn === execution.executionId ? `it went on although ${refusedStep.text}` : undefined;
+  const { undeliveredStep } = execution.job;
+  return undeliveredStep?.askedIn === execution.executionId ? `it went on although ${undeliveredStep.text}` : undefined;
 }
 
 /**
  * Records that the client of a script could not give it the output of `step`. A script without `pipefail` would not
- * notice, so its attempt ends as after a refused step.
+ * notice, so its attempt cannot succeed.
  */
 export function noteUndelivered(core: Core, peer: Peer, { step }: Job): void {
   const execution = scriptOf(core, peer);
   if (step === null || execution === undefined) return;
   const { job, executionId: askedIn } = execution;
   // A replayed step can be the child of an earlier job of the same script, so only the roots are compared.
-  if (step.root !== (job.step?.root ?? job.id) || job.refusedStep?.askedIn === askedIn) return;
-  job.refusedStep = { askedIn, text: `it did not get the whole output of its ${stepTitle(step)}; its log says why` };
+  if (step.root !== (job.step?.root ?? job.id) || job.undeliveredStep?.askedIn === askedIn) return;
+  job.undeliveredStep = {
+    askedIn,
+    text: `it did not get the whole output of its ${stepTitle(step)}; its log says why`,
+  };
   core.records.jobs.add(job);
 }
 
