@@ -46,18 +46,6 @@ describe('setup', () => {
     expect(reelhost('up', '--check')).toMatchObject({ code: 0, out: expect.stringContaining('executor ffmpeg') });
   });
 
-  it.each([
-    ['', true],
-    ['idle_stop_sec = 0\n', false],
-  ])('names the key that standby needs only if the configuration lacks it: %j', (top, isNamed) => {
-    mkdirSync(fileOf(''), { recursive: true, mode: 0o700 });
-    const own = `${top}[[task]]\nname = "ocr"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\n`;
-    writeFileSync(fileOf('config.toml'), own);
-    const { code, err } = reelhost('setup', GATEWAY, '--device-id', 'd');
-    expect({ code, isNamed: err.includes('"idle_stop_sec = 60"') }).toEqual({ code: 0, isNamed });
-    expect(textOf('config.toml').startsWith(own)).toBe(true);
-  });
-
   it('shows the key that the gateway needs when nobody names the device', () => {
     const { code, out } = reelhost('setup', GATEWAY, '--json');
     expect({ code, isWritten: existsSync(fileOf('config.toml')) }).toEqual({ code: 77, isWritten: false });

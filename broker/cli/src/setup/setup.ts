@@ -7,7 +7,7 @@ import type { CheckResult } from '@reelhost/daemon/host-check';
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { readConfig } from '../config/config.js';
 import { checkExecutors } from '../config/handover.js';
-import { IDLE_STOP_SEC, LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
+import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
 import { printResults } from '../doctor/doctor.js';
 import { checkBroker, checkPlatform } from '../doctor/host-checks.js';
@@ -121,12 +121,6 @@ export async function tellComputer(
   const kept = isKept ? await readConfig(places) : undefined;
   const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');
   const offered = kept === undefined ? [] : offersOf(kept).map(({ task }) => task);
-  if (kept !== undefined && kept.bridge === undefined && kept.idle_stop_sec === undefined) {
-    const line = `idle_stop_sec = ${IDLE_STOP_SEC}`;
-    remark(
-      `note: idle executors will keep running. To save their memory, put "${line}" at the top of ${places.config}`,
-    );
-  }
   if (!runsFfmpeg && offered.length === 0) {
     remark(`warning: ${places.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
     remark('To take them, append these lines to it, and run "reelhost reload" if the host is running:');

@@ -14,7 +14,9 @@ it.each([
   ['no gateway', IDLE, ['ffmpeg', 'remotion']],
   ['a [bridge] as 0.6.0 wrote it', IDLE + BRIDGE, []],
   ['standby under [bridge]', `${IDLE}${BRIDGE}standby = true\n`, ['ffmpeg']],
-  ['standby without idle_stop_sec', `${BRIDGE}standby = true\n`, []],
+  ['standby without idle_stop_sec', `${BRIDGE}standby = true\n`, ['ffmpeg']],
+  ['standby and idle_stop_sec = 0', `idle_stop_sec = 0\n${BRIDGE}standby = true\n`, []],
+  ['neither key', '', []],
   ['standby and Bencher', `${IDLE}${BRIDGE}standby = true\n${BENCHER}`, []],
 ])('with %s', (_, text, expected) => {
   const config = checkConfig(text + EXECUTORS, places);
