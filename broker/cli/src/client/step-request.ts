@@ -1,6 +1,6 @@
 /** What `submit --step` and `run --step` share. Outside a job a step is an ordinary job that the command waits for. */
 
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
@@ -75,6 +75,30 @@ export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'pare
   if (parent === undefined) return {};
   const text = JSON.stringify([name, work]);
   return { parent, step: name, fingerprint: createHash('sha256').update(text).digest('hex') };
+}
+
+/**
+ * Tells the broker that a script does not get a step's output, because a script that ignores this command's exit code
+ * must not be done. A step that has not become a job gets an id that no job has. The broker takes note, and then refuses.
+ */
+export async function reportUndelivered(
+  client: BrokerClient,
+  { parent }: Step,
+  jobId = randomBytes(16).toString('hex'),
+): Promise<void> {
+  if (parent !== undefined) await client.cancel(jobId, { undelivered: true }).catch(() => undefined);
+}
+
+/** Reports a step as undelivered if its command ends with `error` because the host could not store it. */
+export async function reportIfUnstored(client: BrokerClient, step: Step | undefined, error: unknown): Promise<void> {
+  if (step !== undefined && isStorageFault(error)) await reportUndelivered(client, step);
+}
+
+/** The disk is full, or the broker cannot write its journal. */
+function isStorageFault(error: unknown): boolean {
+  if (error instanceof BrokerError) return error.code === 'disk_full' || error.details.reason === 'journal_error';
+  if (error instanceof CommandError) return isStorageFault(error.cause);
+  return ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException | undefined)?.code ?? '');
 }
 
 /** Turns the broker's refusal of a step into the end of a command; any other error stays as it is. */

@@ -21,6 +21,7 @@ import {
   asStepError,
   endingWithSignal,
   openJobHost,
+  reportIfUnstored,
   startAfresh,
   stepFailure,
   stepOf,
@@ -209,6 +210,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       ExitCode.unexpected
     );
   } catch (error) {
+    await reportIfUnstored(client, step, error);
     throw asCommandError(await asStepError(client, step, { ...command, task: LOCAL_RUN_TASK }, error));
   } finally {
     releaseHost();

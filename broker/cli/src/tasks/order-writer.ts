@@ -201,7 +201,7 @@ class OrderWriter {
       if (size > room && (await settleDisk(this.stateDir))) room = size - chunk.length + roomNow();
       if (size > room) {
         const message = `--stdin is copied to ${this.stateDir}, which has room for only ${formatBytes(room)}`;
-        throw new CommandError(ExitCode.unhealthy, message);
+        throw new CommandError(ExitCode.unhealthy, message, { cause: { code: 'ENOSPC' } });
       }
       await cache.makeRoom(this.reserveBytes, chunk.length);
       yield chunk;

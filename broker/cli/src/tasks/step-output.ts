@@ -18,7 +18,7 @@ import {
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connection.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
-import { type Step, startAfresh } from '../client/step-request.js';
+import { reportUndelivered, type Step, startAfresh } from '../client/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { gapText } from '../logs/job-output.js';
 import { remark } from '../terminal/terminal.js';
@@ -94,12 +94,19 @@ export class StepOutput {
     const isFailureReplayed = this.isRecorded && outcome.state !== 'completed';
     if (stdout === undefined) {
       if (isFailureReplayed && this.#hasMetGap) throw await this.#failureNotWhole();
+      // Only the executor gives this type. A program that meets a full disk has an exit code.
+      if (outcome.state !== 'completed' && outcome.error.type === 'disk_full')
+        await reportUndelivered(this.client, this.step, this.handle.jobId);
       return;
     }
     if (this.#run === 0 && stdout.hasStderr) this.#note(`the standard error of step "${this.step.name}" is not kept`);
     const delivery = await this.#printRest(stdout);
     if (isFailureReplayed && delivery !== 'whole') throw await this.#failureNotWhole();
-    if (outcome.state !== 'completed') return;
+    if (outcome.state !== 'completed') {
+      if (delivery !== 'lost' || stdout.loss === undefined) return;
+      this.#note(`a part of the output of step "${this.step.name}" is lost: ${stdout.loss}`);
+      return await reportUndelivered(this.client, this.step, this.handle.jobId);
+    }
     if (delivery === 'differs')
       throw await this.#undelivered(
         'ran again with other output after a part was passed on; for its last output, retry the script',
@@ -235,11 +242,8 @@ export class StepOutput {
     return this.#undelivered('has failed before, and its output is no longer whole; a retry runs it again');
   }
 
-  /** Tells the broker first, because a script that ignores this command's exit code must not be done. */
   async #undelivered(what: string): Promise<CommandError> {
-    // The broker takes note, and then refuses to cancel a step that has ended.
-    if (this.step.parent !== undefined)
-      await this.client.cancel(this.handle.jobId, { undelivered: true }).catch(() => undefined);
+    await reportUndelivered(this.client, this.step, this.handle.jobId);
     return this.#error(what);
   }
 

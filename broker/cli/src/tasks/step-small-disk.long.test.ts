@@ -35,6 +35,7 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     mkdirSync(state);
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64m,mode=700', 'tmpfs', state]);
     user.write('dump', DUMP);
+    user.write('empty', '');
   });
   afterAll(async () => {
     await user.run('stop', '--now', '--wait');
@@ -67,6 +68,22 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     await user.ok('submit', '--wait', 'script', 'script');
     const { out } = await user.spawn('sh', '-c', 'sh dump | cksum; seq 2000000 | cksum').ended;
     expect(read('full') + read('beside')).toBe(out);
+  });
+
+  const FILL = 'cat /dev/zero > home/state/fill';
+  const STEP = 'reelhost submit --no-outputs --step b';
+  it.each([
+    ['cannot be submitted', `${FILL}; ${STEP} -- seq 100000`],
+    ['has no room for its input', `${FILL}; truncate -s -1M home/state/fill; seq 100000 | ${STEP} --stdin - -- cat`],
+    ['is a run of ffmpeg', `${FILL}; reelhost run --step b -- -f lavfi -i sine=d=1 -f null -`],
+    ['fills the disk itself', `${STEP} -- sh -c '${FILL}; seq 1000000'`],
+    ['fills the disk and exits with 1', `${STEP} -- sh -c '${FILL}; seq 1000000; exit 1'`],
+  ])('a script without pipefail fails if its step %s', async (_, line) => {
+    user.write('script', `exec 2> log; ${line} | gzip > b.gz; rm home/state/fill`);
+    const { code, err } = await user.run('submit', '--wait', 'script', 'script');
+    expect([code, err], read('log')).toEqual([1, expect.stringContaining('step_unfinished')]);
+    // The broker needs a few seconds to find that the disk has room again.
+    await expect.poll(async () => (await user.run('submit', '--wait', 'script', 'empty')).code, PATIENT).toBe(0);
   });
 
   it('the output of a step whose reader was killed is freed too', async () => {

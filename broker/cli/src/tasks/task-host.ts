@@ -9,7 +9,7 @@ import { inspect, isEarlierRelease, requireStateDir } from '../client/connection
 import { fieldsOf, listOf } from '../client/json-fields.js';
 import { type HostChoice, keepHost, openHost } from '../client/local-host.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/status-file.js';
-import { openJobHost, stepOf } from '../client/step-request.js';
+import { openJobHost, reportIfUnstored, stepOf } from '../client/step-request.js';
 import { hasChanged } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { hostPaths } from '../config/paths.js';
@@ -104,6 +104,7 @@ export async function withTaskHostOnDemand<T>(
   try {
     return await use(open, () => release?.());
   } catch (error) {
+    if (client !== undefined) await reportIfUnstored(client, stepOf(options), error);
     throw asCommandError(error);
   } finally {
     release?.();

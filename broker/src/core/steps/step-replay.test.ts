@@ -188,6 +188,17 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     expect([h.job(h.id).error?.type, h.job(id).state]).toEqual([type, 'completed']);
   });
 
+  it.each([
+    [{ undelivered: true }, 'step_unfinished'],
+    [{}, undefined],
+  ])('judges a script that has cancelled an unknown job with %j', (fields, type) => {
+    const h = new Script(restarts);
+    h.request(h.client({ within_job: h.id }), 'cancel', { job_id: 'f'.repeat(32), ...fields });
+    h.step('b');
+    h.end(h.id);
+    expect(h.job(h.id).error?.type).toBe(type);
+  });
+
   it('marks a refused step once its script has succeeded without it', () => {
     const h = new Script(restarts);
     const [a, b, c] = ['a', 'b', 'c'].map((name) => h.begin(name).id);

@@ -22,19 +22,21 @@ export function whyUnfinished(core: Core, execution: Execution, report: Succeede
 }
 
 /**
- * Records that the client of a script could not give it the output of `step`. A script without `pipefail` would not
- * notice, so its attempt cannot succeed.
+ * Records that the client of a script could not give it the output of a step. A script without `pipefail` would not
+ * notice, so its attempt cannot succeed. `named` is null for a step that has not become a job.
  */
-export function noteUndelivered(core: Core, peer: Peer, { step }: Job): void {
+export function noteUndelivered(core: Core, peer: Peer, named: Job | null): void {
   const execution = scriptOf(core, peer);
-  if (step === null || execution === undefined) return;
+  if (execution === undefined) return;
   const { job, executionId: askedIn } = execution;
+  const step = named?.step;
   // A replayed step can be the child of an earlier job of the same script, so only the roots are compared.
-  if (step.root !== (job.step?.root ?? job.id) || job.undeliveredStep?.askedIn === askedIn) return;
-  job.undeliveredStep = {
-    askedIn,
-    text: `it did not get the whole output of its ${stepTitle(step)}; its log says why`,
-  };
+  if (named !== null && step?.root !== (job.step?.root ?? job.id)) return;
+  if (job.undeliveredStep?.askedIn === askedIn) return;
+  const what = step
+    ? `it did not get the whole output of its ${stepTitle(step)}`
+    : 'the host could not store one of its steps';
+  job.undeliveredStep = { askedIn, text: `${what}; its log says why` };
   core.records.jobs.add(job);
 }
 
