@@ -73,6 +73,10 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
     case 'jobs':
     case 'steps':
       return answer(core, peer, request, ...jobsPage(core, request));
+    case 'with_steps': {
+      const ids = (request.job_ids ?? []).filter((id) => core.archive.countSteps(id) > 0);
+      return answer(core, peer, request, JSON.stringify(ids), null);
+    }
     case 'session': {
       const session = findSession(core, request.id ?? '');
       if (session === null)

@@ -190,6 +190,15 @@ describe('one job', () => {
     expect(h.ask('set_priority', { job_id: step, priority: 1 }).error).toMatchObject({ reason: 'step' });
   });
 
+  it('is found among other jobs once it has a step', () => {
+    const { h, script } = running();
+    const among = (...ids) => h.ask('inspect', { what: 'with_steps', job_ids: ids });
+    expect(among(script).data).toEqual([]);
+    const step = h.step(script, 'a');
+    expect(among('f'.repeat(32), step, script).data).toEqual([script]);
+    expect(() => among('short')).toThrow(/job_ids must be/);
+  });
+
   it('keeps its steps and their output as long as itself', () => {
     const { h, script } = running();
     const step = h.step(script, 'a');

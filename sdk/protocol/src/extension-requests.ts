@@ -238,6 +238,12 @@ function readInspect(envelope: Envelope): RequestResult {
     }
     request.tasks = tasks;
   }
+  const jobIds = envelope.value('job_ids') ?? null;
+  if (jobIds !== null) {
+    if (!Array.isArray(jobIds) || jobIds.length > MAX_WATCHED_JOBS || !jobIds.every(isJobId))
+      return refuse('invalid_inspect', `job_ids must be an array of at most ${MAX_WATCHED_JOBS} job ids`);
+    request.job_ids = jobIds;
+  }
   const topLevel = envelope.value('top_level') ?? false;
   if (typeof topLevel !== 'boolean') return refuse('invalid_inspect', 'top_level must be a boolean');
   if (topLevel) request.top_level = true;

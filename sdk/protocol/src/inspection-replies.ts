@@ -260,6 +260,7 @@ export const INSPECT_READERS = {
   sessions: list(object({ session_id: text })),
   tasks: list(text),
   steps: list(job),
+  with_steps: list(text),
 };
 
 export type InspectReplies = Members<typeof INSPECT_READERS>;

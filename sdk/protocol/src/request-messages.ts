@@ -215,6 +215,7 @@ export const INSPECTABLE = [
   'resources',
   'tasks',
   'steps',
+  'with_steps',
 ] as const;
 /** A thing that `inspect` can show. */
 export type Inspectable = (typeof INSPECTABLE)[number];
@@ -228,6 +229,8 @@ export interface Inspect extends Base<'inspect'> {
   readonly state?: string;
   /** Only jobs of these tasks. */
   readonly tasks?: readonly string[];
+  /** The jobs that `with_steps` chooses from. */
+  readonly job_ids?: readonly string[];
   /** Leaves out steps and other parts of jobs. */
   readonly top_level?: boolean;
 }

@@ -81,6 +81,8 @@ export interface InspectQuery {
   readonly tasks?: readonly string[] | undefined;
   /** Leaves out steps and other parts of jobs. A broker before 0.5.0 lists all. */
   readonly topLevel?: boolean | undefined;
+  /** The jobs that `with_steps` chooses from. A broker before 0.7.0 refuses that question. */
+  readonly jobIds?: readonly string[] | undefined;
 }
 
 /** A session to open. */
@@ -368,8 +370,9 @@ export class BrokerClient implements ConnectionOwner {
     what: Inspectable,
     query: InspectQuery = {},
   ): Promise<{ readonly data: JsonValue; readonly nextCursor: string | null }> {
-    const { id, limit, cursor, state, tasks, topLevel } = query;
-    const reply = await this.#extended('inspect', { what, id, limit, cursor, state, tasks, top_level: topLevel });
+    const { id, limit, cursor, state, tasks, topLevel, jobIds } = query;
+    const fields = { what, id, limit, cursor, state, tasks, top_level: topLevel, job_ids: jobIds };
+    const reply = await this.#extended('inspect', fields);
     const next = reply.value('next_cursor');
     return { data: reply.value('data') ?? null, nextCursor: typeof next === 'string' ? next : null };
   }

@@ -1,8 +1,9 @@
 /** What somebody who waits for a job must hear about its steps. A script may hide its own standard error. */
+import { MAX_WATCHED_JOBS } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { count } from '../terminal/amounts.js';
-import { inspect } from './connection.js';
+import { codeOf, inspect } from './connection.js';
 import { inBatches } from './history.js';
 import { shortId } from './job-ids.js';
 import { stepName } from './job-names.js';
@@ -19,15 +20,22 @@ export async function readStepWarnings(client: BrokerClient, ids: readonly strin
     if (!client.isConnected) return undefined;
     return (await untilEnd(question(), undefined, ANSWER_WITHIN_MS).catch(() => undefined)) as T | undefined;
   };
-  // One question spares a large batch one for each of its jobs.
-  if (ids.length > 1 && (await ask(() => keepsSteps(client))) !== true) return [];
-  return (await inBatches(ids, async (id) => (await ask(() => warningsOf(client, id))) ?? [])).flat();
+  const scripts = (await ask(() => withSteps(client, ids))) ?? [];
+  return (await inBatches(scripts, async (id) => (await ask(() => warningsOf(client, id))) ?? [])).flat();
 }
 
-async function keepsSteps(client: BrokerClient): Promise<boolean> {
-  const { steps } = (await inspect(client, 'stats')).data;
-  // A broker before 0.6.0 does not count them.
-  return steps === undefined || Object.values(steps.jobs).some((number) => number > 0);
+/** A few questions spare a large batch one for each of its jobs. */
+async function withSteps(client: BrokerClient, ids: readonly string[]): Promise<readonly string[]> {
+  const found: string[] = [];
+  try {
+    for (let at = 0; at < ids.length; at += MAX_WATCHED_JOBS)
+      found.push(...(await inspect(client, 'with_steps', { jobIds: ids.slice(at, at + MAX_WATCHED_JOBS) })).data);
+  } catch (error) {
+    // A broker before 0.7.0 does not know the question, so any job may have steps.
+    if (codeOf(error) === 'invalid_inspect') return ids;
+    throw error;
+  }
+  return found;
 }
 
 async function warningsOf(client: BrokerClient, id: string): Promise<string[]> {
