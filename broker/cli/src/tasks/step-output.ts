@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
 import {
   freeUnreplayable,
+  isUnreplayable,
   type OutputPart,
   OutputReader,
   type OutputStream,
@@ -53,7 +54,8 @@ export class StepOutput {
   /** Another run has begun after something was printed. */
   #isMixed = false;
   #isInLine = false;
-  #hasMetGap = false;
+  /** A gap has ended the passing on of standard output. */
+  #isCutOff = false;
 
   constructor(
     private readonly client: BrokerClient,
@@ -93,7 +95,7 @@ export class StepOutput {
     const stdout = stdoutOf(outcome);
     const isFailureReplayed = this.isRecorded && outcome.state !== 'completed';
     if (stdout === undefined) {
-      if (isFailureReplayed && this.#hasMetGap) throw await this.#failureNotWhole();
+      if (isFailureReplayed && this.#isCutOff) throw await this.#failureNotWhole();
       // Only the executor gives this type. A program that meets a full disk has an exit code.
       if (outcome.state !== 'completed' && outcome.error.type === 'disk_full')
         await reportUndelivered(this.client, this.step, this.handle.jobId);
@@ -162,12 +164,18 @@ export class StepOutput {
       this.#run = part.run;
       this.#isMixed ||= this.#printedBytes > 0;
     } else if (part.kind === 'gap') {
-      this.#hasMetGap = true;
       this.#note(gapText(part, this.step.parent !== undefined));
-      if (this.#passed === 'all') this.#passed = undefined;
+      if (this.#passed !== 'all' || (this.isRecorded && this.#isInStderrOnly(part))) return;
+      this.#passed = undefined;
+      this.#isCutOff = true;
     } else if (part.stream === 'stderr' || (!this.#isMixed && [this.#run, 'all'].includes(this.#passed ?? ''))) {
       await this.#write(part.stream, part.bytes);
     }
+  }
+
+  /** For a job that has ended. Where standard output is lost, the job is marked, or the gap has no size. */
+  #isInStderrOnly({ bytes }: { readonly bytes?: number }): boolean {
+    return bytes !== undefined && !isUnreplayable(this.#folder, this.handle.jobId);
   }
 
   /** Prints nothing unless the last run's output is kept whole, and begins with what was printed. */

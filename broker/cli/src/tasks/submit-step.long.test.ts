@@ -149,6 +149,22 @@ describe('a step', { timeout: 240_000 }, () => {
     expect([(await again(id)).result?.exitCode, read('patch')]).toEqual([0, 'new\n']);
   });
 
+  it.each([
+    ['error', '>&2', undefined],
+    ['output', '', 'step_unfinished'],
+  ])('replays a stopped step whose standard %s was too large to keep', async (name, redirect, error) => {
+    const id = await queue(`
+      reelhost submit --no-outputs --step noisy -- sh -c 'head -c 9000000 /dev/zero ${redirect}; echo last; touch ${name}.up; sleep 600' > ${name}.got 2>/dev/null &
+      if test -e ${name}.go; then wait; else ${gate(`${name}.up`)}; kill $!; wait; fi
+      step fallback -- true
+      touch ${name}.passed; ${gate(`${name}.go`)}`);
+    await appears(`${name}.passed`);
+    await user.ok('cancel', id);
+    user.write(`${name}.go`);
+    const ended = await again(id);
+    expect([ended.error?.type, read(`${name}.got`) === 'last\n']).toEqual([error, error === undefined]);
+  });
+
   it('warns of input that its command does not get, and leaves it to the script', async () => {
     const id = await queue(`
       seq 2 | while read n; do step "loop $n" -- sh -c "cat; echo $n"; done
