@@ -65,7 +65,8 @@ export function readLeftovers(envelope: Envelope): LeftoverPeriod[] | undefined 
   const value = envelope.value('leftovers');
   if (!Array.isArray(value)) return undefined;
   return value.slice(-MAX_LEFTOVER_PERIODS).flatMap((entry) => {
-    const { since, until, killed } = (entry ?? {}) as JsonObject;
-    return typeof since === 'number' && typeof until === 'number' ? [{ since, until, killed: killed === true }] : [];
+    const { since, until, killed, signalled } = (entry ?? {}) as JsonObject;
+    if (typeof since !== 'number' || typeof until !== 'number') return [];
+    return [{ since, until, killed: killed === true, ...(typeof signalled === 'number' && { signalled }) }];
   });
 }

@@ -180,6 +180,8 @@ export interface LeftoverPeriod {
   readonly until: number;
   /** The executor has ended some of them. */
   readonly killed: boolean;
+  /** When it began to end them. Without it, that may have been at any time of the period. */
+  readonly signalled?: number;
 }
 
 /** Reports that a job failed. */

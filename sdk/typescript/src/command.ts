@@ -110,7 +110,14 @@ export async function runCommand(
     const [code, ended] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
     const since = Date.now();
     const killed = await ending.finish();
-    if (ending.hadLeftovers) noteLeftovers?.({ since, until: Date.now(), killed: killed.length > 0 });
+    const { hadLeftovers, signalled } = ending;
+    if (hadLeftovers)
+      noteLeftovers?.({
+        since,
+        until: Date.now(),
+        killed: killed.length > 0,
+        ...(signalled !== undefined && { signalled }),
+      });
     const isRead = await withinDrain(closed);
     signal.throwIfAborted();
     if (killed.length > 0) {
@@ -136,6 +143,8 @@ export async function runCommand(
 /** Ends a tree: one SIGTERM, and SIGKILL later. */
 class Ending {
   hadLeftovers = false;
+  /** The time of the first signal, in UTC ms. */
+  signalled: number | undefined;
   readonly #tree: ProcessTree;
   readonly #killAfterMs: () => number;
   #phase: 'running' | 'terminated' | 'killed' = 'running';
@@ -151,6 +160,7 @@ class Ending {
   terminate(): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'terminated';
+    this.signalled = Date.now();
     this.#tree.send('SIGTERM');
     this.#timer = setTimeout(() => this.#kill(), this.#killAfterMs());
   }

@@ -258,6 +258,21 @@ it.each([
   expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([error ? 'discarded' : 'completed', error]);
 });
 
+it.each([
+  [1, undefined],
+  [0, 'step_unfinished'],
+])('ends a script whose leftovers are signalled %i ms after a cancel of its own job', (later, error) => {
+  const h = new Script();
+  const id = h.submit('work', LONG);
+  const since = h.wall;
+  h.pass(100);
+  const signalled = h.wall + later;
+  h.request(h.client({ within_job: h.id }), 'cancel', { job_id: id, wait_ms: 0 });
+  h.pass(100);
+  h.end(h.id, 'succeeded', { leftovers: [{ since, until: h.wall, killed: true, signalled }] });
+  expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([error ? 'discarded' : 'completed', error]);
+});
+
 it("does not blame a program's leftovers for a later step, or for one of the handler itself", () => {
   const h = new Script();
   const since = h.wall;

@@ -59,11 +59,13 @@ function scriptOf(core: Core, peer: Peer): Execution | undefined {
   return !peer.isForeign || isServedByOther ? execution : undefined;
 }
 
-/** The work whose command was among the leftovers that the executor has ended. */
+/** The work whose command was among the leftovers that the executor has ended. An earlier cancel is the script's own. */
 function cutOffWork({ lastCancel }: Execution, { leftovers = [] }: Succeeded): string | undefined {
   if (lastCancel === null) return undefined;
   const { title, at } = lastCancel;
-  return leftovers.some(({ since, until, killed }) => killed && at > since && at <= until) ? title : undefined;
+  return leftovers.some(({ since, until, killed, signalled = since + 1 }) => killed && at >= signalled && at <= until)
+    ? title
+    : undefined;
 }
 
 /** A step that still runs, or one that outlived the program of the job and has not come to a good end. */

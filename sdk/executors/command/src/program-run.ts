@@ -59,6 +59,7 @@ export async function runProgram(
   let release: (() => void) | undefined;
   let isHeld = false;
   let leftoversSince: number | undefined;
+  let signalled: number | undefined;
   const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
   // Only one pipe keeps the order in which the program wrote to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
@@ -84,6 +85,9 @@ export async function runProgram(
       onFound() {
         leftoversSince ??= Date.now();
       },
+      onOverdue() {
+        signalled = Date.now();
+      },
     },
     onStarted(pid, _stop, tree) {
       if (priority !== undefined) {
@@ -107,7 +111,12 @@ export async function runProgram(
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
   if (outcome.kind === 'not_started') return { ...outcome, warnings: [] };
   if (leftoversSince !== undefined)
-    job.noteLeftovers?.({ since: leftoversSince, until: Date.now(), killed: outcome.killed !== undefined });
+    job.noteLeftovers?.({
+      since: leftoversSince,
+      until: Date.now(),
+      killed: outcome.killed !== undefined,
+      ...(signalled !== undefined && { signalled }),
+    });
   const code = argv === launch.argv ? undefined : startFailure(launch, outcome.exitCode, firstWords);
   if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
   const warnings = warningsOf(basename(launch.program), outcome, isRead);

@@ -161,6 +161,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(tree, leftovers);
   exited = true;
   if (killed.length > 0 && stopped === null) {
+    leftovers?.onOverdue?.();
     terminate(tree);
     await awaitLeftovers(tree, { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
   }

@@ -11,6 +11,8 @@ export interface LeftoverGrace {
   isHeld(): boolean;
   /** Called each time that a process is found. */
   readonly onFound?: () => void;
+  /** Called just before the processes that have outlasted the grace get their first signal. */
+  readonly onOverdue?: () => void;
 }
 
 /** Far fewer than it takes for the pids to wrap around. */
