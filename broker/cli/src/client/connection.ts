@@ -4,6 +4,7 @@ import { stateDirOf } from '@reelhost/daemon/internal';
 import { INSPECT_READERS, type InspectReplies, isOlderThan } from '@reelhost/protocol/internal';
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { olderHostError } from './older-host.js';
 
 /** `command` names the client in the broker's log, and to `submitterOf`. The client logs nothing. @throws BrokerError */
 export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
@@ -22,12 +23,7 @@ export function isEarlierRelease({ terms }: BrokerClient): boolean {
 
 /** A broker before 0.4.0 would ignore or not know `feature`. @throws CommandError unhealthy */
 export function requireCurrentRelease({ terms }: BrokerClient, feature: string): void {
-  if (!isOlderThan(terms.brokerVersion, '0.4')) return;
-  const advice = 'run "reelhost stop --wait" and try again';
-  throw new CommandError(
-    ExitCode.unhealthy,
-    `${feature} needs a host of 0.4.0 or later, and an older one runs; ${advice}`,
-  );
+  if (isOlderThan(terms.brokerVersion, '0.4')) throw olderHostError(feature);
 }
 
 /** The host's state directory. @throws CommandError for another Tay broker */

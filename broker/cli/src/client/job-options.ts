@@ -7,6 +7,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { isEarlierRelease } from './connection.js';
 import { findJobs, singleJobIds } from './job-ids.js';
+import { olderHostError } from './older-host.js';
 
 /** Durations are milliseconds. */
 export interface JobFlags extends JobLabels {
@@ -35,10 +36,7 @@ export function submitter(client: BrokerClient): Pick<JobOptions, 'cwd' | 'umask
 export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
   const { priority, runIf, uses, exclusive, retries, queue, delay } = flags;
   if (runIf !== undefined && runIf !== 'success' && isEarlierRelease(client))
-    throw new CommandError(
-      ExitCode.usage,
-      '--run-if: the running host is an older version; stop it and start it again',
-    );
+    throw olderHostError('--run-if', ExitCode.usage);
   const after = flags.after && singleJobIds(await findJobs(client, flags.after));
   const start = typeof delay === 'number' ? { delayMs: delay } : { runAt: (flags.at ?? delay)?.getTime() };
   return {
@@ -76,8 +74,10 @@ export function timeoutOf(client: BrokerClient, timeout: number | undefined): nu
   const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);
   // An earlier broker does not tell its limit, which its owner may have raised.
   if (wanted <= most || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
-  const cause = isEarlierRelease(client)
-    ? 'it runs an older version; stop it and start it again'
-    : 'see max_timeout_ms in [broker] args';
-  throw new CommandError(ExitCode.usage, `--timeout: this host allows at most ${formatDuration(most)}; ${cause}`);
+  const limit = formatDuration(most);
+  if (isEarlierRelease(client)) throw olderHostError(`a --timeout of more than ${limit}`, ExitCode.usage);
+  throw new CommandError(
+    ExitCode.usage,
+    `--timeout: this host allows at most ${limit}; see max_timeout_ms in [broker] args`,
+  );
 }

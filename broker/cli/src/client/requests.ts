@@ -2,6 +2,7 @@
  * How a command asks `reelhost up` for something. It writes `<id>.request` into a private folder and sends SIGUSR2;
  * `up` writes `<id>.reply`. This works while the broker is down, and gives executors on the socket no say.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
@@ -21,6 +22,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 import { hasChanged } from '../config/config-source.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../exit-codes.js';
 import type { UpLog } from './host-log.js';
+import { olderHostError } from './older-host.js';
 import type { Patience } from './patience.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from './status-file.js';
 
@@ -49,7 +51,7 @@ type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; r
 export async function askUp(stateDir: string, up: UpStatus, request: UpRequest): Promise<UpChanges> {
   // SIGUSR2 would kill it.
   if (up.stopping === undefined) {
-    throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
+    throw olderHostError('this command');
   }
   const file = send(stateDir, up, request);
   try {

@@ -1,10 +1,12 @@
 /** `reelhost priority`: changes the order of waiting jobs, and of the steps that a running job has yet to start. */
+
 import { MAX_PRIORITY } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry } from '../client/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/job-filter.js';
 import { findJobs, shortId } from '../client/job-ids.js';
+import { olderHostError } from '../client/older-host.js';
 import { stepRefusal } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -67,7 +69,6 @@ async function change(client: BrokerClient, job: JobEntry, priority: number): Pr
     if (error.code === 'priority_rejected')
       return error.details.reason === 'running' ? 'it is already running' : 'it has already ended';
     if (error.code !== 'unknown_message') throw error;
-    const advice = 'stop it and start it again: reelhost stop --wait';
-    throw new CommandError(ExitCode.unhealthy, `the running host is an older version, which cannot do that; ${advice}`);
+    throw olderHostError('changing a priority');
   }
 }

@@ -1,4 +1,5 @@
 /** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
@@ -6,6 +7,7 @@ import { COMMAND_TASKS, type OrderedCommand, programProblem } from '@reelhost/da
 import type { BrokerClient } from '@reelhost/sdk';
 import { isEarlierRelease, requireStateDir } from '../client/connection.js';
 import type { JobFlags } from '../client/job-options.js';
+import { olderHostError } from '../client/older-host.js';
 import { outsideJob } from '../client/outside-job.js';
 import { commandLine } from '../client/queued-command.js';
 import { askUp } from '../client/requests.js';
@@ -94,8 +96,7 @@ function ownOomScore(): number | undefined {
 /** A host serves commands from the first one on. @returns the job's task @throws CommandError */
 export async function serveCommands(client: BrokerClient, flags: CommandFlags): Promise<string> {
   const stateDir = requireStateDir(client);
-  if (isEarlierRelease(client))
-    throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
+  if (isEarlierRelease(client)) throw olderHostError('queued commands');
   openOrders(stateDir);
   const isPlanned = (): boolean =>
     readUpStatus(stateDir)?.parts.some(({ name }) => name === COMMAND_PARTS.plain) === true;

@@ -7,6 +7,7 @@ import { isOlderThan, SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId 
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connection.js';
 import { submitter } from '../client/job-options.js';
+import { olderHostError } from '../client/older-host.js';
 import { commandLine } from '../client/queued-command.js';
 import type { ScheduleEntry } from '../client/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -100,8 +101,7 @@ function scheduledCommand(
   const declare = async (declaration: Declaration, before: ScheduleEntry | undefined): Promise<void> => {
     const client = await openHost();
     // An earlier broker would accept the schedule, and fail each of its jobs.
-    if (isOlderThan(client.terms.brokerVersion, '0.4'))
-      throw new CommandError(ExitCode.unhealthy, 'the running host is an older version; stop it and start it again');
+    if (isOlderThan(client.terms.brokerVersion, '0.4')) throw olderHostError('scheduled commands');
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };
     await requireDemands(client, request, undefined, env.templates);
