@@ -9,8 +9,6 @@ import type { Problem } from './verdict.js';
 
 /** Largest list in bytes. */
 export const MAX_LIST_BYTES = 1_048_576;
-/** So many entries fit into a list, with lines of up to 100 bytes. */
-export const MAX_LIST_ENTRIES = 10_000;
 
 /** The files of a list, as written there: relative to the list's folder. */
 export type ConcatList = { ok: true; files: { name: string; line: number }[] } | { ok: false; problem: Problem };
