@@ -254,6 +254,8 @@ export type Request =
       readonly if_waiting?: boolean;
       readonly cancel_id?: string;
       readonly undelivered?: boolean;
+      /** The name of an undelivered step that has not become a job. */
+      readonly step?: string;
     })
   | Schedule
   | (Base<'cancel_schedule'> & { readonly schedule_id: string })

@@ -5,7 +5,7 @@
  * `fatal: true` ends the connection. The broker's core checks all that depends on its state: hello first, its own
  * limits, unknown ids.
  */
-import { defaultOptions, type OptionsResult, readOptions } from './enqueue-options.js';
+import { defaultOptions, isName, type OptionsResult, readOptions } from './enqueue-options.js';
 import { type Envelope, isBoundedText } from './envelope.js';
 import { readExtensionRequest } from './extension-requests.js';
 import { isJobId } from './job-ids.js';
@@ -14,6 +14,7 @@ import {
   MAX_ID_BYTES,
   MAX_SECRETS,
   MAX_SECRETS_BYTES,
+  MAX_STEP_NAME_BYTES,
   REQUEST_LIMITS,
   REQUEST_LIMITS_EXTENSION,
   type RequestLimits,
@@ -201,6 +202,9 @@ function readJobRequest(
     return refuse('invalid_request', 'cancel_id must be 32 lower-case hex digits, not all zero');
   const undelivered = extension ? (envelope.value('undelivered') ?? false) : false;
   if (typeof undelivered !== 'boolean') return refuse('invalid_request', 'undelivered must be a boolean');
+  const step = undelivered ? (envelope.value('step') ?? undefined) : undefined;
+  if (step !== undefined && !isName(step, MAX_STEP_NAME_BYTES))
+    return refuse('invalid_request', `step must have 1 to ${MAX_STEP_NAME_BYTES} bytes without control characters`);
   return accept({
     type,
     request_id,
@@ -209,6 +213,7 @@ function readJobRequest(
     ...(if_waiting && { if_waiting }),
     ...(cancel_id && { cancel_id }),
     ...(undelivered && { undelivered }),
+    ...(step && { step }),
   });
 }
 

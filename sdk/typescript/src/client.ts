@@ -246,7 +246,7 @@ export class BrokerClient implements ConnectionOwner {
   /**
    * Cancels a job; with `waitMs` the reply waits for the executor to end it. With `ifWaiting`, a broker from 0.3.0 on
    * refuses for a running job. With `undelivered`, a client `withinJob` says that it cannot pass on the output of that
-   * job's step, so a broker from 0.7.0 on does not let the job's attempt succeed.
+   * job's step, so a broker from 0.7.0 on does not let the job's attempt succeed. `step` names a step that has no job.
    * @throws BrokerError `cancel_rejected` …
    */
   async cancel(
@@ -255,11 +255,12 @@ export class BrokerClient implements ConnectionOwner {
       readonly waitMs?: number | undefined;
       readonly ifWaiting?: boolean | undefined;
       readonly undelivered?: boolean | undefined;
+      readonly step?: string | undefined;
     } = {},
   ): Promise<CancelReply> {
-    const { waitMs, ifWaiting, undelivered } = options;
+    const { waitMs, ifWaiting, undelivered, step } = options;
     // With this id, a request that is sent again does not end a retry of the job.
-    const fields = { job_id: jobId, if_waiting: ifWaiting, undelivered, cancel_id: randomJobId() };
+    const fields = { job_id: jobId, if_waiting: ifWaiting, undelivered, step, cancel_id: randomJobId() };
     const patient = (waitMs ?? 0) > 0;
     if (patient && !this.#connection.hasPatientPlace) {
       // There is no place for a delayed reply, so cancel now and wait afterwards.

@@ -83,10 +83,10 @@ export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'pare
  */
 export async function reportUndelivered(
   client: BrokerClient,
-  { parent }: Step,
+  { name, parent }: Step,
   jobId = randomBytes(16).toString('hex'),
 ): Promise<void> {
-  if (parent !== undefined) await client.cancel(jobId, { undelivered: true }).catch(() => undefined);
+  if (parent !== undefined) await client.cancel(jobId, { undelivered: true, step: name }).catch(() => undefined);
 }
 
 /** Reports a step as undelivered if its command ends with `error` because the host could not store it. */

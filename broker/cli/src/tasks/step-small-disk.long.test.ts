@@ -86,6 +86,15 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     await expect.poll(async () => (await user.run('submit', '--wait', 'script', 'empty')).code, PATIENT).toBe(0);
   });
 
+  it('a script that repeats a step until the disk has room is done', async () => {
+    user.write(
+      'script',
+      `${FILL}; until ${STEP} -- seq 3 > b; do rm -f home/state/fill; touch repeated; sleep 1; done`,
+    );
+    await user.ok('submit', '--wait', 'script', 'script');
+    expect([read('repeated'), read('b')]).toEqual(['', '1\n2\n3\n']);
+  });
+
   it('the output of a step whose reader was killed is freed too', async () => {
     user.write('flood', 'head -c 100000000 /dev/zero; touch flooded; sleep 600');
     user.write('script', 'reelhost submit --no-outputs --step flood -- sh flood > /dev/null');

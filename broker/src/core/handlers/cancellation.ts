@@ -16,7 +16,7 @@ import { noteCancel, noteUndelivered } from '../steps/unfinished-steps.js';
 export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>): void {
   const { job_id: id, wait_ms: waitMs, request_id: requestId } = request;
   const job = findJob(core, id);
-  if (job === null && request.undelivered === true) noteUndelivered(core, peer, null);
+  if (job === null && request.undelivered === true) noteUndelivered(core, peer, null, request.step);
   if (job === null) return refuse(core, peer, request, 'not_found', `there is no job ${id}`);
   if (job === 'expired') return refuse(core, peer, request, 'cancel_rejected', 'the job is finished');
   if (job.cancelId === request.cancel_id && job.state !== 'cancelled') return confirm(core, peer, requestId, job, true);

@@ -48,6 +48,8 @@ export interface UndeliveredStep {
   readonly askedIn: string;
   /** Names the step, and gives the reason. */
   readonly text: string;
+  /** Set if the attempt lacks only the steps of these names, which have not become jobs. It may ask for them again. */
+  readonly unstored?: readonly string[];
 }
 
 /** All records of a root. */

@@ -199,6 +199,31 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     expect(h.job(h.id).error?.type).toBe(type);
   });
 
+  it.each([
+    ['!a !a a', undefined],
+    ['!a !b b a', undefined],
+    ['!a a !b b', undefined],
+    ['!a b', 'step_unfinished'],
+    ['!a !b a', 'step_unfinished'],
+    ['!a !b b', 'step_unfinished'],
+    ['a !a', 'step_unfinished'],
+    ['!a ! a', 'step_unfinished'],
+    ['! !a a', 'step_unfinished'],
+    ['a crash !a', 'step_unfinished'],
+    ['a crash !a a', undefined],
+    ['!a crash b', undefined],
+  ])('judges a script whose steps are "%s", where the host could not store those with "!"', (course, type) => {
+    const h = new Script(restarts);
+    for (const word of course.split(' ')) {
+      const report = { job_id: 'f'.repeat(32), undelivered: true, step: word.slice(1) || undefined };
+      if (word === 'crash') h.again('crash');
+      else if (word.startsWith('!')) h.request(h.client({ within_job: h.id }), 'cancel', report);
+      else h.step(word);
+    }
+    h.end(h.id);
+    expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([type ? 'discarded' : 'completed', type]);
+  });
+
   it('marks a refused step once its script has succeeded without it', () => {
     const h = new Script(restarts);
     const [a, b, c] = ['a', 'b', 'c'].map((name) => h.begin(name).id);

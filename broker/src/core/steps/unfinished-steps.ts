@@ -7,9 +7,12 @@ import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { type StepTerms, stepTitle } from '../model/step-record.js';
+import { pathKey, type StepTerms, stepTitle } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { ledgerOf } from './step-records.js';
+
+/** A job's row holds their names, and is written while the disk is full. */
+const MAX_UNSTORED_STEPS = 256;
 
 /** The message of `step_unfinished`, or undefined if the job may succeed. */
 export function whyUnfinished(core: Core, execution: Execution, report: Succeeded): string | undefined {
@@ -18,26 +21,43 @@ export function whyUnfinished(core: Core, execution: Execution, report: Succeede
   const cut = cutOffWork(execution, report);
   if (cut !== undefined) return `it ended before the command of ${cut} did; let it wait for that command`;
   const { undeliveredStep } = execution.job;
-  return undeliveredStep?.askedIn === execution.executionId ? `it went on although ${undeliveredStep.text}` : undefined;
+  if (undeliveredStep?.askedIn !== execution.executionId) return undefined;
+  if (undeliveredStep.unstored?.every((name) => isAccepted(core, execution, name)) === true) return undefined;
+  return `it went on although ${undeliveredStep.text}`;
 }
 
 /**
  * Records that the client of a script could not give it the output of a step. A script without `pipefail` would not
- * notice, so its attempt cannot succeed. `named` is null for a step that has not become a job.
+ * notice, so its attempt cannot succeed. `named` is null for a step that has not become a job. With that step's `name`,
+ * the script can make up for it by asking for the step again.
  */
-export function noteUndelivered(core: Core, peer: Peer, named: Job | null): void {
+export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?: string): void {
   const execution = scriptOf(core, peer);
   if (execution === undefined) return;
   const { job, executionId: askedIn } = execution;
   const step = named?.step;
   // A replayed step can be the child of an earlier job of the same script, so only the roots are compared.
   if (named !== null && step?.root !== (job.step?.root ?? job.id)) return;
-  if (job.undeliveredStep?.askedIn === askedIn) return;
+  const earlier = job.undeliveredStep?.askedIn === askedIn ? job.undeliveredStep.unstored : [];
+  if (earlier === undefined) return;
+  const missing = earlier.filter((each) => each !== name && !isAccepted(core, execution, each));
+  // An attempt can use a name only once.
+  const mayRepeat = name !== undefined && !isAccepted(core, execution, name) && missing.length < MAX_UNSTORED_STEPS;
   const what = step
     ? `it did not get the whole output of its ${stepTitle(step)}`
     : 'the host could not store one of its steps';
-  job.undeliveredStep = { askedIn, text: `${what}; its log says why` };
+  job.undeliveredStep = {
+    askedIn,
+    text: `${what}; its log says why`,
+    ...(mayRepeat && { unstored: [...missing, name] }),
+  };
   core.records.jobs.add(job);
+}
+
+/** Whether the attempt has got a job for its step of this name, be it a new one or a replay. */
+function isAccepted(core: Core, { job, executionId }: Execution, name: string): boolean {
+  const { root = job.id, path = [] } = job.step ?? {};
+  return ledgerOf(core, root).records.get(pathKey([...path, name]))?.askedIn === executionId;
 }
 
 /**
