@@ -48,7 +48,7 @@ class _Cancellable(Protocol):
 
     def check(self) -> None: ...
 
-    def _note_leftovers(self, since: float, killed: bool) -> None: ...
+    def _note_leftovers(self, since: float, killed: bool, signalled: float | None) -> None: ...
 
     def on_cancel(self, hook: Callable[[], object]) -> contextlib.AbstractContextManager[None]: ...
 
@@ -76,6 +76,8 @@ class _Program:
         self._guard = guard
         self.leftovers_since: float | None = None
         """When it exited, as `time.time()` counts, if other processes outlived it."""
+        self.signalled: float | None = None
+        """When the processes got their first signal, as `time.time()` counts."""
         self._lock = threading.Lock()
         self._timer: threading.Timer | None = None
         """Set once the processes have got SIGTERM."""
@@ -87,6 +89,7 @@ class _Program:
         """Sends SIGTERM, and SIGKILL later. Only the first call counts."""
         with self._lock:
             if self._timer is None and not self._is_gone:
+                self.signalled = time.time()
                 self._tree.send(signal.SIGTERM)
                 self._timer = threading.Timer(kill_after, self.kill)
                 self._timer.daemon = True
@@ -204,7 +207,7 @@ def run(
     with job.on_cancel(lambda: program.terminate(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
         code, killed = program.wait()
     if program.leftovers_since is not None:
-        job._note_leftovers(program.leftovers_since, bool(killed))
+        job._note_leftovers(program.leftovers_since, bool(killed), program.signalled)
     for thread in threads:
         # A process that left the group may hold a pipe for ever.
         thread.join(_DRAIN_WITHIN)

@@ -172,9 +172,11 @@ class Job:
             with self._lock:
                 self._hooks.remove(hook)
 
-    def _note_leftovers(self, since: float, killed: bool) -> None:
+    def _note_leftovers(self, since: float, killed: bool, signalled: float | None) -> None:
         """The report of success tells the broker, which checks that the program has waited for its steps."""
         period = {"since": int(since * 1000), "until": int(time.time() * 1000), "killed": killed}
+        if signalled is not None:
+            period["signalled"] = int(signalled * 1000)
         with self._lock:
             self._leftovers = (*self._leftovers, period)[-MAX_LEFTOVER_PERIODS:]
 
