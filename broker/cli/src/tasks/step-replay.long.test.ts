@@ -31,6 +31,8 @@ function queue(name, text) {
 const end = async (id) => JSON.parse((await user.run('wait', id, '--json')).out);
 /** It exits once its step runs, however long that takes to start. */
 const forgetful = (name) => `step copy -- sh -c 'touch ${name}; exec sleep 600' &\n${gate(name)}`;
+/** Its stop reaches the broker after its exit, and it leaves another process behind. */
+const stoppingLate = (name) => `${forgetful(name)}; step=$!; (sleep 0.2; kill $step; exec sleep 600) &`;
 
 it('fails a script that exits before its step, but not one that has stopped the step', async () => {
   const ids = [
@@ -40,9 +42,15 @@ it('fails a script that exits before its step, but not one that has stopped the 
       `echo x | while read f; do step "$f" -- sh -c 'touch b; exec sleep 600' & done; wait; ${gate('b')}`,
     ),
     await queue('killed', `${forgetful('c')}; kill $!; wait $! || :; sleep 600 &`),
+    await queue('late', stoppingLate('d')),
   ];
   const ends = await Promise.all(ids.map(end));
-  expect(ends.map(({ state, error }) => error?.type ?? state)).toEqual(['step_unfinished', 'step_unfinished', 'done']);
+  expect(ends.map(({ state, error }) => error?.type ?? state)).toEqual([
+    'step_unfinished',
+    'step_unfinished',
+    'done',
+    'done',
+  ]);
 }, 240_000);
 
 const HANDLERS = {
@@ -64,15 +72,25 @@ executor.run()`,
 };
 
 it.runIf(requires('python'))(
-  'fails such a script also if the handler of an SDK runs it',
+  'judges such scripts alike if the handler of an SDK runs them',
   async () => {
     const running = Object.entries(HANDLERS).map(async ([task, [program, ...args]]) => {
-      user.write(`${task}.sh`, forgetful(`${task}.begun`));
-      const id = await user.ok('submit', task);
+      const judge = async (script) => {
+        user.write(`${task}.sh`, script);
+        const { state, error } = await end(await user.ok('submit', task));
+        return error?.type ?? state;
+      };
       const executor = user.spawn(program, ...args);
-      return (await end(id).finally(() => executor.child.kill())).error?.type;
+      try {
+        return [await judge(forgetful(`${task}.begun`)), await judge(stoppingLate(`${task}.stopped`))];
+      } finally {
+        executor.child.kill();
+      }
     });
-    expect(await Promise.all(running)).toEqual(['step_unfinished', 'step_unfinished']);
+    expect(await Promise.all(running)).toEqual([
+      ['step_unfinished', 'done'],
+      ['step_unfinished', 'done'],
+    ]);
   },
   240_000,
 );

@@ -298,6 +298,24 @@ it.each([
   expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([error ? 'discarded' : 'completed', error]);
 });
 
+it.each([
+  ['stopped', 1, undefined],
+  ['stopped', 0, 'step_unfinished'],
+  ['succeeded', 1, 'step_unfinished'],
+  ['failed', 1, 'step_unfinished'],
+])('ends a script whose step has %s %i ms before its leftovers are signalled', (end, later, error) => {
+  const h = new Script();
+  const { id } = h.begin('preview');
+  const since = h.wall;
+  h.pass(100);
+  const signalled = h.wall + later;
+  if (end === 'stopped') h.stop(id);
+  else h.end(id, end);
+  h.pass(100);
+  h.end(h.id, 'succeeded', { leftovers: [{ since, until: h.wall, killed: true, signalled }] });
+  expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([error ? 'discarded' : 'completed', error]);
+});
+
 it("does not blame a program's leftovers for a later step, or for one of the handler itself", () => {
   const h = new Script();
   const since = h.wall;

@@ -1,7 +1,7 @@
 /** Finds a step whose work a job has left undone. Such a job must not succeed. docs/reference/steps.md. */
 
 import type { Succeeded } from '@reelhost/protocol';
-import { isInterruptedStep } from '@reelhost/protocol/internal';
+import { isInterruptedStep, type LeftoverPeriod } from '@reelhost/protocol/internal';
 import { executionOf } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
@@ -100,15 +100,17 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
     // A replayed step has ended before it was asked for.
     const endedAt = Math.max(askedAt, step.completedAt ?? 0);
     const during = leftovers.filter(({ since, until }) => endedAt > since && askedAt <= until);
-    if (during.some(({ killed }) => killed || !hasEndedAsMeant(step))) return step.step ?? undefined;
+    // A stop before the executor's first signal is the script's own, as with `kill $!` on its last line.
+    const isMeant = ({ since, killed, signalled = since }: LeftoverPeriod): boolean =>
+      isStopped(step) ? !killed || endedAt < signalled : !killed && !hasFailed(step);
+    if (!during.every(isMeant)) return step.step ?? undefined;
   }
   return undefined;
 }
 
-/** It has succeeded, or the script has stopped it, as with `kill $!` on its last line. */
-function hasEndedAsMeant(step: Job): boolean {
+function isStopped(step: Job): boolean {
   const { error } = step;
   return (
-    !hasFailed(step) || isInterruptedStep({ type: error?.type ?? '', details: JSON.parse(error?.details ?? 'null') })
+    hasFailed(step) && isInterruptedStep({ type: error?.type ?? '', details: JSON.parse(error?.details ?? 'null') })
   );
 }
