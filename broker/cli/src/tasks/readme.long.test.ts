@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { repositoryRoot, requires } from '@reelhost/fixtures/harness';
+import { docBlock, repositoryRoot, requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { User } from '../../tests/user.js';
 
@@ -17,9 +17,7 @@ afterEach(() => user.leave());
 const run = (program, ...args) => execFileSync(program, args, { cwd: user.dir, encoding: 'utf8' }).trim();
 
 async function runBlock(name: string): Promise<string> {
-  const block = readFileSync(join(repositoryRoot(), 'README.md'), 'utf8')
-    .split(`\`\`\`sh ${name}\n`)[1]
-    .split('```')[0];
+  const block = docBlock('README.md', name);
   const { code, out, err } = await user.spawn('sh', '-euc', `umask 002\n${block}`).ended;
   expect(code, err).toBe(0);
   expect(err).not.toMatch(/warn|^! /im);
