@@ -52,19 +52,18 @@ export const SENDER_ROUTES: Readonly<Record<string, (call: Call) => Promise<Http
   'POST /files/move': onOwnFiles,
 };
 
-const PATTERNS = Object.entries(SENDER_ROUTES).map(([route, answer]) => ({
-  pattern: new RegExp(`^${route.replace('{id}', '([^/]+)')}$`),
-  answer,
-}));
+const ROUTES = Object.entries(SENDER_ROUTES).map(([route, answer]) => ({ segments: route.split('/'), answer }));
 /** The 256 characters of any execution id, less those of `@<senderId>`. */
 const MAX_EXECUTION_ID_LENGTH = 239;
 
 /** Handles a sender's request under `/internal/v1`. @throws {HttpError} */
 export async function senderRoute(call: Omit<Call, 'id'>): Promise<HttpAnswer> {
-  const line = `${call.request.method} ${call.path}`;
-  for (const { pattern, answer } of PATTERNS) {
-    const match = pattern.exec(line);
-    if (match !== null) return await answer({ ...call, id: match[1] ?? '' });
+  const given = `${call.request.method} ${call.path}`.split('/');
+  const fits = (segment: string, at: number): boolean =>
+    segment === '{id}' ? given[at] !== '' : segment === given[at];
+  for (const { segments, answer } of ROUTES) {
+    if (segments.length === given.length && segments.every(fits))
+      return await answer({ ...call, id: given[segments.indexOf('{id}')] ?? '' });
   }
   throw new HttpError(403, 'forbidden', "this route is closed to senders; it needs the gateway's internal token");
 }

@@ -79,7 +79,8 @@ function sizesIn(file: string): (field: string) => number | undefined {
     // Every field is then missing.
   }
   return (field) => {
-    const kib = new RegExp(`\\n${field}:\\s+(\\d+)`).exec(text)?.[1];
-    return kib === undefined ? undefined : Number(kib) * KIB;
+    const label = `\n${field}:`;
+    const at = text.indexOf(label);
+    return at < 0 ? undefined : Number.parseInt(text.slice(at + label.length), 10) * KIB;
   };
 }

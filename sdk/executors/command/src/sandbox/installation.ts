@@ -13,8 +13,8 @@ const FONT_RULES = 'etc/fonts';
 const HEAD_BYTES = 4_096;
 /** Their launchers need a daemon, or a sandbox of their own. */
 const PACKAGES = {
-  Snap: { path: /^(?:\/var\/lib\/snapd)?\/snap\/|^\/usr\/bin\/snap$/, script: /^\s*exec \/snap\/bin\//m },
-  Flatpak: { path: /\/flatpak\/exports\/bin\/|^\/usr\/bin\/flatpak$/, script: /^\s*exec (?:\S*\/)?flatpak run /m },
+  Snap: { path: /^(?:\/var\/lib\/snapd)?\/snap\/|^\/usr\/bin\/snap$/, script: /^[ \t]*exec \/snap\/bin\//m },
+  Flatpak: { path: /\/flatpak\/exports\/bin\/|^\/usr\/bin\/flatpak$/, script: /^[ \t]*exec (?:\S*\/)?flatpak run /m },
 };
 
 export interface Installation {
