@@ -10,7 +10,6 @@ export * from './job-kinds.js';
 export * from './job-labels.js';
 export {
   MAX_JOB_NAME_BYTES,
-  MAX_LEFTOVER_PERIODS,
   MAX_STEP_NAME_BYTES,
   OWNER_SOCKET_SUFFIX,
   TAY_JSON_LIMITS,

@@ -159,7 +159,11 @@ class Writing(unittest.TestCase):
         }
         for name, call in calls.items():
             call()  # type: ignore[no-untyped-call]
-            self.check(name, wire.sent()[0])
+            message = wire.sent()[0]
+            if message["type"] == "cancel":
+                # Each call draws its own, so no golden message can hold it.
+                self.assertRegex(message.pop("cancel_id"), "^[0-9a-f]{32}$")
+            self.check(name, message)
         exact = '{"z":1180591620717411303424,"a":1.0}'
         requests.enqueue("math.v1", RawJson(exact), timeout=1)
         self.assertIn(exact.encode(), wire.core.outgoing)

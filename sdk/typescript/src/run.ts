@@ -7,13 +7,14 @@ import {
   checkJson,
   type Execute,
   type JsonLimits,
+  MAX_LEFTOVER_PERIODS,
   type ProgressReport,
   RawJson,
   redactLine,
   type Succeeded,
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
-import { awakeClock, MAX_LEFTOVER_PERIODS } from '@reelhost/protocol/internal';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
