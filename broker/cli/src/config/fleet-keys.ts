@@ -34,6 +34,17 @@ export const OfferArgs = z.record(
   'must be a table, such as { lang = ["eng", "deu"] }',
 );
 
+const INPUTS = 'must be a list of the names of arguments, such as ["assets"]; a job gives their paths';
+/** As in a placeholder. */
+const ARGUMENT_NAME = /^[\p{L}_][\p{L}\p{N}_-]{0,63}$/u;
+const MAX_INPUT_NAMES = 32;
+
+export const Inputs = z
+  .array(z.string(INPUTS).regex(ARGUMENT_NAME, INPUTS), INPUTS)
+  .max(MAX_INPUT_NAMES, `must have at most ${MAX_INPUT_NAMES} names; one argument can list many paths`)
+  .refine((names) => !names.includes('out'), 'must not have out, which names the outputs')
+  .transform((names) => (names.length === 0 ? undefined : [...new Set(names)]));
+
 type Problem = readonly [key: string, message: string];
 type Table = Readonly<Record<string, unknown>>;
 
@@ -42,6 +53,7 @@ interface OfferKeys {
   readonly command?: readonly string[] | undefined;
   readonly idempotent?: boolean | undefined;
   readonly offer_args?: Table | undefined;
+  readonly inputs?: readonly string[] | undefined;
 }
 
 interface ExecutorKeys extends OfferKeys {
@@ -60,9 +72,14 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
   if (task.gateway !== undefined) return yield* sentProblems(task, task.gateway);
   for (const key of GATEWAY_KEYS) if (task[key] !== undefined) yield [key, 'needs gateway'];
   if (task.offer !== true) return;
-  const { command = [], defaults = {}, offer_args: allowed = {} } = task;
+  const { command = [], defaults = {}, offer_args: allowed = {}, inputs = [] } = task;
   yield* nameProblems('name', task.name);
-  yield* argsProblems(allowed);
+  yield* argsProblems(allowed, inputs);
+  if (inputs.length > 0 && task.sandbox === undefined)
+    yield [
+      'sandbox',
+      "must be set with offer and inputs, which bring a sender's own files: true, or false to run unconfined",
+    ];
   if (task.idempotent !== true) yield ['offer', 'needs idempotent = true: a job runs again if its host is lost'];
   if (task.ignore_pause === true)
     yield [
@@ -72,12 +89,12 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
   if (Object.hasOwn(defaults, 'out'))
     yield ['defaults', 'must not have out with offer: a sender that gives no out would write to that path'];
   const placeholders = placeholdersOf(command);
-  if (!placeholders.includes('file')) yield ['command', 'must have {file} to be offered'];
   for (const name of Object.keys(allowed))
     if (!placeholders.includes(name)) yield ['offer_args', `has ${name}, but the command has no {${name}}`];
-  const given = ['file', 'out', ...Object.keys(defaults), ...Object.keys(allowed)];
+  const given = ['file', 'out', ...inputs, ...Object.keys(defaults), ...Object.keys(allowed)];
   for (const name of placeholders)
-    if (!given.includes(name)) yield ['offer', `no sender could fill {${name}}; add it to defaults or offer_args`];
+    if (!given.includes(name))
+      yield ['offer', `no sender could fill {${name}}; add it to defaults, offer_args or inputs`];
   const ofJob = jobPlaceholdersOf([...command, ...Object.values(task.env)]);
   if (task.stdin !== undefined || ofJob.some((name) => name.startsWith('after.')))
     yield ['offer', "a gateway's job has no dependency to fill {after.…}"];
@@ -98,15 +115,15 @@ function* sentProblems(task: TaskKeys, gateway: string): Generator<Problem> {
 }
 
 export function* executorProblems(block: ExecutorKeys): Generator<Problem> {
-  const { offer, command, offer_args: allowed = {} } = block;
-  for (const key of ['offer_args', 'idempotent'] as const)
+  const { offer, command, offer_args: allowed = {}, inputs = [] } = block;
+  for (const key of ['offer_args', 'inputs', 'idempotent'] as const)
     if (offer === undefined && block[key] !== undefined) yield [key, 'needs offer'];
   if (offer === undefined || offer.length === 0) return;
   if (command === undefined) yield ['offer', 'does not apply to a built-in executor'];
   if (block.idempotent === false)
     yield ['idempotent', 'must not be false with offer: a job runs again if its host is lost'];
   for (const name of offer) yield* nameProblems('offer', name);
-  yield* argsProblems(allowed);
+  yield* argsProblems(allowed, inputs);
 }
 
 function* nameProblems(key: string, name: string): Generator<Problem> {
@@ -116,8 +133,8 @@ function* nameProblems(key: string, name: string): Generator<Problem> {
   if (problem !== undefined) yield [key, problem.message];
 }
 
-function* argsProblems(allowed: Table): Generator<Problem> {
-  for (const name of ['file', 'out'])
+function* argsProblems(allowed: Table, inputs: readonly string[]): Generator<Problem> {
+  for (const name of new Set(['file', 'out', ...inputs]))
     if (Object.hasOwn(allowed, name)) yield ['offer_args', `must not have ${name}: the host chooses that path`];
 }
 

@@ -5,7 +5,7 @@ import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/internal';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { parseChunkSec } from '../terminal/flag-values.js';
-import { executorProblems, OfferArgs, taskProblems } from './fleet-keys.js';
+import { executorProblems, Inputs, OfferArgs, taskProblems } from './fleet-keys.js';
 import { EXECUTOR_NAMES } from './handover.js';
 import { PRESETS } from './presets.js';
 import { placeholderProblem, processVariableProblem, type ResourceTable, usesProblem } from './resource-table.js';
@@ -71,6 +71,8 @@ export const Executor = z
     /** Its tasks that the host's gateway may run. */
     offer: z.array(z.string(), 'must be a list of its tasks, such as ["transcribe"]').optional(),
     offer_args: OfferArgs.optional(),
+    /** The arguments of the offered tasks whose values are paths. */
+    inputs: Inputs.optional(),
     /** The offered tasks may run twice, although the executor does not declare that. */
     idempotent: z.boolean().optional(),
     sandbox: z.never(NO_SANDBOX).optional(),
@@ -110,6 +112,8 @@ export const Task = z
       .optional(),
     /** The variables that `submit --env` may set, beside those of `pass_env`. */
     allow_env: z.array(Variable).default([]),
+    /** The arguments whose values are paths that the program reads. */
+    inputs: Inputs.optional(),
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
     /** Unset differs from false only for `doctor`, which then may suggest it. */
     sandbox: Sandbox.optional(),

@@ -102,6 +102,7 @@ export function offersOf(config: UpConfig): Offer[] {
     task,
     executors,
     args: block.offer_args ?? {},
+    ...(block.inputs && { inputs: block.inputs }),
     isIdempotent: block.idempotent === true,
     ...(block.sandbox && { sandbox: true }),
   });
@@ -144,6 +145,7 @@ function planSentTask(block: TaskConfig, host: Host): PartPlan {
     ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
     ...flag('--timeout-sec', block.timeout_sec),
     ...flag('--max-output-bytes', block.max_output_bytes),
+    ...flag('--inputs', block.inputs?.join(',')),
     ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
   ];
   const base = planFleetProcess(block, `task:${block.name}`, flags, host);
@@ -268,6 +270,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
       ...flag('--max-stdout-bytes', block.max_stdout_bytes),
       ...flag('--idempotent', block.idempotent),
       ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
+      ...flag('--inputs', block.inputs?.join(',')),
       ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
       ...flag('--stdin', block.stdin),
       ...flag('--sandbox', sandbox && JSON.stringify({ ...sandbox, secrets: undefined })),

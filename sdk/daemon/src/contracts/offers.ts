@@ -8,13 +8,15 @@ export interface Offer {
   readonly executors: readonly string[];
   /** The values that a sender may choose, by argument. */
   readonly args: Readonly<Record<string, readonly OfferedValue[]>>;
+  /** The arguments whose files and folders a sender may bring. Unset if there are none. */
+  readonly inputs?: readonly string[] | undefined;
   /** The configuration says so. Otherwise the executor must declare it. */
   readonly isIdempotent: boolean;
   /** Set if the task runs in a sandbox. */
   readonly sandbox?: true | undefined;
 }
 
-export interface OfferState extends Pick<Offer, 'task' | 'args' | 'sandbox'> {
+export interface OfferState extends Pick<Offer, 'task' | 'args' | 'inputs' | 'sandbox'> {
   /** Why the gateway does not get it now. */
   readonly problem: 'unserved' | 'not_idempotent' | null;
 }
@@ -30,6 +32,7 @@ export function offerStates(offers: readonly Offer[], runtimes: readonly Server[
   return offers.map((offer) => ({
     task: offer.task,
     args: offer.args,
+    ...(offer.inputs && { inputs: offer.inputs }),
     ...(offer.sandbox && { sandbox: true as const }),
     problem: problemOf(offer, runtimes),
   }));

@@ -24,6 +24,8 @@ export interface CommandTemplate {
   readonly workingDir: string | undefined;
   /** For jobs without either. A process that serves several tasks changes its own directory. */
   readonly startDir: string;
+  /** The key `inputs`: the arguments whose values are paths that the program reads. */
+  readonly inputs: readonly string[];
   /** Templates of the files to flush. Undefined: whole file systems. */
   readonly outputs: readonly string[] | undefined;
   /** Templates of variables, by name. */

@@ -53,6 +53,7 @@ const OPTIONS = {
     read: oneOf('true', 'false'),
   },
   defaults: { value: 'JSON', help: 'values for placeholders that a job omits', initial: '{}', read: readDefaults },
+  inputs: { value: 'NAMES', help: 'arguments whose files and folders a sandbox shows', read: anyText },
   outputs: {
     value: 'JSON',
     help: 'array of the files to flush before a job succeeds (default: their file systems)',
@@ -124,6 +125,7 @@ export function readInvocation(
     maxTimeoutMs: timeoutSec === undefined ? undefined : timeoutSec * 1_000,
     maxStdoutBytes: options['max-stdout-bytes'],
     idempotent: options.idempotent === 'true',
+    inputs: options.inputs?.split(',') ?? [],
     outputs: options.outputs,
     variables: Object.fromEntries(options['fill-env']?.split(',').map((key) => [key, env[key] ?? '']) ?? []),
     stdin: options.stdin,

@@ -5,7 +5,7 @@
 import { constants, copyFile, readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { type Offer, type OfferedValue, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import { type Offer, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import {
   type BrokerClient,
@@ -25,6 +25,7 @@ import {
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
 import { collectOutputs, collectStreams, flushRun } from './offered-outputs.js';
+import { allowedValues } from './offered-values.js';
 import { awaitStep } from './step-watch.js';
 import { fieldsOf, type TaskReply, TaskRequest } from './task-op.js';
 
@@ -102,21 +103,6 @@ async function isolate(sessionDir: string, staged: string, file: string): Promis
   // A program may change or remove its input, and a repeated op needs it again.
   await copyFile(staged, file, constants.COPYFILE_FICLONE);
   return file;
-}
-
-/** The owner's own values. `dpi=300` on a command line is text, and means the number in `offer_args`. */
-function allowedValues({ task, args }: Offer, values: Readonly<Record<string, unknown>>): Record<string, OfferedValue> {
-  const chosen = Object.entries(values).map(([name, value]) => {
-    const allowed = Object.hasOwn(args, name) ? args[name] : undefined;
-    const found = allowed?.find((each) => typeof value !== 'object' && String(each) === String(value));
-    if (found !== undefined) return [name, found] as const;
-    const problem =
-      allowed === undefined
-        ? `takes no argument ${JSON.stringify(name.slice(0, 64))}, only ${['file', 'out', ...Object.keys(args)].join(', ')}`
-        : `does not allow ${name}=${JSON.stringify(value).slice(0, 64)}, only ${allowed.join(', ')}`;
-    throw new TaskError('invalid_args', `${task} ${problem}; the host's owner can add it to offer_args`);
-  });
-  return Object.fromEntries(chosen);
 }
 
 /** @throws TaskError if the end says nothing about the input, so that the work moves to another host */

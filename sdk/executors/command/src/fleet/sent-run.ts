@@ -24,6 +24,8 @@ export interface SentTask {
   readonly gateway: string;
   readonly tokenFile: string;
   readonly defaults: JsonObject;
+  /** The arguments whose files and folders travel. */
+  readonly inputs: readonly string[];
   readonly maxOutputBytes: number;
   /** @throws TaskError `token_missing` */
   engine(): Engine;

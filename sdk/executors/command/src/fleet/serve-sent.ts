@@ -47,6 +47,7 @@ const OPTIONS = {
     initial: '{}',
     read: (json: string): JsonObject => JSON.parse(json),
   },
+  inputs: { value: 'NAMES', help: 'arguments whose files and folders travel', read: anyText },
   concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
   'timeout-sec': { value: 'N', help: 'upper bound for the timeout of a job', read: wholeNumber(1) },
   'max-output-bytes': { ...SESSION_OPTIONS['max-output-bytes'], help: 'all outputs of a job together' },
@@ -87,6 +88,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     gateway,
     tokenFile: options['token-file'],
     defaults,
+    inputs: options.inputs?.split(',') ?? [],
     maxOutputBytes: options['max-output-bytes'],
     // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
     engine() {
