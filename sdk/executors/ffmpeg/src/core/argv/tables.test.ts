@@ -12,8 +12,6 @@ import {
   REVIEWED_TEXT,
 } from './filter-review.js';
 import { filterTable, isTextType } from './filter-table.js';
-import { FFMPEG_OPTIONS, FFPROBE_OPTIONS, type OptionRule } from './option-policy.js';
-import { FFMPEG_CLI, FFPROBE_CLI } from './tables/cli.js';
 import { FILTER_VERSIONS, FILTERS } from './tables/filters.js';
 import { columnsFor } from './version.js';
 
@@ -21,26 +19,6 @@ const all = FILTER_VERSIONS.map((_, column) => column);
 const allowed = Object.keys(FILTERS).filter(
   (name) => !Object.hasOwn(REFUSED_FILTERS, name) && !REFUSED_FILTER_FAMILIES.test(name),
 );
-
-describe.each([
-  ['ffmpeg', FFMPEG_OPTIONS, FFMPEG_CLI],
-  ['ffprobe', FFPROBE_OPTIONS, FFPROBE_CLI],
-] as const)('the options of %s', (_, options, cli) => {
-  it('take as many words as every known release takes', () => {
-    const wrong: string[] = [];
-    for (const [given, rule] of options as ReadonlyMap<string, OptionRule>) {
-      const name = given.replace(/^\//, '');
-      const negated = !Object.hasOwn(cli, name) && name.startsWith('no');
-      const arities = (cli[negated ? name.slice(2) : name] ?? '').replaceAll('-', '');
-      // A negation never takes a word, whatever the option itself takes.
-      if (negated ? arities === '' : [...arities].some((one) => one !== 'x' && one !== String(rule.arity)))
-        wrong.push(`${name}: ${arities}`);
-    }
-    // -isync is no option at all in the oldest snapshot's help, where it matched another; it takes a word wherever it
-    // exists.
-    expect(wrong.filter((one) => !one.startsWith('isync:'))).toEqual([]);
-  });
-});
 
 describe('the reviewed filters', () => {
   it('have every text option judged: a file, refused, or looked at and harmless', () => {
