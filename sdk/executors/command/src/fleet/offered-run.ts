@@ -7,14 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import { type Offer, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import {
-  type BrokerClient,
-  type JobOutcome,
-  type JsonObject,
-  readSessionOrder,
-  type TaskContext,
-  TaskError,
-} from '@reelhost/sdk';
+import { type BrokerClient, type JsonObject, readSessionOrder, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
 import { SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import {
@@ -24,10 +17,11 @@ import {
   refusesWrites,
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
+import { endOf } from './offered-end.js';
 import { collectOutputs, collectStreams, flushRun } from './offered-outputs.js';
 import { allowedValues } from './offered-values.js';
 import { awaitStep } from './step-watch.js';
-import { fieldsOf, type TaskReply, TaskRequest } from './task-op.js';
+import { TaskRequest } from './task-op.js';
 
 /** @throws TaskError with the code of an op */
 export async function runOffered(
@@ -103,26 +97,6 @@ async function isolate(sessionDir: string, staged: string, file: string): Promis
   // A program may change or remove its input, and a repeated op needs it again.
   await copyFile(staged, file, constants.COPYFILE_FICLONE);
   return file;
-}
-
-/** @throws TaskError if the end says nothing about the input, so that the work moves to another host */
-function endOf(outcome: JobOutcome): Partial<TaskReply> {
-  if (outcome.state === 'completed') {
-    // As for the broker, a result with another exit code than 0 is a failure.
-    const { exitCode } = fieldsOf(outcome.result);
-    return { exitCode: typeof exitCode === 'number' ? exitCode : 0, resultJson: outcome.resultJson };
-  }
-  const { type, message, retryable, details } = outcome.error;
-  const { exitCode, notStarted } = fieldsOf(details);
-  if (outcome.state === 'cancelled') throw new TaskError('handed_back', "the host's owner has cancelled the task");
-  if (type.endsWith('_unavailable') || ['deadlock', 'disk_full', 'executor_lost', 'flush_failed'].includes(type))
-    throw new TaskError(type, message, { retryable: true });
-  if (notStarted === true) throw new TaskError('program_unavailable', message);
-  return {
-    exitCode: Number(exitCode) || 1,
-    stderrTail: message,
-    error: { type, message, retryable, ...(details !== undefined && { details }) },
-  };
 }
 
 /** A program that fails on a full disk may succeed on another host. */

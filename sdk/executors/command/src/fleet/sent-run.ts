@@ -4,20 +4,14 @@
  */
 import { access, constants, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { TASK_OP_PREFIX } from '@reelhost/daemon/internal';
-import { type Engine, EngineError, type MediaSession, OpFailed, Refused } from '@reelhost/engine';
+import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { pathOf } from '../job-paths.js';
 import { Delivery } from './delivery.js';
+import { type RemoteRun, send } from './send.js';
 import { SentOutput } from './sent-output.js';
 import { fieldsOf, inputName, plainName, TaskReply } from './task-op.js';
-
-/** A job waits for a host as it would for a local executor: until its own timeout. */
-const WAIT_FOR_HOST_SEC = 10 * 365 * 86_400;
-/** With these the only runner has given the work up, so the job waits for the next one. */
-const WITHDRAWN = ['unsupported_op', 'handed_back'];
-const ASK_AGAIN_MS = 5_000;
 
 export interface SentTask {
   readonly name: string;
@@ -37,16 +31,6 @@ interface Run {
   readonly request: { readonly file: string; readonly out: string | undefined; readonly values: JsonObject };
   readonly delivery: Delivery | undefined;
   readonly output: SentOutput;
-}
-
-/** Ends the gateway's job as failed, with the task's reason. */
-class TaskFailed extends OpFailed {
-  constructor(
-    op: string,
-    readonly reply: TaskReply,
-  ) {
-    super(op, `exit_${reply.exitCode}`, reply.error?.message ?? 'its program has failed');
-  }
 }
 
 /** @throws TaskError */
@@ -82,7 +66,7 @@ async function sendAndDeliver(
   const delivery = out === undefined ? undefined : new Delivery(out, file, job);
   try {
     await delivery?.prepare();
-    const reply = await send({ task, file, request, delivery, output }, job.signal);
+    const reply = await send(remoteRunOf({ task, file, request, delivery, output }), job);
     output.write(reply);
     job.signal.throwIfAborted();
     if (reply.exitCode === 0 && reply.error === undefined) await delivery?.commit();
@@ -100,44 +84,20 @@ async function requireFile(file: string): Promise<void> {
   if (problem !== undefined) throw new TaskError('invalid_args', `${file} ${problem}`);
 }
 
-async function send(run: Run, signal: AbortSignal): Promise<TaskReply> {
-  const { task, file, output } = run;
-  for (;;) {
-    try {
-      return await task.engine().media((session) => runInSession(session, run), {
-        name: `${task.name} ${basename(file)}`,
-        requires: { ops: [TASK_OP_PREFIX + task.name] },
-        maxOutputBytes: task.maxOutputBytes,
-        stalledAfterSec: WAIT_FOR_HOST_SEC,
-        onEvent: (event) => output.tell(event),
-        signal,
-      });
-    } catch (error) {
-      if (error instanceof TaskFailed) return error.reply;
-      if (!(error instanceof OpFailed && WITHDRAWN.includes(error.reason))) throw error;
-      output.tell({ type: 'lost', why: error.message });
-      await wait(ASK_AGAIN_MS, undefined, { signal });
-    }
-  }
-}
-
-async function runInSession(session: MediaSession, { task, file, request, delivery, output }: Run): Promise<TaskReply> {
+function remoteRunOf({ task, file, request, delivery, output }: Run): RemoteRun {
   const op = TASK_OP_PREFIX + task.name;
-  await session.stage(file, request.file);
-  for (;;) {
-    const reply = readReply(await session.op(op, request, { replay: false }), task);
-    const { sessions } = output;
-    try {
+  return {
+    op,
+    engine: () => task.engine(),
+    options: { name: `${task.name} ${basename(file)}`, requires: { ops: [op] }, maxOutputBytes: task.maxOutputBytes },
+    output,
+    stage: (session) => session.stage(file, request.file),
+    run: async (session) => readReply(await session.op(op, request, { replay: false }), task),
+    async fetch(session, reply) {
       if (reply.exitCode === 0) await delivery?.fetch(session, reply.outputs);
       await output.fetch(session, reply);
-    } catch (error) {
-      // The runner that has taken over does not have these files.
-      if (output.sessions > sessions && error instanceof OpFailed) continue;
-      throw error;
-    }
-    if (reply.exitCode !== 0) throw new TaskFailed(op, reply);
-    return reply;
-  }
+    },
+  };
 }
 
 function readReply(answer: unknown, { maxOutputBytes }: SentTask): TaskReply {

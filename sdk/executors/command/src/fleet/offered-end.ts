@@ -1,0 +1,23 @@
+/** Decides whether the end of an offered task is its answer to the sender, or a fault of this host. */
+import { type JobOutcome, TaskError } from '@reelhost/sdk';
+import { fieldsOf, type TaskReply } from './task-op.js';
+
+/** @throws TaskError if the end says nothing about the input, so that the work moves to another host */
+export function endOf(outcome: JobOutcome): Partial<TaskReply> {
+  if (outcome.state === 'completed') {
+    // As for the broker, a result with another exit code than 0 is a failure.
+    const { exitCode } = fieldsOf(outcome.result);
+    return { exitCode: typeof exitCode === 'number' ? exitCode : 0, resultJson: outcome.resultJson };
+  }
+  const { type, message, retryable, details } = outcome.error;
+  const { exitCode, notStarted } = fieldsOf(details);
+  if (outcome.state === 'cancelled') throw new TaskError('handed_back', "the host's owner has cancelled the task");
+  if (type.endsWith('_unavailable') || ['deadlock', 'disk_full', 'executor_lost', 'flush_failed'].includes(type))
+    throw new TaskError(type, message, { retryable: true });
+  if (notStarted === true) throw new TaskError('program_unavailable', message);
+  return {
+    exitCode: Number(exitCode) || 1,
+    stderrTail: message,
+    error: { type, message, retryable, ...(details !== undefined && { details }) },
+  };
+}
