@@ -1,0 +1,38 @@
+/** Reads the value of an argument that `inputs` names, for a task on a fleet and for one in a sandbox. */
+import { isAbsolute } from 'node:path';
+import { TaskError } from '@reelhost/sdk';
+
+export interface InputPaths {
+  /** Absolute, but not normalized, so that `link/..` keeps its meaning. */
+  readonly paths: readonly string[];
+  /** The value was an array, so the task gets one. */
+  readonly isArray: boolean;
+}
+
+/**
+ * A value is a path or an array of paths. A command line gives only strings, so the JSON of an array counts too.
+ * @throws TaskError `invalid_args`
+ */
+export function inputPathsOf(name: string, value: unknown, cwd = process.cwd()): InputPaths {
+  const array = Array.isArray(value) ? value : arrayIn(value);
+  const paths = (array ?? [value]).map((each: unknown) => {
+    const text = typeof each === 'string' || typeof each === 'number' ? String(each) : '';
+    if (text !== '' && !text.includes('\0')) return isAbsolute(text) ? text : `${cwd}/${text}`;
+    const examples = `${name}=textures or ${name}='["a.png", "b.png"]'`;
+    throw new TaskError('invalid_args', `args.${name} must be a path or a JSON array of paths, such as ${examples}`, {
+      final: true,
+    });
+  });
+  return { paths, isArray: array !== undefined };
+}
+
+/** Only an array of strings counts, so that `[2024]` and `[draft] notes` stay names. */
+function arrayIn(value: unknown): unknown[] | undefined {
+  if (typeof value !== 'string' || !value.startsWith('[')) return undefined;
+  try {
+    const array = JSON.parse(value) as unknown[];
+    return array.every((each) => typeof each === 'string') ? array : undefined;
+  } catch {
+    return undefined;
+  }
+}
