@@ -14,6 +14,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { withAbsolutePaths } from './bencher-table.js';
 import { type ConfigSource, digestOf } from './config-source.js';
 import { CONFIG_VERSION, Config, keysOf } from './config-tables.js';
+import { markWholeBounds } from './offer-args.js';
 import { expandHome, type HostPaths } from './paths.js';
 import { HOW_TO_JOIN, storedCredential } from './sender-credential.js';
 import { grantProblems } from './task-sandbox.js';
@@ -62,7 +63,9 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
   const { config: file } = places;
   let json: Record<string, unknown>;
   try {
-    json = parse(asMeant(text));
+    const toml = asMeant(text);
+    json = parse(toml);
+    markWholeBounds(json, toml);
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const [first = 'is not TOML'] = error.message.split('\n');

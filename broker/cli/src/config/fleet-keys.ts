@@ -1,13 +1,13 @@
 /** The keys by which a host offers a task to its gateway, or sends one there. docs/guides/fleet-tasks.md */
-import { commandTaskProblem, jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/command-task';
+import { commandTaskProblem, jobPlaceholdersOf, parseArgument, placeholdersOf } from '@reelhost/daemon/command-task';
 import { z } from 'zod';
+import { type OfferedArg, offeredArgsOf } from './offer-args.js';
 
 /** As an op, a name has at most 64 characters. */
 const FLEET_NAME = /^[\w.:-]{1,59}$/;
 /** All their names fit into the ops that a bridge announces, and their values into the attributes of one task. */
 const MAX_OFFERS = 32;
 const MAX_OFFER_ARGS_BYTES = 12_000;
-const VALUES = 'must be a list of the allowed values, such as ["eng", "deu"]';
 /** They say how a program runs, which its own host decides. */
 const PROGRAM_KEYS = [
   'command',
@@ -26,13 +26,7 @@ const PROGRAM_KEYS = [
 ] as const;
 /** As a gateway or a sender generates it. */
 const GENERATED_TOKEN = /^(?:rh-sender\.\w{16}\.)?[\w-]{43}$/;
-const GATEWAY_KEYS = ['token_file', 'ca_file', 'org', 'max_output_bytes'] as const;
-
-export const OfferArgs = z.record(
-  z.string(),
-  z.array(z.union([z.string(), z.number(), z.boolean()], VALUES), VALUES).min(1, VALUES),
-  'must be a table, such as { lang = ["eng", "deu"] }',
-);
+const GATEWAY_KEYS = ['token_file', 'ca_file', 'org', 'labels', 'max_output_bytes'] as const;
 
 const INPUTS = 'must be a list of the names of arguments, such as ["assets"]; a job gives their paths';
 /** As in a placeholder. */
@@ -45,6 +39,23 @@ export const Inputs = z
   .refine((names) => !names.includes('out'), 'must not have out, which names the outputs')
   .transform((names) => (names.length === 0 ? undefined : [...new Set(names)]));
 
+const LABELS = 'must be a list of labels that hosts have under [bridge], such as ["speed=fast"]';
+/** As for a host. */
+const MAX_LABELS = 64;
+const MAX_LABEL_BYTES = 100;
+
+export const Labels = z
+  .array(
+    z
+      .string(LABELS)
+      .refine(
+        (label) => /^\P{C}+$/u.test(label) && Buffer.byteLength(label) <= MAX_LABEL_BYTES,
+        `must be 1 to ${MAX_LABEL_BYTES} bytes of printable text`,
+      ),
+    LABELS,
+  )
+  .max(MAX_LABELS, `must have at most ${MAX_LABELS} labels`);
+
 type Problem = readonly [key: string, message: string];
 type Table = Readonly<Record<string, unknown>>;
 
@@ -52,7 +63,7 @@ interface OfferKeys {
   readonly name: string;
   readonly command?: readonly string[] | undefined;
   readonly idempotent?: boolean | undefined;
-  readonly offer_args?: Table | undefined;
+  readonly offer_args?: Readonly<Record<string, OfferedArg>> | undefined;
   readonly inputs?: readonly string[] | undefined;
 }
 
@@ -70,16 +81,25 @@ type TaskKeys = OfferKeys & { readonly [Key in (typeof PROGRAM_KEYS | typeof GAT
 export function* taskProblems(task: TaskKeys): Generator<Problem> {
   if (task.offer === undefined && task.offer_args !== undefined) yield ['offer_args', 'needs offer = true'];
   if (task.gateway !== undefined) return yield* sentProblems(task, task.gateway);
-  for (const key of GATEWAY_KEYS) if (task[key] !== undefined) yield [key, 'needs gateway'];
+  for (const key of GATEWAY_KEYS)
+    if (task[key] !== undefined)
+      yield [key, key === 'labels' ? "needs gateway; a host's own labels go under [bridge]" : 'needs gateway'];
   if (task.offer !== true) return;
   const { command = [], defaults = {}, offer_args: allowed = {}, inputs = [] } = task;
   yield* nameProblems('name', task.name);
   yield* argsProblems(allowed, inputs);
-  if (inputs.length > 0 && task.sandbox === undefined)
-    yield [
-      'sandbox',
-      "must be set with offer and inputs, which bring a sender's own files: true, or false to run unconfined",
-    ];
+  const { texts = {} } = offeredArgsOf(allowed);
+  if (task.sandbox === undefined && (inputs.length > 0 || Object.keys(texts).length > 0)) {
+    const what = inputs.length > 0 ? 'inputs' : 'text in offer_args';
+    const why = "a sender's files or text can steer the program";
+    yield ['sandbox', `must be set with offer and ${what}, because ${why}; write true, or false to run it unconfined`];
+  }
+  for (const name of namesInPaths(command, ['file', 'out', ...inputs]))
+    if (Object.hasOwn(texts, name) && texts[name]?.pattern === undefined)
+      yield [
+        'offer_args',
+        `{${name}} is part of a path, where "../" would lead out; give it a pattern such as '[\\w-]+'`,
+      ];
   if (task.idempotent !== true) yield ['offer', 'needs idempotent = true: a job runs again if its host is lost'];
   if (task.ignore_pause === true)
     yield [
@@ -98,6 +118,18 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
   const ofJob = jobPlaceholdersOf([...command, ...Object.values(task.env)]);
   if (task.stdin !== undefined || ofJob.some((name) => name.startsWith('after.')))
     yield ['offer', "a gateway's job has no dependency to fill {after.…}"];
+}
+
+/** The placeholders that have `:path`, follow a "/", or share their argument with one of `paths`. */
+function namesInPaths(command: readonly string[], paths: readonly string[]): Set<string> {
+  const names = command.map(parseArgument).flatMap((parts) => {
+    const hasPath = parts.some((part) => typeof part !== 'string' && (part.isPath || paths.includes(part.name)));
+    const followsSlash = (before: unknown): boolean => typeof before === 'string' && /\/[\w.-]{0,64}$/.test(before);
+    return parts.flatMap((part, at) =>
+      typeof part !== 'string' && (hasPath || followsSlash(parts[at - 1])) ? part.name : [],
+    );
+  });
+  return new Set(names);
 }
 
 function* sentProblems(task: TaskKeys, gateway: string): Generator<Problem> {
@@ -154,9 +186,9 @@ export function checkOffers({ broker, bridge, task, executor }: OfferingHost, co
     ),
   ];
   let bytes = 0;
-  for (const [at, { name, offer_args: allowed = {}, path }] of offers.entries()) {
+  for (const [at, { name, offer_args: allowed = {}, inputs, path }] of offers.entries()) {
     const refuse = (message: string): void => context.addIssue({ code: 'custom', path, message });
-    bytes += Buffer.byteLength(JSON.stringify(allowed));
+    bytes += Buffer.byteLength(JSON.stringify(allowed) + (JSON.stringify(inputs) ?? ''));
     if (bridge?.enabled === true && bridge.platform_url !== undefined)
       refuse('needs a reelhost gateway, whose senders you choose; this host works for ReelBolt');
     else if (!broker.enabled) refuse('needs broker.enabled = true');
@@ -165,7 +197,7 @@ export function checkOffers({ broker, bridge, task, executor }: OfferingHost, co
     else if (offers.findIndex((other) => other.name === name) < at) refuse(`${name} is offered twice`);
     else if (at >= MAX_OFFERS || bytes > MAX_OFFER_ARGS_BYTES)
       return refuse(
-        `a host offers at most ${MAX_OFFERS} tasks, with ${MAX_OFFER_ARGS_BYTES} bytes of offer_args in all`,
+        `a host offers at most ${MAX_OFFERS} tasks, with ${MAX_OFFER_ARGS_BYTES} bytes of offer_args and inputs in all`,
       );
   }
 }

@@ -5,8 +5,9 @@ import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/internal';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { parseChunkSec } from '../terminal/flag-values.js';
-import { executorProblems, Inputs, OfferArgs, taskProblems } from './fleet-keys.js';
+import { executorProblems, Inputs, Labels, taskProblems } from './fleet-keys.js';
 import { EXECUTOR_NAMES } from './handover.js';
+import { OfferArgs } from './offer-args.js';
 import { PRESETS } from './presets.js';
 import { placeholderProblem, processVariableProblem, type ResourceTable, usesProblem } from './resource-table.js';
 
@@ -129,6 +130,8 @@ export const Task = z
     offer: z.boolean('must be true or false, without quotes').optional(),
     offer_args: OfferArgs.optional(),
     ...Gateway.shape,
+    /** Only a host with all of these gets its jobs. */
+    labels: Labels.optional(),
     /** Of all files that a job gets back from the fleet. */
     max_output_bytes: z.int().min(1).optional(),
     ...Process.shape,

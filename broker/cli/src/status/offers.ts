@@ -1,10 +1,11 @@
 /** The tasks that a running host offers to its gateway. */
-import { OFFERS_TASK, type OfferState } from '@reelhost/daemon/internal';
+import { describeRange, OFFERS_TASK, type OfferState } from '@reelhost/daemon/internal';
 import type { BridgeStatus } from '../client/bridge-status.js';
 import type { BrokerStatus } from '../client/broker-status.js';
 import { listOf } from '../client/json-fields.js';
 import type { Trouble } from '../client/trouble.js';
 import { OFFER_PARTS } from '../config/part.js';
+import { count } from '../terminal/amounts.js';
 
 export interface OfferStatus extends Omit<OfferState, 'problem'> {
   /** Why no gateway can run it now. */
@@ -35,7 +36,16 @@ export function offerWarnings(offers: readonly OfferStatus[]): (Trouble & { read
 }
 
 /** For example `task ocr (lang: eng, deu), without a sandbox`. */
-export function describeOffer({ task, args, sandbox }: Omit<OfferState, 'problem'>): string {
-  const choices = Object.entries(args).map(([name, values]) => `${name}: ${values.join(', ')}`);
+export function describeOffer(offer: Omit<OfferState, 'problem'>): string {
+  const { task, args, ranges = {}, texts = {}, inputs = [], sandbox } = offer;
+  const choices = [
+    ...inputs.map((name) => `${name}: files and folders`),
+    ...Object.entries(args).map(([name, values]) => `${name}: ${values.join(', ')}`),
+    ...Object.entries(ranges).map(([name, range]) => `${name}: ${describeRange(range)}`),
+    ...Object.entries(texts).map(
+      ([name, { maxLength, pattern }]) =>
+        `${name}: text of up to ${count(maxLength, 'character')}${pattern === undefined ? '' : ` that matches ${pattern}`}`,
+    ),
+  ];
   return `task ${task}${choices.length === 0 ? '' : ` (${choices.join('; ')})`}, ${sandbox ? 'in' : 'without'} a sandbox`;
 }

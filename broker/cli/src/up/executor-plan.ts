@@ -4,6 +4,7 @@
  * that its block names.
  */
 import { dirname, join } from 'node:path';
+import { placeholdersOf } from '@reelhost/daemon/command-task';
 import {
   COMMAND_TASKS,
   FLEET_FLAGS,
@@ -20,6 +21,7 @@ import { bencherExecutor } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
 import { LEAVE_FOLDER_VARIABLE } from '../config/handover.js';
+import { offeredArgsOf } from '../config/offer-args.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { COMMAND_PARTS, defined, flag, OFFER_PARTS, type PartPlan, withOwnNames } from '../config/part.js';
 import { sandboxOf } from '../config/task-sandbox.js';
@@ -101,7 +103,8 @@ export function offersOf(config: UpConfig): Offer[] {
   const offer = (task: string, executors: string[], block: TaskConfig | ExecutorConfig): Offer => ({
     task,
     executors,
-    args: block.offer_args ?? {},
+    ...offeredArgsOf(block.offer_args),
+    ...(block.offer === true && placeholdersOf(block.command).includes('file') && { needsFile: true }),
     ...(block.inputs && { inputs: block.inputs }),
     isIdempotent: block.idempotent === true,
     ...(block.sandbox && { sandbox: true }),
@@ -142,6 +145,7 @@ function planSentTask(block: TaskConfig, host: Host): PartPlan {
     ...flag('--gateway', block.gateway),
     ...flag('--ca-file', block.ca_file),
     ...flag('--org', block.org),
+    ...flag('--labels', block.labels && JSON.stringify(block.labels)),
     ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
     ...flag('--timeout-sec', block.timeout_sec),
     ...flag('--max-output-bytes', block.max_output_bytes),

@@ -1,13 +1,39 @@
 /** The tasks that a host offers to its gateway, as `up` passes them on and `status` reads them. docs/guides/fleet-tasks.md */
 
+export { TextPattern } from './text-pattern.js';
+
 export type OfferedValue = string | number | boolean;
 
-export interface Offer {
+export interface OfferedRange {
+  readonly min: number;
+  readonly max: number;
+  /** It takes only whole numbers. */
+  readonly isWhole: boolean;
+}
+
+export interface OfferedText {
+  /** In Unicode code points. */
+  readonly maxLength: number;
+  /** A regular expression that the whole text must match. */
+  readonly pattern?: string | undefined;
+}
+
+/** The entries of `offer_args`, by their kind. */
+export interface OfferedArgs {
+  /** The values that a sender may choose, by argument. */
+  readonly args: Readonly<Record<string, readonly OfferedValue[]>>;
+  /** The arguments that take a number from a range. */
+  readonly ranges?: Readonly<Record<string, OfferedRange>> | undefined;
+  /** The arguments that take text. */
+  readonly texts?: Readonly<Record<string, OfferedText>> | undefined;
+}
+
+export interface Offer extends OfferedArgs {
   readonly task: string;
   /** The broker's names of the processes that the owner has configured for this task. */
   readonly executors: readonly string[];
-  /** The values that a sender may choose, by argument. */
-  readonly args: Readonly<Record<string, readonly OfferedValue[]>>;
+  /** Its command has `{file}`, which the owner's `defaults` must not fill for a sender. */
+  readonly needsFile?: true | undefined;
   /** The arguments whose files and folders a sender may bring. Unset if there are none. */
   readonly inputs?: readonly string[] | undefined;
   /** The configuration says so. Otherwise the executor must declare it. */
@@ -16,7 +42,7 @@ export interface Offer {
   readonly sandbox?: true | undefined;
 }
 
-export interface OfferState extends Pick<Offer, 'task' | 'args' | 'inputs' | 'sandbox'> {
+export interface OfferState extends OfferedArgs, Pick<Offer, 'task' | 'inputs' | 'sandbox'> {
   /** Why the gateway does not get it now. */
   readonly problem: 'unserved' | 'not_idempotent' | null;
 }
@@ -32,6 +58,8 @@ export function offerStates(offers: readonly Offer[], runtimes: readonly Server[
   return offers.map((offer) => ({
     task: offer.task,
     args: offer.args,
+    ...(offer.ranges && { ranges: offer.ranges }),
+    ...(offer.texts && { texts: offer.texts }),
     ...(offer.inputs && { inputs: offer.inputs }),
     ...(offer.sandbox && { sandbox: true as const }),
     problem: problemOf(offer, runtimes),
@@ -42,6 +70,11 @@ function problemOf({ task, executors, isIdempotent }: Offer, runtimes: readonly 
   const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
   if (!servers.some(({ name = '' }) => executors.includes(name))) return 'unserved';
   return isIdempotent || servers.every(({ tasks }) => tasks[task]?.idempotent) ? null : 'not_idempotent';
+}
+
+/** For example `whole numbers from 1 to 250`. */
+export function describeRange({ min, max, isWhole }: OfferedRange): string {
+  return `${isWhole ? 'whole ' : ''}numbers from ${min} to ${max}`;
 }
 
 /** A task without jobs. Its attribute `offers` lists each {@link OfferState}. */

@@ -41,6 +41,12 @@ const OPTIONS = {
     },
   },
   org: { value: 'NAME', help: 'the organisation whose hosts do the work', read: anyText },
+  labels: {
+    value: 'JSON',
+    help: 'array of the labels that a host must have',
+    initial: '[]',
+    read: (json: string): string[] => JSON.parse(json),
+  },
   defaults: {
     value: 'JSON',
     help: 'arguments that a job omits',

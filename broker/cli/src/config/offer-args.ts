@@ -1,0 +1,104 @@
+/** The key `offer_args`: for each argument a list, a range or text. docs/reference/fleet-tasks.md, Values. */
+import {
+  type OfferedArgs,
+  type OfferedRange,
+  type OfferedText,
+  type OfferedValue,
+  TextPattern,
+} from '@reelhost/daemon/internal';
+import { nearest } from '@reelhost/daemon/nearest';
+import { parse } from 'smol-toml';
+import { z } from 'zod';
+import { fieldsOf, listOf } from '../client/json-fields.js';
+
+/** In characters of up to four bytes. Linux takes 128 KiB in one argument. */
+const MAX_TEXT_LENGTH = 16_384;
+const KINDS =
+  'must be a list such as ["eng", "deu"], a range such as { min = 1, max = 250 }, or text such as { max_length = 200 }';
+const VALUES = 'must be a list of the allowed values, such as ["eng", "deu"]';
+const BOUND = 'must be a number, without quotes; a range needs both min and max';
+const LENGTH = `must be a whole number from 1 to ${MAX_TEXT_LENGTH}`;
+const RANGE_KEYS = ['min', 'max'];
+const TEXT_KEYS = ['max_length', 'pattern'];
+
+export type OfferedArg = readonly OfferedValue[] | OfferedRange | OfferedText;
+
+const List = z.array(z.union([z.string(), z.number(), z.boolean()], VALUES)).min(1, VALUES);
+const Bound = z.union([z.bigint(), z.number()], BOUND);
+
+const Range = z
+  .object({ min: Bound, max: Bound })
+  .refine(({ min, max }) => min <= max, 'min must not be above max')
+  .transform(
+    ({ min, max }): OfferedRange => ({
+      min: Number(min),
+      max: Number(max),
+      isWhole: typeof min === 'bigint' && typeof max === 'bigint',
+    }),
+  );
+
+const Pattern = z.string('must be a regular expression in quotes').superRefine((source, context) => {
+  try {
+    new TextPattern(source);
+  } catch (error) {
+    context.addIssue({ code: 'custom', message: (error as Error).message });
+  }
+});
+
+const Text = z
+  .object({ max_length: z.int(LENGTH).min(1, LENGTH).max(MAX_TEXT_LENGTH, LENGTH), pattern: Pattern.optional() })
+  .transform(
+    ({ max_length, pattern }): OfferedText => ({ maxLength: max_length, ...(pattern !== undefined && { pattern }) }),
+  );
+
+/** The keys choose the schema. A union would only say that none fits. */
+const Entry = z.unknown().transform((value, context): OfferedArg => {
+  const refuse = (message: string, path: PropertyKey[] = []): never => {
+    context.addIssue({ code: 'custom', path, message });
+    return z.NEVER;
+  };
+  const keys = Array.isArray(value) ? [] : Object.keys(fieldsOf(value));
+  const unknown = keys.find((key) => ![...RANGE_KEYS, ...TEXT_KEYS].includes(key));
+  if (unknown !== undefined) {
+    const meant = nearest(unknown, [...RANGE_KEYS, ...TEXT_KEYS]);
+    const advice =
+      meant === undefined ? 'a range has min and max, and text has max_length and pattern' : `did you mean ${meant}?`;
+    return refuse(`unknown key; ${advice}`, [unknown]);
+  }
+  const [isRange, isText] = [RANGE_KEYS, TEXT_KEYS].map((kind) => keys.some((key) => kind.includes(key)));
+  if (!Array.isArray(value) && isRange === isText) return refuse(KINDS);
+  const { data, error } = (isRange ? Range : isText ? Text : List).safeParse(value);
+  for (const { message, path } of error?.issues ?? []) refuse(message, path);
+  return data ?? z.NEVER;
+});
+
+export const OfferArgs = z.record(z.string(), Entry, 'must be a table, such as { lang = ["eng", "deu"] }');
+
+/**
+ * Turns the bounds that the file writes as integers into BigInt, so that `{ min = 0.0, max = 1.0 }` takes fractions.
+ * @param json what `toml` gives when it is parsed as usual
+ */
+export function markWholeBounds(json: Record<string, unknown>, toml: string): void {
+  const entriesOf = (file: Record<string, unknown>): unknown[] =>
+    [...listOf(file['task']), ...listOf(file['executor'])].flatMap((block) =>
+      Object.values(fieldsOf(fieldsOf(block)['offer_args'])),
+    );
+  const entries = entriesOf(json);
+  if (entries.every(Array.isArray)) return;
+  for (const [at, exact] of entriesOf(parse(toml, { integersAsBigInt: true })).entries())
+    for (const key of RANGE_KEYS)
+      if (typeof fieldsOf(exact)[key] === 'bigint')
+        Object.assign(fieldsOf(entries[at]), { [key]: fieldsOf(exact)[key] });
+}
+
+/** Sorts the entries by their kind. */
+export function offeredArgsOf(table: Readonly<Record<string, OfferedArg>> = {}): OfferedArgs {
+  const entries = Object.entries(table);
+  const ranges = entries.filter((entry): entry is [string, OfferedRange] => 'isWhole' in entry[1]);
+  const texts = entries.filter((entry): entry is [string, OfferedText] => 'maxLength' in entry[1]);
+  return {
+    args: Object.fromEntries(entries.filter((entry): entry is [string, OfferedValue[]] => Array.isArray(entry[1]))),
+    ...(ranges.length > 0 && { ranges: Object.fromEntries(ranges) }),
+    ...(texts.length > 0 && { texts: Object.fromEntries(texts) }),
+  };
+}
