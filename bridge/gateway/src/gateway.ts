@@ -104,6 +104,7 @@ export class Gateway {
           : await internalRoute(parts, request, path),
       senders: {
         identify: (token) => parts.senders.identify(token),
+        confirm: (sender) => parts.senders.confirm(sender),
         answer: (sender, request, path) => senderRoute({ parts, files: options.files, sender, request, path }),
       },
       files: options.files?.handle ?? (() => false),

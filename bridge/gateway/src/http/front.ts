@@ -47,6 +47,7 @@ export interface FrontParts {
   /** Without it, only the internal token opens the internal API. */
   readonly senders?: {
     readonly identify: (token: string) => Promise<Caller | undefined>;
+    readonly confirm: (sender: Caller) => Promise<Caller>;
     readonly answer: (sender: Caller, request: HttpRequest, path: string) => Promise<HttpAnswer>;
   };
   readonly open: Readonly<Record<string, (request: IncomingMessage, response: ServerResponse) => Promise<HttpAnswer>>>;
@@ -240,7 +241,7 @@ export class Front {
     const route = read.path.slice(INTERNAL.length);
     if (senders === undefined || invited === undefined) return await this.parts.internal(read, route);
     // The sender may have been revoked while its body arrived.
-    return await senders.answer((await senders.identify(token)) ?? invited, read, route);
+    return await senders.answer(await senders.confirm(invited), read, route);
   }
 }
 

@@ -148,7 +148,10 @@ export async function keepAlive(
 }
 
 /** `POST /routing` */
-export async function previewRouting({ fleet }: JobsParts, { body = {} }: HttpRequest): Promise<HttpAnswer> {
+export async function previewRouting(
+  { fleet }: JobsParts,
+  { body = {} }: Pick<HttpRequest, 'body'>,
+): Promise<HttpAnswer> {
   const { lane, maxOutputBytes, requires } = demandOf(body, 'CloudPool');
   const candidates = await fleet.candidates();
   const at = (target: Target): Waiting => whyWaiting({ ...lane, target }, maxOutputBytes, candidates);

@@ -79,7 +79,11 @@ export function idempotencyKeyOf(executionId: string, stepId: string, iteration:
 }
 
 /** Checks a creation request. @throws {HttpError} 400 with the name of the field, or 413 */
-export function jobRequestOf(request: HttpRequest, limits: GatewayLimits, now: number): { job: NewJob; lane: Lane } {
+export function jobRequestOf(
+  request: Pick<HttpRequest, 'body' | 'memberText'>,
+  limits: GatewayLimits,
+  now: number,
+): { job: NewJob; lane: Lane } {
   const body = request.body ?? {};
   const given = parse(JOB, body);
   const { executionId, stepId = '', purpose, jobType } = given;

@@ -7,7 +7,6 @@
  * such as one open session for an execution, hold within a sender.
  */
 import { hash } from 'node:crypto';
-import type { JsonObject } from '@reelhost/reelbolt-protocol';
 import { memberSpan } from '@reelhost/reelbolt-protocol/internal';
 import { MOST_ROWS } from '../core/fleet.js';
 import { ONLY_ORG } from '../files/file-store.js';
@@ -52,34 +51,35 @@ export const SENDER_ROUTES: Readonly<Record<string, (call: Call) => Promise<Http
   'POST /files/move': onOwnFiles,
 };
 
-const ROUTES = Object.entries(SENDER_ROUTES).map(([route, answer]) => ({ segments: route.split('/'), answer }));
+const ROUTES = new Map(Object.entries(SENDER_ROUTES));
+/** An `{id}` is always the second part of a path. */
+const WITH_ID = /^(\/[^/]+\/)([^/]+)(.*)$/s;
 /** The 256 characters of any execution id, less those of `@<senderId>`. */
 const MAX_EXECUTION_ID_LENGTH = 239;
 
 /** Handles a sender's request under `/internal/v1`. @throws {HttpError} */
-export async function senderRoute(call: Omit<Call, 'id'>): Promise<HttpAnswer> {
-  const given = `${call.request.method} ${call.path}`.split('/');
-  const fits = (segment: string, at: number): boolean =>
-    segment === '{id}' ? given[at] !== '' : segment === given[at];
-  for (const { segments, answer } of ROUTES) {
-    if (segments.length === given.length && segments.every(fits))
-      return await answer({ ...call, id: given[segments.indexOf('{id}')] ?? '' });
-  }
+export async function senderRoute({ parts, files, sender, request, path }: Omit<Call, 'id'>): Promise<HttpAnswer> {
+  const [, before = '', id = '', after = ''] = WITH_ID.exec(path) ?? [];
+  const answer = ROUTES.get(`${request.method} ${path}`) ?? ROUTES.get(`${request.method} ${before}{id}${after}`);
+  if (answer !== undefined) return await answer({ parts, files, sender, request, path, id });
   throw new HttpError(403, 'forbidden', "this route is closed to senders; it needs the gateway's internal token");
 }
 
 async function create({ parts, request, sender }: Call): Promise<HttpAnswer> {
-  const { job, lane } = jobRequestOf(inOwnOrg(request, sender), parts.limits, parts.clock.now());
+  const wanted = jobRequestOf(inOwnOrg(request, sender), parts.limits, parts.clock.now());
+  const { job } = wanted;
+  const { executionId, idempotencyKey } = job;
   Object.assign(job, {
-    executionId: storedExecutionId(job.executionId, sender),
+    executionId: storedExecutionId(executionId, sender),
     // The text of an operator's key always has a `|`, and this one never.
-    idempotencyKey: hash('sha256', `${sender.id}:${job.idempotencyKey}`),
+    idempotencyKey: hash('sha256', `${sender.id}:${idempotencyKey}`),
     spec: storedSpec(job.spec, sender),
     senderId: sender.id,
     sender: sender.name,
   });
-  const view = await createJob(parts, { job, lane });
-  return json(view.created ? 201 : 200, withOwnNames(view, sender));
+  const view = await createJob(parts, wanted);
+  if (!view.created) return json(200, withOwnNames(view, sender));
+  return json(201, Object.assign(view, { executionId, idempotencyKey }));
 }
 
 async function list({ parts, request, sender }: Call): Promise<HttpAnswer> {
@@ -144,14 +144,13 @@ async function absentRunners({ parts: { fleet, clock }, sender }: Call): Promise
 
 async function onOwnFiles({ files, request, path, sender }: Call): Promise<HttpAnswer> {
   if (files === undefined) throw new HttpError(404, 'not_found', 'there is no such route');
-  const { method, query, body } = inOwnOrg(request, sender);
+  const { method, query } = request;
+  const { body } = inOwnOrg(request, sender);
   return await answerFilesCall(filesOf(files, sender), { method, path, query, body });
 }
 
-function inOwnOrg(request: HttpRequest, sender: Caller): HttpRequest {
-  const body: JsonObject = { ...request.body, orgId: ownOrg(request.body?.['orgId'], sender) };
-  // Spreading the request would call the getter of its signal.
-  return Object.create(request, { body: { value: body } });
+function inOwnOrg({ body, memberText }: HttpRequest, sender: Caller): Pick<HttpRequest, 'body' | 'memberText'> {
+  return { body: { ...body, orgId: ownOrg(body?.['orgId'], sender) }, memberText };
 }
 
 /** An engine client that was given no organisation names `default`, so that stands for the sender's own. */

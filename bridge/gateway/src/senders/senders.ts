@@ -17,13 +17,15 @@ const REMEDY = 'ask for a new invitation (reelhost gateway invite --sender NAME)
 
 /** A sender whose token was checked a moment ago. */
 export interface Caller extends Sender {
+  readonly tokenHash: string;
+  readonly checkedAt: number;
   /** Paths of jobs and sessions that are known to be its own. The set is dropped with the token's check. */
   readonly owned: Set<string>;
 }
 
 export class Senders {
   /** By the hash of the token. */
-  readonly #checked = new Map<string, { readonly caller: Caller; readonly at: number }>();
+  readonly #checked = new Map<string, Caller>();
   readonly #revoked = new Set<string>();
 
   constructor(private readonly parts: Context & { readonly jobsInHand: JobsInHand }) {}
@@ -33,24 +35,28 @@ export class Senders {
     const id = senderIdOf(token);
     if (id === undefined) return undefined;
     const hash = hashOfToken(token);
-    const known = this.#checked.get(hash);
+    return await this.confirm(this.#checked.get(hash) ?? (await this.#check(id, hash)));
+  }
+
+  /** Checks that a sender who was identified earlier is still accepted. @throws {HttpError} 401 @throws {DatabaseAway} */
+  async confirm(known: Caller): Promise<Caller> {
     // The clock may have been set back.
-    const isFresh = known !== undefined && Math.abs(this.parts.clock.now() - known.at) < REMEMBERED_MS;
-    const caller = isFresh ? known.caller : await this.#check(id, hash);
-    if (this.#revoked.has(id)) throw revokedError(caller);
+    const isFresh = Math.abs(this.parts.clock.now() - known.checkedAt) < REMEMBERED_MS;
+    const caller = isFresh ? known : await this.#check(known.id, known.tokenHash);
+    if (this.#revoked.has(caller.id)) throw revokedError(caller);
     return caller;
   }
 
   async #check(id: string, hash: string): Promise<Caller> {
     const { store, clock } = this.parts;
-    const at = clock.now();
+    const checkedAt = clock.now();
     const stored = SENDER_ID.test(id) ? await store.senders.read(id) : undefined;
     if (stored?.tokenHash == null || !isSameSecret(hash, stored.tokenHash)) {
       throw new HttpError(401, 'sender_unknown', `no sender of this gateway has this token; ${REMEDY}`);
     }
     if (stored.revokedAt !== null) throw revokedError(stored);
-    const caller = { id, name: stored.name, orgId: stored.orgId, owned: new Set<string>() };
-    this.#checked.set(hash, { caller, at });
+    const caller = { id, name: stored.name, orgId: stored.orgId, tokenHash: hash, checkedAt, owned: new Set<string>() };
+    this.#checked.set(hash, caller);
     return caller;
   }
 
