@@ -123,3 +123,20 @@ test('a link in place of the hidden folder is not followed', async () => {
   rmSync(join(dir, 'done', hidden), { recursive: true });
   expect(contents()).toEqual(before);
 });
+
+test('jobs that end together merge their folders into the same new out', async () => {
+  const { dir } = await prepared();
+  const frames = [1, 2, 3, 4, 5, 6, 7, 8];
+  const deliveries = frames.map(
+    (frame) => new Delivery(join(dir, 'frames'), '', { jobId: `${frame}`, task: 'render' }),
+  );
+  for (const [at, delivery] of deliveries.entries()) {
+    await delivery.prepare();
+    await delivery.fetch(session, files([`/${frames[at]}.png`, `/depth/${frames[at]}.exr`]));
+  }
+  await Promise.all(deliveries.map((delivery) => delivery.commit().finally(() => delivery.discard())));
+  expect(readdirSync(join(dir, 'frames'), { recursive: true }).sort()).toEqual(
+    ['depth', ...frames.flatMap((frame) => [`${frame}.png`, `depth/${frame}.exr`])].sort(),
+  );
+  expect(readdirSync(dir).sort()).toEqual(['done', 'frames']);
+});

@@ -94,13 +94,14 @@ export class Delivery {
    * @throws TaskError `output_blocked`
    */
   async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<void> {
-    const { from, to } = places;
     const input = await stat(this.input).catch(() => undefined);
     const names = await this.#moves(places, '', input);
     const inners = new Set(names.map((name) => name.slice(0, name.lastIndexOf('/'))));
     for (const inner of inners) await this.#requireReachable(places, inner);
-    for (const name of names) await rename(from + name, to + name);
-    for (const inner of inners) await flushFolder(to + inner);
+    const moved: string[] = [];
+    for (const name of names) moved.push(...(await this.#move(places, name, input)));
+    // Also the folders above, because the job that has made one may not have flushed it yet.
+    for (const inner of new Set(moved.flatMap(foldersAbove))) await flushFolder(places.to + inner);
   }
 
   /** @param folder another path to the folder of `out`, from a caller that holds it open */
@@ -145,6 +146,19 @@ export class Delivery {
     return name;
   }
 
+  /** Another job may have delivered a folder of this name since the check. @returns the entries that have moved */
+  async #move(places: Places, name: string, input: Stats | undefined): Promise<string[]> {
+    try {
+      await rename(places.from + name, places.to + name);
+      return [name];
+    } catch (error) {
+      if (!['ENOTEMPTY', 'EEXIST'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    }
+    const moved: string[] = [];
+    for (const inner of await this.#moves(places, name, input)) moved.push(...(await this.#move(places, inner, input)));
+    return moved;
+  }
+
   /** The entries below `inner` that move with one rename each. */
   async #moves(places: Places, inner: string, input: Stats | undefined): Promise<string[]> {
     const names: string[] = [];
@@ -158,6 +172,12 @@ export class Delivery {
     }
     return names;
   }
+}
+
+/** For `/a/b`, the empty string and `/a`. */
+function foldersAbove(name: string): string[] {
+  const parts = name.split('/');
+  return parts.slice(1).map((_, at) => parts.slice(0, at + 1).join('/'));
 }
 
 async function contains(file: string, ascii: string): Promise<boolean> {
