@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { afterFailure } from './after-failure.js';
+import { afterFailure, afterTaskFailure } from './after-failure.js';
 
 const failure = { type: 'ffmpeg_failed', retryable: false, isCancelled: false };
 const full = { ...failure, type: 'disk_full' };
@@ -18,4 +18,15 @@ it.each([
 
 it('a watch that must end gives up at the third try', () => {
   expect([0, 1, 2].map((attempt) => afterFailure(full, attempt, true))).toEqual(['hold', 'hold', 'failed']);
+});
+
+it.each([
+  ['gateway_away', true, false, ['hold', 'hold', 'hold']],
+  ['gateway_away', true, true, ['hold', 'hold', 'failed']],
+  ['disk_full', true, false, ['hold', 'hold', 'rest']],
+  ['executor_lost', true, false, ['failed', 'failed', 'failed']],
+  ['gateway_away', false, false, ['failed', 'failed', 'failed']],
+])('a task that fails with %s (sent: %s, must end: %s)', (type, isSent, mustEnd, steps) => {
+  const how = { type, isSent, retryable: type === 'executor_lost', isCancelled: false };
+  expect([0, 1, 2].map((attempt) => afterTaskFailure(how, attempt, mustEnd))).toEqual(steps);
 });

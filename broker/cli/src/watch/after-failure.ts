@@ -20,6 +20,8 @@ export type NextStep = 'failed' | 'look' | 'hold' | 'rest';
 const MAX_ATTEMPTS = 3;
 /** Errors that say nothing about the film, besides all retryable ones. */
 const NOT_THE_FILM = new Set(['disk_full', 'output_folder', 'ffmpeg_unavailable', 'not_local', 'client_closed']);
+/** The same for a task that is sent to a fleet. */
+const NOT_THE_SENT_FILE = new Set(['disk_full', 'gateway_away', 'store_failed']);
 const MOVED_ON = new Set(['input_changed', 'input_missing']);
 
 /** @param attempt how often it was tried before @param mustEnd the watch ends when all films are done */
@@ -29,4 +31,16 @@ export function afterFailure({ type, retryable, isCancelled }: Failure, attempt:
   if (MOVED_ON.has(type)) return 'look';
   if (!NOT_THE_FILM.has(type) && !retryable) return 'failed';
   return isLast ? 'rest' : 'hold';
+}
+
+/** The same for a task. It may have side effects, so only one that is sent to a fleet, and thus idempotent, runs again. */
+export function afterTaskFailure(
+  failure: Failure & { readonly isSent: boolean },
+  attempt: number,
+  mustEnd: boolean,
+): NextStep {
+  if (!failure.isSent || !NOT_THE_SENT_FILE.has(failure.type)) return 'failed';
+  const next = afterFailure({ ...failure, retryable: true }, attempt, mustEnd);
+  // No other file would fare better meanwhile.
+  return next === 'rest' && failure.type === 'gateway_away' ? 'hold' : next;
 }

@@ -7,7 +7,7 @@ import { fieldsOf, listOf, numberOf, textOf } from '../client/json-fields.js';
 import { runningHost } from '../config/paths.js';
 import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../tasks/job-end.js';
-import { afterFailure } from './after-failure.js';
+import { afterFailure, afterTaskFailure, type NextStep } from './after-failure.js';
 import { type Film, isAsListed, isFat, isRemote, look, Stillness, writtenNow } from './folder.js';
 import { commandKey, digest, identityOf } from './identity.js';
 import { outdatedCheck } from './listing-age.js';
@@ -184,13 +184,15 @@ export class Backlog {
     const { voice, options } = this.setup;
     const about = { file: memo.name, job };
     if (options.task !== undefined) {
-      // A task may have side effects, so only --retry runs it again.
-      const end = endOf(job, outcome);
-      const state = end.state === 'done' ? 'done' : 'failed';
-      this.#memory.add({ ...memo, state });
-      this.tally[state] += 1;
-      if (end.error !== undefined) return voice.tell({ event: 'failed', ...about, reason: end.error.message });
-      return voice.tell({ event: 'done', ...about, result: end.result?.value() ?? null });
+      const { error, state, result } = endOf(job, outcome);
+      if (error === undefined) {
+        this.#memory.add({ ...memo, state: 'done' });
+        this.tally.done += 1;
+        return voice.tell({ event: 'done', ...about, result: result?.value() ?? null });
+      }
+      const isSent = fieldsOf(error.details)['sentTo'] !== undefined;
+      const failure = { ...error, isSent, isCancelled: state === 'cancelled' };
+      return this.#fail(memo, job, afterTaskFailure(failure, memo.attempt, options.once === true), error.message);
     }
     if (outcome.state === 'completed') {
       const result = fieldsOf(outcome.result);
@@ -204,9 +206,12 @@ export class Backlog {
       const durationMs = numberOf(result['durationMs']) ?? 0;
       return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
     }
-    const { message } = outcome.error;
     const isCancelled = outcome.state === 'cancelled';
     const next = afterFailure({ ...outcome.error, isCancelled }, memo.attempt, options.once === true);
+    this.#fail(memo, job, next, isCancelled ? 'it was cancelled' : outcome.error.message);
+  }
+
+  #fail(memo: Attempt, job: string, next: NextStep, message: string): void {
     if (next === 'failed') this.#memory.add({ ...memo, state: 'failed' });
     else this.#memory.add({ ...memo, state: 'again', attempt: memo.attempt + 1 });
     if (next === 'hold') return this.hold(message);
@@ -214,7 +219,7 @@ export class Backlog {
     if (next === 'rest') this.#rests.set(memo.identity, Date.now() + REST_MS);
     this.tally.failed += 1;
     const reason = next === 'rest' ? `${message}; retrying in an hour` : message;
-    voice.tell({ event: 'failed', ...about, reason: isCancelled ? 'it was cancelled' : reason });
+    this.setup.voice.tell({ event: 'failed', file: memo.name, job, reason });
   }
 
   #isSettled(film: Film): boolean {
