@@ -44,6 +44,7 @@ function liveSettings({
   config: { resources, guest, restart, notify, task, idle_stop_sec, bridge },
   parts,
 }: HostPlan): Settings {
+  const rules = Object.fromEntries(parts.map((part) => [part.name, part.rules]));
   return {
     resources,
     guest,
@@ -51,9 +52,12 @@ function liveSettings({
     notify,
     idle_stop_sec,
     'bridge.standby': bridge?.standby ?? false,
-    ...Object.fromEntries(parts.map(({ name, rules }) => [name, rules])),
+    ...rules,
     ...Object.fromEntries(
-      task.map(({ name, uses, exclusive, retries }) => [`task ${name}`, { uses, exclusive, retries }]),
+      task.map(({ name, uses, exclusive, retries }) => [
+        `task ${name}`,
+        { ...rules[`task ${name}`], uses, exclusive, retries },
+      ]),
     ),
   };
 }
