@@ -1,7 +1,7 @@
 /** Invitations and `join` between real processes on this computer. fixtures/e2e/joining.long.test.ts has the rest, with TLS. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -23,6 +23,27 @@ it('--replace does not need the CA file of the configuration that it replaces', 
   const { joinCode } = JSON.parse(reelhost('gateway', 'invite', '--json').out);
   const { out } = reelhost('join', url, joinCode, '--config', config, '--replace', '--no-start', '--json');
   expect(JSON.parse(out)).toMatchObject({ schema: 'reelhost.join/1', config });
+}, 120_000);
+
+it('completes a [bridge] that has only settings, and spends no invitation on a mistake in it', async () => {
+  const gateway = spawnReelhost(scope, ['gateway', '--port', '0'], { env: { REELHOST_HOME: join(dir, 'home') } });
+  const url = String((await gateway.event('gateway.ready', { timeoutMs: 30_000 }))['url']);
+  const { joinCode } = JSON.parse(reelhost('gateway', 'invite', '--json').out);
+  const config = join(dir, 'settings.toml');
+  const joinWith = (settings: string) => {
+    writeFileSync(config, `[bridge]\n${settings}\n`, { mode: 0o600 });
+    return reelhost('join', url, joinCode, '--config', config, '--no-start');
+  };
+  expect(joinWith('slots = "many"')).toMatchObject({ code: 78, err: expect.stringContaining('slots') });
+  expect(joinWith('slots = 4\nlabels = ["speed=fast"]')).toMatchObject({ code: 0 });
+  expect(readFileSync(config, 'utf8').split('\n')).toEqual(
+    expect.arrayContaining([
+      'slots = 4',
+      'labels = ["speed=fast"]',
+      'standby = true',
+      expect.stringMatching(/^gateway =/),
+    ]),
+  );
 }, 120_000);
 
 it('a lost answer costs nothing: the same line works again, and only for this computer', async () => {

@@ -1,10 +1,10 @@
 /** What the two ways to join share with each other and with `leave`. */
 import { existsSync } from 'node:fs';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
-import { readConfig, type UpConfig } from '../config/config.js';
+import type { UpConfig } from '../config/config.js';
 import type { HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { GatewayEntry } from '../setup/config-file.js';
+import { type GatewayEntry, readConfigToJoin } from '../setup/config-file.js';
 
 /** The checked command line. Paths are absolute. */
 export interface JoinRequest {
@@ -36,7 +36,7 @@ export type Bridge = NonNullable<UpConfig['bridge']>;
 
 /** `[bridge]` of the configuration, if there is one. @throws CommandError badConfig */
 export async function configuredBridge(places: HostPaths): Promise<Bridge | undefined> {
-  return existsSync(places.config) ? (await readConfig(places)).bridge : undefined;
+  return existsSync(places.config) ? (await readConfigToJoin(places)).bridge : undefined;
 }
 
 /** A device at a ReelBolt platform, whose origin is `platform`. */

@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { readOwnedFile } from '@reelhost/daemon/owned-file';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { parse } from 'smol-toml';
@@ -23,6 +24,8 @@ idle_stop_sec = ${IDLE_STOP_SEC}
 
 ${LOCAL_HOST_CONFIG}`;
 
+const CONNECTION_KEYS = ['gateway', 'platform_url', 'device_id', 'device_key', 'pool_credential_file'];
+
 /** The connection to a gateway, with the keys of `[bridge]`. */
 export type GatewayEntry = Values;
 
@@ -33,6 +36,24 @@ export interface ConfigChange {
   readonly stores?: readonly string[] | undefined;
   /** Start from a new file, and keep the old one beside it. */
   readonly replace: boolean;
+}
+
+/** A `[bridge]` with only settings such as `slots` counts as none, because `join` adds the rest. @throws CommandError badConfig */
+export function readConfigToJoin(places: HostPaths): Promise<UpConfig> {
+  return readConfig(places).catch((error: unknown) => {
+    let text: string;
+    try {
+      text = asMeant(readOwnedFile(places.config));
+      if (!hasOnlySettings(parse(text)['bridge'])) throw error;
+    } catch {
+      throw error;
+    }
+    return { ...checkConfig(withKeys(text, 'bridge', { enabled: false }), places), bridge: undefined };
+  });
+}
+
+function hasOnlySettings(bridge: unknown): boolean {
+  return typeof bridge === 'object' && bridge !== null && !CONNECTION_KEYS.some((key) => key in bridge);
 }
 
 /**
@@ -47,7 +68,7 @@ export async function refuseUsedConfig(
   newGateway = 'wss://NEW-ADDRESS',
 ): Promise<void> {
   if (replace || !existsSync(places.config)) return;
-  const { bridge } = await readConfig(places);
+  const { bridge } = await readConfigToJoin(places);
   if (wantsGateway && bridge === undefined) return;
   const what = bridge?.gateway === undefined ? 'exists' : `exists, for ${bridge.gateway},`;
   const first = wantsGateway ? 'run "reelhost leave" first' : 'start it with "reelhost up"';
@@ -81,9 +102,10 @@ export async function writeConfig(
   return true;
 }
 
-/** A `[bridge]` that is there already keeps its behaviour. */
+/** A `[bridge]` that has a gateway already keeps its behaviour. */
 function defaultsFor(text: string): Values {
-  return parse(text)['bridge'] === undefined ? { standby: true } : {};
+  const { bridge = {} } = parse(text);
+  return hasOnlySettings(bridge) && !Object.hasOwn(bridge as object, 'standby') ? { standby: true } : {};
 }
 
 /** Removes `[bridge]` from a valid file, and keeps the old file beside it. */

@@ -5,7 +5,6 @@
 import { existsSync } from 'node:fs';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { isLoopback } from '@reelhost/daemon/loopback';
-import { readConfig } from '../config/config.js';
 import { checkExecutors } from '../config/handover.js';
 import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
@@ -16,7 +15,7 @@ import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
 import { hasFfmpeg, offersOf } from '../up/executor-plan.js';
-import { type GatewayEntry, refuseUsedConfig, writeConfig } from './config-file.js';
+import { type GatewayEntry, readConfigToJoin, refuseUsedConfig, writeConfig } from './config-file.js';
 import { ask, canAsk } from './question.js';
 
 const USE_JOIN = 'A ReelBolt platform or a reelhost gateway pairs a host itself: reelhost join https://…';
@@ -106,7 +105,7 @@ export async function checkComputer(places: HostPaths, forGateway: boolean, repl
 }
 
 async function offersOnlyTasks(places: HostPaths): Promise<boolean> {
-  const config = await readConfig(places).catch(() => undefined);
+  const config = await readConfigToJoin(places).catch(() => undefined);
   return config !== undefined && offersOf(config).length > 0 && !hasFfmpeg(config);
 }
 
@@ -118,7 +117,7 @@ export async function tellComputer(
 ): Promise<void> {
   // A kept file gets no executor added: its owner decides what a gateway may run here.
   const isKept = replace !== true && existsSync(places.config);
-  const kept = isKept ? await readConfig(places) : undefined;
+  const kept = isKept ? await readConfigToJoin(places) : undefined;
   const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');
   const offered = kept === undefined ? [] : offersOf(kept).map(({ task }) => task);
   if (!runsFfmpeg && offered.length === 0) {
