@@ -65,7 +65,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'notify.failed': ({ reason }) => `the command of [notify] failed: ${reason}`,
   'guest.pauses': ({ reason }) => `not taking work: ${reason}`,
   'guest.works': () => 'work may run again',
-  'job.accepted': ({ jobId, jobType }) => `job ${short(jobId)} began: ${jobType}`,
+  'job.accepted': ({ jobId, jobType, jobName }) => `job ${short(jobId)} began: ${jobName ?? jobType}`,
   'job.ending': ({ jobId, how, why }) => {
     const outcome = typeof why === 'string' ? `${how === 'handed_back' ? 'handed back' : 'failed'}: ${why}` : how;
     return `job ${short(jobId)} ended: ${outcome}`;

@@ -203,7 +203,7 @@ async function tellWaits(
   const limitMs = Math.max(config.bridge?.drain_limit_sec ?? 0, config.bencher?.drain_limit_sec ?? 0) * 1_000;
   const until = Date.now() + limitMs;
   const heldJobs = async (): Promise<string[]> =>
-    (await readRemoteJobs(config.stateDir)).map((job) => `${job.jobType} ${job.jobId.slice(0, 8)}`);
+    (await readRemoteJobs(config.stateDir)).map((job) => `${job.name ?? job.jobType} ${job.jobId.slice(0, 8)}`);
   const [jobs, broker] = await Promise.all([heldJobs(), readBrokerStatus(config.socket, ANSWER_WITHIN_MS)]);
   const awaited =
     awaitedJobs(

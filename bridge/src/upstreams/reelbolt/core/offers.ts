@@ -79,7 +79,8 @@ export function acceptProven(turn: Turn): void {
     offers.delete(job.jobId);
     keepJob(turn, job);
     accept(turn, offer.assignId, job);
-    log(turn, 'info', 'job.accepted', { jobId: job.jobId, epoch: job.epoch, jobType: job.jobType });
+    const { jobId, epoch, jobType, display } = job;
+    log(turn, 'info', 'job.accepted', { jobId, epoch, jobType, ...(display?.jobName && { jobName: display.jobName }) });
     recountSlots(turn, offer);
     if (offer.firstOp !== null) opRequested(turn, offer.firstOp);
   }
