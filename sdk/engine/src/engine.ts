@@ -206,6 +206,7 @@ export class Engine {
         requires,
         abandonAfterSec,
         ...(avoidRunners && { avoidRunners }),
+        ...(options.priority !== undefined && { priority: options.priority }),
       },
       mayMove: this.#orgId === undefined && options.target === undefined,
       purpose: 'work',

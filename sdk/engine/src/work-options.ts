@@ -28,6 +28,8 @@ export interface WorkOptions {
   readonly signal?: AbortSignal;
   /** Hears what happens, with progress about once a second. */
   readonly onEvent?: (event: SessionEvent) => void;
+  /** An integer. Work with a higher priority leaves the gateway's queue first. Default 0. */
+  readonly priority?: number | undefined;
   /** A fixed limit for the wait in the gateway's queue. Default: none, see `stalledAfterSec`. */
   readonly startWithinSec?: number;
   /** Without `startWithinSec`: how long to wait while no matching runner takes work. Default one hour. */

@@ -230,6 +230,8 @@ export interface Execute extends Base<'execute'> {
   readonly full_timeout_ms?: number;
   readonly attempt?: number;
   readonly queue?: string;
+  /** Absent for 0. */
+  readonly priority?: number;
   /** What the execution holds until its report. */
   readonly uses?: ResourceCounts;
   /** Which units those are, for the resources that name theirs. */

@@ -98,6 +98,7 @@ export function readPush(envelope: Envelope): Push | undefined {
       const after = envelope.value('after');
       const stepRules = envelope.value('step_rules');
       const sessionId = envelope.value('session_id');
+      const priority = envelope.value('priority');
       return {
         type: 'execute',
         request_id,
@@ -110,6 +111,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(typeof attempt === 'number' ? { attempt } : {}),
         ...(typeof queue === 'string' ? { queue } : {}),
         ...(typeof sessionId === 'string' ? { session_id: sessionId } : {}),
+        ...(typeof priority === 'number' ? { priority } : {}),
         ...(typeof cwd === 'string' ? { cwd } : {}),
         ...(typeof umask === 'number' ? { umask } : {}),
         ...(isObject(uses) ? { uses: uses as ResourceCounts } : {}),

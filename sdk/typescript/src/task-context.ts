@@ -23,6 +23,8 @@ export interface TaskContext {
   readonly task: string;
   /** Counts from 1. Always 1 without the extension. */
   readonly attempt: number;
+  /** The job's priority when it started. Undefined for 0, and from a broker before 0.7.0. */
+  readonly priority?: number | undefined;
   /** The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it. */
   readonly cwd?: string | undefined;
   /** True if the job may pin cached sources in its session. Only for a task with the attribute `knowsPins`. */
@@ -92,6 +94,7 @@ export function taskContext(source: ContextSource): TaskContext {
     executionId: order.execution_id,
     task: order.task,
     attempt: order.attempt ?? 1,
+    priority: order.priority,
     cwd: order.cwd,
     mayPin: order.may_pin,
     stepRules: order.step_rules,

@@ -247,6 +247,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
     if (units !== undefined) tail += jobMembers({ units });
     const stepRules = stepRulesOf(core, job);
     if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
+    if (job.priority !== 0) tail += `,"priority":${job.priority}`;
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
     // Another user could make the owner's files writable, and put code into them.
     if (umask !== undefined) tail += `,"umask":${job.foreign === 'submitted' ? umask | core.world.umask : umask}`;

@@ -70,6 +70,7 @@ export class Placement {
       order.target,
       order.requires,
       order.maxOutputBytes,
+      order.priority,
       mayMove,
       startWithinMs,
       stalledAfterMs,
@@ -127,7 +128,7 @@ export class Placement {
     this.#waitsFor = '';
     this.#endsAt = Date.now() + this.#order.timeoutSec * 1_000 + AFTER_THE_END_MS;
     // If this runner fails, the work does not go to the end of the queue.
-    this.#order = { ...this.#order, priority: 1 };
+    this.#order = { ...this.#order, priority: (this.#context.order.priority ?? 0) + 1 };
     onEvent?.({
       type: 'opened',
       jobId: this.open.jobId,

@@ -33,12 +33,13 @@ class TaskFailed extends OpFailed {
   }
 }
 
-export async function send(remote: RemoteRun, { signal }: TaskContext): Promise<TaskReply> {
+export async function send(remote: RemoteRun, { signal, priority }: TaskContext): Promise<TaskReply> {
   const { options, output } = remote;
   for (;;) {
     try {
       return await remote.engine().media((session) => runInSession(session, remote), {
         ...options,
+        priority,
         stalledAfterSec: WAIT_FOR_HOST_SEC,
         onEvent: (event) => output.tell(event),
         signal,
