@@ -60,7 +60,7 @@ export function nameIfSupported({ terms }: BrokerClient, name: string | undefine
 }
 
 /** A name only helps people, so its characters must not cost the job. */
-function jobName(name: string | undefined): string | undefined {
+export function jobName(name: string | undefined): string | undefined {
   if (!name) return undefined;
   const printable = name.replace(/[\p{Cc}\p{Cs}]/gu, '?');
   const { read } = new TextEncoder().encodeInto(printable, new Uint8Array(MAX_JOB_NAME_BYTES));

@@ -37,6 +37,7 @@ export interface Submission {
   /** What each job gets outside the journal. */
   readonly order: Order | undefined;
   readonly demands?: TaskFacts['demands'];
+  readonly isSent?: TaskFacts['isSent'];
   /** Set if no executor serves the task now. */
   readonly warning?: string | undefined;
 }
@@ -106,6 +107,7 @@ export async function readSubmission(
     order: taskOrder(requireStateDir(client), task, facts, env, stdin),
     warning: isStep && !facts.isUnknown ? undefined : facts.warning,
     demands: facts.demands,
+    isSent: facts.isSent,
   };
 }
 

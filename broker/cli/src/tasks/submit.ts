@@ -4,7 +4,7 @@ import { isCommandTask } from '@reelhost/daemon/internal';
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
-import { jobOptions, submitter } from '../client/job-options.js';
+import { jobName, jobOptions, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { stepOf } from '../client/step-request.js';
@@ -15,6 +15,7 @@ import { type FollowedJob, follow } from './follow.js';
 import { followSubmitted, requireOutput } from './follow-output.js';
 import { requireDemands } from './job-demands.js';
 import { type Input, withOrder } from './order-writer.js';
+import { sentJobName } from './sent-job-name.js';
 import { readSubmission, type SubmissionFlags } from './submission.js';
 import { awaitStep, enqueueStep } from './submit-step.js';
 import { withTaskHostOnDemand } from './task-host.js';
@@ -47,7 +48,7 @@ export function submitTask(
       remark('the input has no lines; no job was submitted');
       return ExitCode.done;
     }
-    const { task, inputs, order, warning, demands } = submission;
+    const { task, inputs, order, warning, demands, isSent } = submission;
     const client = await openHost();
     // The folder and umask of a command are in its order.
     const request = {
@@ -66,8 +67,14 @@ export function submitTask(
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
       if (options.follow === true) requireOutput(client);
       const interrupt = interruptSignal();
+      const nameOf = (args: Input['args']): string | undefined =>
+        request.name ?? (isSent === true ? jobName(sentJobName(task, args.value())) : undefined);
       const enqueue = ({ args, own }: Input): Promise<JobHandle> =>
-        submit((id) => client.enqueue({ ...request, args, ...(id !== undefined && { id }) }), undefined, own);
+        submit(
+          (id) => client.enqueue({ ...request, args, name: nameOf(args), ...(id !== undefined && { id }) }),
+          undefined,
+          own,
+        );
       return { ...(await enqueueAll(enqueue, inputs, interrupt)), interrupt };
     });
     releaseHost();
