@@ -1,8 +1,10 @@
-/** What somebody who waits for a job must hear about its steps. A script may hide its own standard error. */
+/** What somebody who waits for a job must hear about it and its steps. A script may hide its own standard error. */
+import { outputDirOf, readJobWarnings, stateDirOf } from '@reelhost/daemon/internal';
 import { MAX_WATCHED_JOBS } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { count } from '../terminal/amounts.js';
+import { plain } from '../terminal/terminal.js';
 import { codeOf, inspect } from './connection.js';
 import { inBatches } from './history.js';
 import { shortId } from './job-ids.js';
@@ -21,7 +23,26 @@ export async function readStepWarnings(client: BrokerClient, ids: readonly strin
     return (await untilEnd(question(), undefined, ANSWER_WITHIN_MS).catch(() => undefined)) as T | undefined;
   };
   const scripts = (await ask(() => withSteps(client, ids))) ?? [];
-  return (await inBatches(scripts, async (id) => (await ask(() => warningsOf(client, id))) ?? [])).flat();
+  const ofSteps = await inBatches(scripts, async (id) => (await ask(() => warningsOf(client, id))) ?? []);
+  const labels = new Map(ids.map((id) => [id, shortId({ id })]));
+  return [...executorWarnings(client, labels), ...ofSteps.flat()];
+}
+
+/** What executors have noted for jobs that are done, each text once. @param labels what to call each job, by id */
+export function executorWarnings({ terms }: BrokerClient, labels: ReadonlyMap<string, string>): string[] {
+  const stateDir = stateDirOf(terms);
+  if (stateDir === undefined) return [];
+  const byText = new Map<string, { readonly label: string; others: number }>();
+  for (const [id, label] of labels) {
+    for (const text of readJobWarnings(outputDirOf(stateDir), id)) {
+      const known = byText.get(text);
+      if (known === undefined) byText.set(text, { label, others: 0 });
+      else known.others += 1;
+    }
+  }
+  return [...byText].map(([text, { label, others }]) =>
+    plain(`warning: ${label}${others === 0 ? '' : ` and ${others} more`}: ${text}`),
+  );
 }
 
 /** A few questions spare a large batch one for each of its jobs. */
@@ -40,7 +61,8 @@ async function withSteps(client: BrokerClient, ids: readonly string[]): Promise<
 
 async function warningsOf(client: BrokerClient, id: string): Promise<string[]> {
   const steps = await readStepViews(client, id);
-  const warnings = staleWarnings(id, steps);
+  const labels = new Map(steps.map((step) => [step.id ?? '', `step "${stepName(step.step_path ?? [])}"`]));
+  const warnings = [...staleWarnings(id, steps), ...executorWarnings(client, labels)];
   if (steps.every(hasSucceeded)) return warnings;
   const { data: job } = await inspect(client, 'job', { id });
   const names = (hasSucceeded(job) ? abandonedSteps(job, steps) : []).map(({ step_path: path = [] }) => stepName(path));

@@ -15,6 +15,7 @@ import {
   stoppedStepCode,
   warnIfStale,
 } from '../client/step-request.js';
+import { executorWarnings } from '../client/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { endOf, printResult } from './job-end.js';
@@ -90,6 +91,7 @@ export async function awaitStep(
   const [outcome] = await ended;
   const end = endOf(handle.jobId, outcome);
   if (output === undefined) printResult(end, json);
+  for (const warning of executorWarnings(client, new Map([[handle.jobId, `step "${step.name}"`]]))) remark(warning);
   if (end.error === undefined) return ExitCode.done;
   output?.endLine();
   remark(stepFailure(step, end.error));

@@ -13,6 +13,7 @@ import {
 } from '@reelhost/sdk';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
 import { Capture } from './capture.js';
+import { keepWarnings } from './job-warnings.js';
 import { type CommandTemplate, type Launch, launchOf } from './launch.js';
 import { runLimited, type TaskHost } from './limited-run.js';
 import { flushRun } from './output-flush.js';
@@ -119,8 +120,7 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   if (exitCode === 0) {
     await capture.flush();
     if (sandbox === undefined) await flushRun({ ...launch, isChanged }, job, scripts);
-    const losses = (await sandbox?.deliver()) ?? [];
-    for (const loss of losses) job.log.warn(loss);
+    const losses = sandbox === undefined ? [] : await deliver(sandbox, run);
     const warnings = [...outcome.warnings, ...losses];
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
@@ -135,6 +135,18 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   throw new TaskError('command_failed', `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}${where}`, {
     details: { exitCode, ...(signal !== null && { signal }), ...tails },
   });
+}
+
+/** @returns warnings about what stays in the sandbox @throws TaskError */
+async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun): Promise<string[]> {
+  const { checkLeftovers } = await import('./fleet/output-rule.js');
+  // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.
+  const given: unknown = launch.files?.out ?? JSON.parse(job.rawArgs).out;
+  const out = typeof given === 'string' ? basename(given) : undefined;
+  const losses = checkLeftovers({ out, ...(await sandbox.deliver()) }, 'sandbox');
+  for (const loss of losses) job.log.warn(loss);
+  keepWarnings(job, losses);
+  return losses;
 }
 
 function startError({ program, cwd }: Launch, code: string): TaskError {

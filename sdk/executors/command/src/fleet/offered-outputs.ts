@@ -2,9 +2,10 @@
 import { open, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushTree, MAX_DEPTH, outputDirOf, readOutput, stateDirOf } from '@reelhost/daemon/internal';
+import { flushTree, MAX_DEPTH, outputDirOf, readJobWarnings, readOutput, stateDirOf } from '@reelhost/daemon/internal';
 import { type JobOutcome, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignStart, TailBuffer } from '@reelhost/session-ops/core/output-tail';
+import { changesIn, type InputMarks } from './input-changes.js';
 import { shortList, sortOutputs } from './output-rule.js';
 import { fieldsOf, type Output, type TaskReply } from './task-op.js';
 
@@ -24,6 +25,7 @@ export interface RunPlace {
 export async function collectOutputs(
   { sessionDir, home, outDir, cwd }: RunPlace,
   out: string | undefined,
+  marks: InputMarks,
 ): Promise<Pick<TaskReply, 'outputs' | 'ignored'>> {
   const written = await sortOutputs(outDir, out);
   const outputs: Output[] = [];
@@ -33,24 +35,27 @@ export async function collectOutputs(
     outputs.push({ suffix: name.slice(out?.length), ...(file && { file }) });
   }
   const ignored = written.others.map(({ name }) => name);
+  const { added, changed } = await changesIn(join(sessionDir, home, 'in'), marks);
+  ignored.push(...changed.map((name) => `changes to ${name}`), ...added.map((name) => `beside file: ${name}`));
   // A program may have removed its working directory.
   for (const name of await readdir(cwd).catch(() => [])) ignored.push(`./${name}`);
   return { outputs, ignored: shortList(ignored) };
 }
 
-/** The end of the task's standard error, and its standard output if the outcome has only a part of it. */
+/** The task's warnings, the end of its standard error, and its standard output if the outcome has only a part of it. */
 export async function collectStreams(
   { sessionDir, home }: RunPlace,
   jobId: string,
   outcome: JobOutcome,
   terms: TaskContext['terms'],
-): Promise<Pick<TaskReply, 'stdout' | 'stderr'>> {
+): Promise<Pick<TaskReply, 'stdout' | 'stderr' | 'warnings'>> {
+  const outputDir = outputDirOf(stateDirOf(terms) ?? '');
   const { stdoutBytes } = fieldsOf(outcome.state === 'completed' ? outcome.result : outcome.error.details);
   const stdout = { path: `${home}/stdout`, bytes: 0 };
   const file = stdoutBytes === undefined ? undefined : await open(join(sessionDir, stdout.path), 'wx', 0o600);
   const tail = new TailBuffer(STDERR_TAIL_BYTES);
   try {
-    for (const part of readOutput(outputDirOf(stateDirOf(terms) ?? ''), jobId)) {
+    for (const part of readOutput(outputDir, jobId)) {
       if (part.kind !== 'bytes') continue;
       if (part.stream === 'stderr') tail.feed(part.bytes);
       else {
@@ -62,7 +67,7 @@ export async function collectStreams(
     await file?.close();
   }
   const stderr = redactLine(Buffer.from(alignStart(tail.bytes())).toString());
-  return { stderr, ...(stdout.bytes === stdoutBytes && { stdout }) };
+  return { stderr, warnings: readJobWarnings(outputDir, jobId), ...(stdout.bytes === stdoutBytes && { stdout }) };
 }
 
 /** A session outlives a reboot, and an executor need not have flushed its files. */

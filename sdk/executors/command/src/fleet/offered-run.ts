@@ -17,6 +17,7 @@ import {
   refusesWrites,
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
+import { markInputs } from './input-changes.js';
 import { endOf } from './offered-end.js';
 import { collectOutputs, collectStreams, flushRun } from './offered-outputs.js';
 import { allowedValues } from './offered-values.js';
@@ -54,6 +55,7 @@ export async function runOffered(
     const written = join(sessionDir, home, 'run');
     const place = { sessionDir, home, cwd: join(written, 'work'), outDir: join(written, 'out') };
     const file = await isolate(sessionDir, input.absolute, join(sessionDir, home, 'in', request.file));
+    const marks = await markInputs(dirname(file));
     makePrivateFolder(place.cwd);
     makePrivateFolder(place.outDir);
     const step = await client.enqueue({
@@ -71,7 +73,7 @@ export async function runOffered(
     if (end.exitCode !== 0) await requireRoom(sessionDir, bounds);
     const breach = await findBreach(written, bounds, new Map());
     if (breach !== undefined) throw breach;
-    const files = end.exitCode === 0 && (await collectOutputs(place, request.out));
+    const files = end.exitCode === 0 && (await collectOutputs(place, request.out, marks));
     const streams = await collectStreams(place, step.jobId, outcome, job.terms);
     await flushRun(place);
     return { ...end, ...files, ...streams } as JsonObject;

@@ -1,9 +1,12 @@
-/** What counts as a task's output, on a fleet and in a sandbox: the files and folders whose paths begin with `out`. */
+/**
+ * What counts as a task's output, on a fleet and in a sandbox: the files and folders whose paths begin with `out`. It also
+ * decides what becomes of a job whose program has written something else.
+ */
 import { isUtf8 } from 'node:buffer';
 import { type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
 import { MAX_DEPTH } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import { MAX_OUTPUTS } from './task-op.js';
+import { extensionOf, MAX_OUTPUTS } from './task-op.js';
 
 const MAX_NAMES_SHOWN = 20;
 
@@ -43,6 +46,41 @@ export async function sortOutputs(
     }
   }
   return { outputs, others };
+}
+
+/** What a program that has succeeded has written. */
+export interface RunFiles {
+  /** The last name of `out`. Undefined if the job was given none. */
+  readonly out: string | undefined;
+  readonly hasOutputs: boolean;
+  /** A {@link shortList} of what stays behind: other files, and changes to inputs. */
+  readonly leftovers: readonly string[];
+}
+
+const LOSSES = {
+  fleet: (names: string) => `not sent back: ${names}; only files and folders whose paths begin with out are`,
+  sandbox: (names: string) => `not kept: ${names}; only files and folders whose paths begin with out leave the sandbox`,
+} as const;
+
+/**
+ * Leftovers may be scratch files, so they are a warning. If `out` has got nothing, they are taken for the result.
+ * @returns the job's warnings
+ * @throws TaskError `output_missing`
+ */
+export function checkLeftovers({ out, hasOutputs, leftovers }: RunFiles, place: keyof typeof LOSSES): string[] {
+  if (leftovers.length === 0) return [];
+  const names = leftovers.join(', ');
+  if (out === undefined || hasOutputs) return [LOSSES[place](names)];
+  const problem = `the task wrote nothing whose path begins with out, but left behind: ${names}`;
+  throw new TaskError('output_missing', `${problem}; ${fixFor(out, leftovers)}`, { final: true });
+}
+
+function fixFor(out: string, leftovers: readonly string[]): string {
+  const extension = extensionOf(out);
+  const stem = out.slice(0, out.length - extension.length);
+  if (stem !== '' && leftovers.some((name) => name.startsWith(stem)))
+    return `put "{out}${extension}" in the task's command, and end out with ${JSON.stringify(stem)}`;
+  return `give the program "{out}" as its output, or let a script copy the result there`;
 }
 
 /** The first names, and the number of the others. */

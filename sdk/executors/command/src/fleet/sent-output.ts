@@ -3,7 +3,9 @@ import { Writable } from 'node:stream';
 import { OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
 import type { MediaSession, SessionEvent } from '@reelhost/engine';
 import type { TaskContext } from '@reelhost/sdk';
+import { keepWarnings } from '../job-warnings.js';
 import { StderrLog } from '../stderr-log.js';
+import { checkLeftovers } from './output-rule.js';
 import { fieldsOf, type TaskReply } from './task-op.js';
 
 const MAX_DETAIL_CHARS = 300;
@@ -55,7 +57,7 @@ export class SentOutput {
   }
 
   /** Writes the rest of a finished task's output. */
-  write({ resultJson, error, stderr, ignored }: TaskReply): void {
+  write({ resultJson, error, stderr }: TaskReply): void {
     const { stdout, stdoutBytes } = fieldsOf(error === undefined ? JSON.parse(resultJson) : error.details);
     if (typeof stdout === 'string' && stdoutBytes === undefined) this.#files?.write('stdout', Buffer.from(stdout));
     this.#files?.write('stderr', Buffer.from(stderr));
@@ -64,10 +66,16 @@ export class SentOutput {
     log.end();
     // The short view of a job shows only the end of its log.
     if (stderr !== '') this.job.log.info(`ran on ${this.host}`);
-    if (ignored.length === 0) return;
-    const warning = `not sent back: ${ignored.join(', ')}; only files and folders whose paths begin with out are`;
-    this.job.log.warn(warning);
-    this.#files?.write('stderr', Buffer.from(`${/[^\n]$/.test(stderr) ? '\n' : ''}reelhost: ${warning}\n`));
+  }
+
+  /** Tells whoever waits for the job what has stayed behind. Call it after `write`. @throws TaskError `output_missing` */
+  checkLeftovers({ outputs, ignored, stderr, warnings }: TaskReply, out: string | undefined): void {
+    const own = checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet');
+    for (const warning of own) {
+      this.job.log.warn(warning);
+      this.#files?.write('stderr', Buffer.from(`${/[^\n]$/.test(stderr) ? '\n' : ''}reelhost: ${warning}\n`));
+    }
+    keepWarnings(this.job, [...warnings, ...own]);
   }
 
   /** Never the runner's own stage: `paused` would mark this job as suspended here. */

@@ -2,13 +2,13 @@
  * One job of a task with `gateway`: stages the file, runs the op, fetches the outputs, and only then puts them in place.
  * Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
  */
-import { access, constants, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { pathOf } from '../job-paths.js';
 import { Delivery } from './delivery.js';
+import { requireFile } from './input-file.js';
 import { type RemoteRun, send } from './send.js';
 import { SentOutput } from './sent-output.js';
 import { fieldsOf, inputName, plainName, TaskReply } from './task-op.js';
@@ -40,7 +40,7 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
     job.signal.throwIfAborted();
     const { code, message, final } = taskErrorOf(cause, task, output.host);
     // A dependent job must not take the missing output for an empty one.
-    throw new TaskError(code, message, { final, cause, details: { stdoutUnknown: true } });
+    throw new TaskError(code, message, { final, cause, details: { stdoutUnknown: true, sentTo: task.gateway } });
   });
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
@@ -69,19 +69,13 @@ async function sendAndDeliver(
     const reply = await send(remoteRunOf({ task, file, request, delivery, output }), job);
     output.write(reply);
     job.signal.throwIfAborted();
-    if (reply.exitCode === 0 && reply.error === undefined) await delivery?.commit();
+    if (reply.exitCode !== 0 || reply.error !== undefined) return reply;
+    output.checkLeftovers(reply, out && basename(out));
+    await delivery?.commit();
     return reply;
   } finally {
     await delivery?.discard().catch(() => undefined);
   }
-}
-
-async function requireFile(file: string): Promise<void> {
-  const problem = await access(file, constants.R_OK).then(
-    async () => ((await stat(file)).isFile() ? undefined : 'is not a regular file'),
-    ({ code }: NodeJS.ErrnoException) => (code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`),
-  );
-  if (problem !== undefined) throw new TaskError('invalid_args', `${file} ${problem}`);
 }
 
 function remoteRunOf({ task, file, request, delivery, output }: Run): RemoteRun {
@@ -117,11 +111,13 @@ function isJson(text: string): boolean {
   }
 }
 
-function taskErrorOf(cause: unknown, { gateway, tokenFile }: SentTask, host: string): TaskError {
+function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes }: SentTask, host: string): TaskError {
   if (cause instanceof TaskError) return cause;
   if (cause instanceof OpFailed) {
     const { op, reason, message } = cause;
-    const limit = reason === 'output_too_large' ? ' (see max_output_bytes)' : '';
+    // A host's other limits have the same code, and the key lifts none of them.
+    const isOwnLimit = reason === 'output_too_large' && message.split(/\D/).includes(String(maxOutputBytes));
+    const limit = isOwnLimit ? ' (see max_output_bytes)' : '';
     return new TaskError(reason, `on ${host}: ${message.slice(`${op}: ${reason}: `.length)}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {

@@ -38,6 +38,8 @@ export const TaskReply = z.object({
   outputs: z.array(Output).max(MAX_OUTPUTS).default([]),
   /** What the task has written besides. */
   ignored: z.array(z.string()).default([]),
+  /** What the task's sandbox has not kept. `stderr` has the same text. */
+  warnings: z.array(z.string()).default([]),
   /** Set if the result does not hold all of it. */
   stdout: SentFile.optional(),
   stderr: z.string().default(''),

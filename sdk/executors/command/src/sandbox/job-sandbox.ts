@@ -11,7 +11,7 @@ import { confined, memoryFolder } from '@reelhost/session-ops/internal';
 import type { ChildRequest } from '@reelhost/session-ops/process/child';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
 import { Delivery } from '../fleet/delivery.js';
-import { shortList } from '../fleet/output-rule.js';
+import { type RunFiles, shortList } from '../fleet/output-rule.js';
 import type { Launch } from '../launch.js';
 import { hiddenPathsIn } from './hidden-paths.js';
 import { isFromWatch } from './job-origin.js';
@@ -121,14 +121,12 @@ export class JobSandbox {
     if (!this.#start.isBuilt) throw brokenSandbox(stderr.trim().split('\n')[0] || 'bwrap has ended without a message');
   }
 
-  /** Puts the outputs on the disk and into their place. @returns warnings about what stays behind @throws TaskError */
-  async deliver(): Promise<string[]> {
-    const ignored = await this.#commit().catch((error: unknown) => Promise.reject(fileError(error)));
+  /** Puts the outputs on the disk and into their place. @throws TaskError */
+  async deliver(): Promise<Omit<RunFiles, 'out'>> {
+    const { hasOutputs, ignored } = await this.#commit().catch((error: unknown) => Promise.reject(fileError(error)));
     for (const [folder, prefix] of this.#listed)
       ignored.push(...this.#results(folder, this.#start.namesIn(folder)).map((name) => prefix + name));
-    if (ignored.length === 0) return [];
-    const rule = 'only files and folders whose paths begin with out leave the sandbox';
-    return [`not kept: ${shortList(ignored).join(', ')}; ${rule}`];
+    return { hasOutputs, leftovers: shortList(ignored) };
   }
 
   /** A sentence for the host's log, if the text mentions paths that the sandbox hides. */
@@ -144,9 +142,9 @@ export class JobSandbox {
     await this.#view.close();
   }
 
-  async #commit(): Promise<string[]> {
+  async #commit(): Promise<{ hasOutputs: boolean; ignored: string[] }> {
     const standIn = this.#standIn;
-    if (standIn === undefined) return [];
+    if (standIn === undefined) return { hasOutputs: false, ignored: [] };
     const { folder } = standIn;
     const scaffold = new Set([...this.#view.layout.scaffoldIn(folder)].map((path) => relative(folder, path)));
     const { hasOutputs, ignored } = await prune(`${standIn.from}/.`, basename(this.launch.files?.out ?? ''), scaffold);
@@ -161,7 +159,7 @@ export class JobSandbox {
       );
     this.job.signal.throwIfAborted();
     if (hasOutputs) await this.#delivery?.commit(standIn);
-    return ignored.filter((name) => !this.#isSetting(folder, name));
+    return { hasOutputs, ignored: ignored.filter((name) => !this.#isSetting(folder, name)) };
   }
 
   #results(folder: string, names: readonly string[]): string[] {

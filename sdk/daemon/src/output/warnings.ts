@@ -1,0 +1,29 @@
+/**
+ * What whoever waits for a job must hear although the job is done. Its executor leaves that in the job's folder, because the
+ * result belongs to the task. Nothing here throws: the job's log and output have the same text.
+ */
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeWhole } from '../fs/whole-file.js';
+import { jobFolder } from './pieces.js';
+
+const FILE = 'warnings';
+
+/** Replaces those of an earlier run. Call it after the warnings are in the job's output, which makes the folder. */
+export function writeJobWarnings(outputDir: string, jobId: string, warnings: readonly string[]): void {
+  try {
+    const file = join(jobFolder(outputDir, jobId), FILE);
+    if (warnings.length === 0) rmSync(file, { force: true });
+    else writeWhole(file, JSON.stringify(warnings), { flush: false });
+  } catch {
+    // The disk is full, or the job's output has been removed.
+  }
+}
+
+export function readJobWarnings(outputDir: string, jobId: string): string[] {
+  try {
+    return (JSON.parse(readFileSync(join(jobFolder(outputDir, jobId), FILE), 'utf8')) as unknown[]).map(String);
+  } catch {
+    return [];
+  }
+}
