@@ -19,7 +19,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .hostCommand(
       'submit',
       'Queue a command, or a job of any task, and print its id.',
-      `  $ reelhost submit -- make -j8\n  $ seq 5 | reelhost submit --batch - -- ./train --seed {}\n  $ reelhost submit transcribe file=a.wav --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1\n  $ sum=$(reelhost submit --step sum -- sha256sum a.mp4)`,
+      `  $ reelhost submit -- make -j8\n  $ seq 5 | reelhost submit --batch - -- ./train --seed {}\n  $ reelhost submit transcribe file=a.wav --wait\n  $ seq 250 | reelhost submit --batch - render frame={} --wait\n  $ reelhost submit transcribe --jsonl batch.jsonl --priority -1\n  $ sum=$(reelhost submit --step sum -- sha256sum a.mp4)`,
     )
     .usage('[options] -- <command...>\n       reelhost submit [options] <task> [args...]')
     .configureOutput({ outputError: (text, write) => write(withSeparatorHint(maker, text)) })
@@ -29,7 +29,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .addOption(
       new Option(
         '--batch <file>',
-        'one command per line; with a command, each line replaces {} or is appended',
+        "one job per line: a command, or text that replaces {} in a command or a task's arguments; a command without {} gets it appended",
       ).conflicts('jsonl'),
     )
     .option('--merge-output', 'for a command: send standard error to standard output, in the order written')

@@ -12,11 +12,12 @@ import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
-import { endOf, type JobEnd, printEnd } from './job-end.js';
+import { endOf, type JobEnd, printEnd, remarkFailedLines } from './job-end.js';
 
 export interface FollowedJob {
   readonly handle: JobHandle;
   readonly line?: number | undefined;
+  readonly lineText?: string | undefined;
 }
 
 export interface FollowOptions {
@@ -49,9 +50,9 @@ export async function follow(
       .join(', ');
   let [printed, ended] = [0, 0];
   const all = Promise.all(
-    jobs.map(async ({ handle, line }, at) => {
+    jobs.map(async ({ handle, line, lineText }, at) => {
       const outcome = await handle.outcome;
-      const end = { ...endOf(handle.jobId, outcome), line };
+      const end = { ...endOf(handle.jobId, outcome), line, lineText };
       ends[at] = end;
       tally[end.state] += 1;
       ended += 1;
@@ -79,6 +80,7 @@ export async function follow(
   const endedIds = interrupt.aborted ? [] : ends.flatMap((end) => end?.id ?? []);
   for (const warning of await readStepWarnings(client, endedIds)) remark(warning);
   if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
+  if (jobs.length > 1) remarkFailedLines(ends);
   const left = jobs.length - ended;
   const rest = only ? `the job continues: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;
   if (left > 0 && !interrupt.aborted && waitLimit !== undefined) throw waitLimit.timedOut(rest);

@@ -2,15 +2,20 @@
 import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
 import { shortId } from '../client/job-ids.js';
 import { fieldsOf, numberOf } from '../client/json-fields.js';
-import { oneLineJson, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
+import { oneLineJson, printable, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
 
 /** The result of a job that `--run-if` has left out. */
 const SKIPPED = '{"skipped":true}';
 
+const MAX_LINE_SHOWN = 60;
+const MAX_LINES_LISTED = 50;
+
 export interface JobEnd {
   readonly id: string;
-  /** Its line in the file of `--jsonl`. */
+  /** Its line in the file of `--jsonl` or `--batch`. */
   readonly line?: number | undefined;
+  /** What that line says, for a task with `--batch`. */
+  readonly lineText?: string | undefined;
   readonly state: 'done' | 'failed' | 'cancelled';
   /** As the executor sent it, so numbers keep their digits. */
   readonly result?: RawJson;
@@ -43,9 +48,19 @@ export function printResult(whole: JobEnd, isRecord: boolean): void {
   else if (result !== undefined) printJsonText(result.text);
 }
 
+/** Lists the lines of a task's `--batch` whose jobs have failed, which a long batch has scrolled away. */
+export function remarkFailedLines(ends: readonly (JobEnd | undefined)[]): void {
+  const lines = ends.flatMap((end) => (end?.state === 'failed' ? (end.lineText ?? []) : []));
+  if (lines.length === 0) return;
+  const shown = lines.slice(0, MAX_LINES_LISTED).map((line) => printable(line, MAX_LINE_SHOWN));
+  const rest = lines.length > shown.length ? ` and ${lines.length - shown.length} more` : '';
+  remark(`failed: ${shown.join(', ')}${rest}`);
+}
+
 /** Says on standard error why a job did not succeed, or did not run. */
 export function remarkEnd(end: JobEnd, isRecord: boolean): void {
-  const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line})`}`;
+  const text = end.lineText === undefined ? '' : `: ${printable(end.lineText, MAX_LINE_SHOWN)}`;
+  const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line}${text})`}`;
   if (end.state === 'cancelled') remark(`${name} is cancelled`);
   else if (end.result?.text === SKIPPED) remark(`${name} is skipped`);
   else if (end.error !== undefined) {

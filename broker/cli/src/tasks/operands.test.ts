@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { commandLine } from '../client/queued-command.js';
 import { countJobs } from './arguments.js';
 import { readEnvFlags } from './job-variables.js';
-import { readOperands } from './operands.js';
+import { readBatchOperands, readOperands } from './operands.js';
 
 const argsOf = async (words, required = []) => (await readOperands('t', words))({ required }).text;
 
@@ -50,4 +50,21 @@ it.runIf(requires('program:bash'))('shows a command as bash reads it', () => {
   const echoed = execFileSync('bash', ['-c', `printf '%s\\0' ${commandLine(words)}`], { encoding: 'utf8' });
   expect(echoed.split('\0').slice(0, -1)).toEqual(words);
   expect(commandLine(['make', '-j8', 'CC=clang', 'a b'])).toBe("make -j8 CC=clang 'a b'");
+});
+
+it('puts any line of a batch into the values, where it stays text', () => {
+  const argsFor = readBatchOperands('t', ['{}', 'out=a/{}-{}.png', 'n:=1']);
+  const lines = fc.string({ unit: fc.constantFrom('a', '=', ':=', '{}', '"', '\\', '$&', '-', '[', ' ', '😀') });
+  const property = fc.property(lines, (line) => {
+    expect(argsFor({ required: ['file'] }, line).value()).toEqual({ file: line, out: `a/${line}-${line}.png`, n: 1 });
+  });
+  fc.assert(property);
+});
+
+it('takes a line as one JSON value after :=, and refuses a batch without {}', () => {
+  const argsFor = readBatchOperands('t', ['frame:={}']);
+  expect(argsFor({ required: [] }, '17').text).toBe('{"frame":17}');
+  expect(() => argsFor({ required: [] }, '1,"out":"x"')).toThrow('needs JSON');
+  expect(() => readBatchOperands('t', ['frame=1'])).toThrow('put {} where each line goes');
+  expect(() => readBatchOperands('t', ['{"frame":{}}'])).toThrow('use --jsonl');
 });

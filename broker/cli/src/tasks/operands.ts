@@ -4,10 +4,14 @@ import { type RawJson, raw } from '@reelhost/sdk';
 import { usage } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { parseArguments, readArguments } from './arguments.js';
+import { LINE_PLACEHOLDER } from './command-list.js';
 import type { TaskFacts } from './task-host.js';
 
-/** Only the host knows the placeholder that a bare value fills. @throws CommandError usage */
-export type Operands = (facts: TaskFacts) => RawJson;
+/**
+ * Only the host knows the placeholder that a bare value fills. `line` replaces each `{}` in the values.
+ * @throws CommandError usage
+ */
+export type Operands = (facts: TaskFacts, line?: string) => RawJson;
 
 const PAIR = /^([\p{L}_][\p{L}\p{N}_.-]{0,255})(:?=)/u;
 const JSON_START = /^\s*[{[]|^-?$/;
@@ -20,26 +24,53 @@ export async function readOperands(task: string, words: readonly string[]): Prom
   }
   if (words.some((word) => /^\s*\{|^-$/.test(word)))
     throw usage('give the arguments as one JSON object in single quotes, or all as key=value');
-  const members = new Map<string, string>();
+  return readPairs(task, words, false);
+}
+
+/** The words of a task with `--batch`. @throws CommandError usage */
+export function readBatchOperands(task: string, words: readonly string[]): Operands {
+  if (!words.some((word) => word.includes(LINE_PLACEHOLDER)))
+    throw usage(`with --batch, put {} where each line goes, as in: ${task} frame={}; a command goes after "--"`);
+  if (words.some((word) => /^\s*\{\s*"/.test(word)))
+    throw usage('with --batch, give the arguments as key=value; for JSON objects, use --jsonl');
+  return readPairs(task, words, true);
+}
+
+/** The words are split before a line goes in, so a line never adds an argument. */
+function readPairs(task: string, words: readonly string[], hasLines: boolean): Operands {
+  const members = new Map<string, (line: string | undefined) => string>();
   const bare: string[] = [];
   for (const word of words) {
     const [head, key, operator] = PAIR.exec(word) ?? [];
     if (head === undefined || key === undefined) bare.push(word);
     else if (members.has(key)) throw usage(`${key} is given twice; for a list write ${key}:='["a","b"]'`);
-    else
-      members.set(
-        key,
-        operator === '=' ? JSON.stringify(word.slice(head.length)) : jsonOf(key, word.slice(head.length)),
-      );
+    else members.set(key, memberOf(key, operator === ':=', word.slice(head.length), hasLines));
   }
-  return (facts) => {
-    warnOfUnused(task, [...members.keys()], facts);
-    const open = facts.required.filter((name) => !members.has(name));
+  let hasWarned = false;
+  return (facts, line) => {
+    if (!hasWarned) warnOfUnused(task, [...members.keys()], facts);
+    hasWarned = true;
+    // A task on a fleet requires nothing, because only its hosts know whether it needs a file.
+    const open = (facts.isSent === true ? ['file'] : facts.required).filter((name) => !members.has(name));
     if (bare.length > 1 || (bare.length === 1 && open.length !== 1))
       throw usage(facts.warning ?? askForNames(task, open));
-    const all = [...members, ...bare.map((value) => [open[0], JSON.stringify(value)])];
+    const all = [
+      ...[...members].map(([key, json]) => [key, json(line)]),
+      ...bare.map((value) => [open[0], JSON.stringify(filled(value, line))]),
+    ];
     return parseArguments(`{${all.map(([key, json]) => `${JSON.stringify(key)}:${json}`).join(',')}}`);
   };
+}
+
+function memberOf(key: string, isJson: boolean, text: string, hasLines: boolean): (line: string | undefined) => string {
+  const json = (value: string): string => (isJson ? jsonOf(key, value) : JSON.stringify(value));
+  if (hasLines && text.includes(LINE_PLACEHOLDER)) return (line) => json(filled(text, line));
+  const fixed = json(text);
+  return () => fixed;
+}
+
+function filled(text: string, line: string | undefined): string {
+  return line === undefined ? text : text.split(LINE_PLACEHOLDER).join(line);
 }
 
 function jsonOf(key: string, text: string): string {

@@ -40,6 +40,8 @@ type OwnOrder = Required<Pick<Order, 'command'>> & Partial<Pick<Order, 'environm
 export interface Input {
   readonly args: RawJson;
   readonly line?: number;
+  /** That line, for a task with `--batch`. */
+  readonly lineText?: string;
   readonly own?: OwnOrder;
 }
 

@@ -9,6 +9,7 @@ import { remark } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandBatch } from './command-batch.js';
 import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
+import { mapLines } from './command-list.js';
 import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
 import { stdinFrom, stepStdinFrom, warnOfDroppedInput } from './job-stdin.js';
 import {
@@ -19,7 +20,7 @@ import {
   requireAllowed,
   warnOfOtherValues,
 } from './job-variables.js';
-import { readOperands } from './operands.js';
+import { readBatchOperands, readOperands } from './operands.js';
 import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
 import { meansTask, withCommandHint } from './task-or-command.js';
@@ -59,10 +60,8 @@ export async function readSubmission(
   const step = stepOf(flags);
   const stdin =
     flags.stdin === undefined ? undefined : step ? stepStdinFrom(flags.stdin, step) : stdinFrom(flags.stdin);
-  if (flags.batch !== undefined) {
-    if (words.length > 0 && !isAfterSeparator)
-      throw usage('--batch queues commands, which go after "--"; for the jobs of a task, use --jsonl');
-    if (flags.batch === '-' && flags.stdin === '-') throw usage('standard input can hold --batch or --stdin, not both');
+  if (flags.batch === '-' && flags.stdin === '-') throw usage('standard input can hold --batch or --stdin, not both');
+  if (flags.batch !== undefined && (words.length === 0 || isAfterSeparator)) {
     const { inputs, environment } = commandBatch(await readBatch(flags.batch, openHost), words, env, flags);
     if (inputs.length === 0) return undefined;
     if (flags.mergeOutput === true) requireCurrentRelease(await openHost(), '--merge-output');
@@ -89,13 +88,19 @@ export async function readSubmission(
   if (isBatch && operands.length > 0) throw usage('give the arguments after the task or with --jsonl, not both');
   const batch = flags.jsonl === undefined ? undefined : parseArgumentLines(await readBatch(flags.jsonl, openHost));
   if (batch?.length === 0) return undefined;
-  const argsFor = await readOperands(task, operands);
+  const argsFor = flags.batch === undefined ? await readOperands(task, operands) : readBatchOperands(task, operands);
+  const lines = flags.batch === undefined ? undefined : await readBatch(flags.batch, openHost);
+  if (lines !== undefined && countJobs(lines) === 0) return undefined;
   const client = await openHost();
   const found = await lookUpTask(client, task, !isStep);
   const facts = found.isNamed
     ? found
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
-  const inputs: readonly Input[] = batch ?? [{ args: argsFor(facts) }];
+  const inputs: readonly Input[] =
+    batch ??
+    (lines === undefined
+      ? [{ args: argsFor(facts) }]
+      : mapLines(lines, (lineText, line) => ({ args: argsFor(facts, lineText), line, lineText })));
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));

@@ -117,7 +117,7 @@ async function enqueueAll(
   for (let at = 0; at < inputs.length && failure === undefined && !interrupt.aborted; at += AT_ONCE) {
     const sent = inputs
       .slice(at, at + AT_ONCE)
-      .map(async (input) => ({ handle: await enqueue(input), line: input.line }));
+      .map(async (input) => ({ handle: await enqueue(input), line: input.line, lineText: input.lineText }));
     for (const reply of await Promise.allSettled(sent)) {
       if (reply.status === 'fulfilled') jobs.push(reply.value);
       else failure ??= asCommandError(reply.reason);
