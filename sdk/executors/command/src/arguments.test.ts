@@ -2,7 +2,7 @@ import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { sessionTaskKey } from '@reelhost/sdk';
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
-import { fillArguments, parseValues } from './arguments.js';
+import { fillArguments, PathList, parseValues } from './arguments.js';
 import { readInvocation } from './options.js';
 import { StderrLog } from './stderr-log.js';
 
@@ -93,4 +93,10 @@ test.each(['\n', '\r', '\r\n', ' \n', 'x\r', 'x\r \n'])('a flood of %j takes a b
   log.feed(Buffer.from(`\rlast${'\n'.repeat(50)}`));
   log.end();
   expect([lines[0], lines.at(-1), log.latest]).toEqual(['first', 'last', 'last']);
+});
+
+test('an argument with a list of inputs is repeated for each path', () => {
+  const values = { a: new PathList(['/x y', '/z']), none: new PathList([]), n: '1' };
+  expect(fillArguments(['{a}', '{none}', '-I{a}:{n}'], values, '/')).toEqual(['/x y', '/z', '-I/x y:1', '-I/z:1']);
+  expect(() => fillArguments(['{a}{none}'], values, '/')).toThrow('only one can be an array');
 });

@@ -1,10 +1,15 @@
-/** Fills a command's placeholders. A value never adds an argument, never starts an option, and is never expanded. */
+/** Fills a command's placeholders. A value never starts an option or is expanded. Only a list of inputs adds arguments. */
 import { isAbsolute } from 'node:path';
-import { type Placeholder, parseArgument, parseVariable } from '@reelhost/daemon/command-task';
+import { type Placeholder, parseArgument, parseVariable, placeholdersOf } from '@reelhost/daemon/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { TaskError } from '@reelhost/sdk';
 
 export type Values = Readonly<Record<string, unknown>>;
+
+/** The absolute paths of an input whose value is an array. */
+export class PathList {
+  constructor(readonly paths: readonly string[]) {}
+}
 
 /** Parses a JSON object. Numbers become their source text, so that `1.0` and long ids reach the program unchanged. */
 export function parseValues(json: string): Values {
@@ -22,7 +27,7 @@ export function parseValues(json: string): Values {
  * @throws TaskError `invalid_args`
  */
 export function fillArguments(templates: readonly string[], values: Values, directory: string): string[] {
-  return templates.map((template) => {
+  return forEachPath(templates, values, (template, values) => {
     let argument = '';
     let last: Placeholder | undefined;
     for (const part of parseArgument(template)) {
@@ -44,7 +49,7 @@ export function fillArguments(templates: readonly string[], values: Values, dire
 
 /** Fills the placeholders of paths, which start at `cwd`. @throws TaskError `invalid_args` */
 export function fillPaths(templates: readonly string[], values: Values, directory: string, cwd: string): string[] {
-  return templates.map((template) => {
+  return forEachPath(templates, values, (template, values) => {
     const parts = parseArgument(template).map((part) =>
       typeof part === 'string' ? part : textOf(part, values, directory),
     );
@@ -57,6 +62,21 @@ export function fillVariable(template: string, values: Values, directory: string
   return parseVariable(template)
     .map((part) => (typeof part === 'string' ? part : textOf(part, values, directory)))
     .join('');
+}
+
+/** A template with a {@link PathList} is filled once for each path, so `-I{headers}` becomes `-I/a -I/b`. */
+function forEachPath(
+  templates: readonly string[],
+  values: Values,
+  fill: (template: string, values: Values) => string,
+): string[] {
+  return templates.flatMap((template) => {
+    const [name, other] = placeholdersOf([template]).filter((each) => values[each] instanceof PathList);
+    if (name === undefined) return fill(template, values);
+    if (other !== undefined)
+      throw invalid({ name, isPath: false }, `and args.${other} share an argument, so only one can be an array`);
+    return (values[name] as PathList).paths.map((path) => fill(template, { ...values, [name]: path }));
+  });
 }
 
 function textOf(placeholder: Placeholder, values: Values, directory: string): string {

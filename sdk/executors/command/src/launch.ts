@@ -11,8 +11,8 @@ import {
 } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
+import { type JobFiles, jobPaths } from './job-files.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
-import { pathOf } from './job-paths.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
 
 export interface CommandTemplate {
@@ -32,12 +32,6 @@ export interface CommandTemplate {
   readonly variables: Readonly<Record<string, string>>;
   readonly stdin: AfterPlaceholder | undefined;
   readonly sandbox: TaskSandbox | undefined;
-}
-
-/** The absolute paths that a job's values open to its sandbox. */
-export interface JobFiles {
-  readonly inputs?: readonly string[];
-  readonly out?: string | undefined;
 }
 
 export interface Launch {
@@ -62,8 +56,6 @@ export interface Launch {
 
 type Program = Omit<Launch, 'env' | 'stdin'>;
 
-/** The arguments whose values a sandboxed program may read. */
-const INPUT_NAMES: readonly string[] = ['file'];
 const OWN_UMASK = process.umask();
 
 /** @throws TaskError `invalid_args`, `no_order` */
@@ -100,25 +92,18 @@ function variableTemplates({ variables }: CommandTemplate, order: JobOrder | und
 
 async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<Program> {
   const { program, templates } = task;
-  const cwd = task.workingDir ?? job.cwd ?? task.startDir;
+  const directory = job.cwd ?? task.workingDir ?? task.startDir;
   const ofJob = await jobValues([...templates, ...(task.outputs ?? [])], job);
   const given = { ...task.defaults, ...parseValues(job.rawArgs), ...ofJob };
-  const paths = task.sandbox === undefined ? {} : sandboxPaths(templates, given, job.cwd ?? cwd);
+  const { values: paths, files, start } = await jobPaths(task, given, directory, job.signal);
+  const cwd = task.workingDir ?? start ?? directory;
   const values = { ...given, ...paths };
-  const argv = fillArguments(templates, values, job.cwd ?? cwd);
-  const outputs = task.outputs && fillPaths(task.outputs, values, job.cwd ?? cwd, cwd);
+  const argv = fillArguments(templates, values, directory);
+  const outputs = task.outputs && fillPaths(task.outputs, values, directory, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
   // The broker has applied its own umask, but this process may have a stricter one.
   const umask = job.isForeign && job.umask !== undefined ? job.umask | OWN_UMASK : job.umask;
-  const files = { inputs: INPUT_NAMES.flatMap((name) => paths[name] ?? []), out: paths['out'] };
   return { program, argv, cwd, umask, words, outputs, files };
-}
-
-/** The inputs and `out` as absolute paths, if the command has their placeholders. */
-function sandboxPaths(templates: readonly string[], values: Values, directory: string): Record<string, string> {
-  const used = placeholdersOf(templates);
-  const names = [...INPUT_NAMES, 'out'].filter((name) => used.includes(name) && Object.hasOwn(values, name));
-  return Object.fromEntries(names.map((name) => [name, pathOf(name, values[name], directory)]));
 }
 
 /** Nothing is filled in. */

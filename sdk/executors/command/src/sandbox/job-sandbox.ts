@@ -18,6 +18,7 @@ import { isFromWatch } from './job-origin.js';
 import { isAt, JobView, type StandIn } from './job-view.js';
 import { Layout } from './layout.js';
 import { brokenSandbox, findMechanism, type Mechanism } from './mechanism.js';
+import { namesWritten, showNamedInputs, TRY_OVERLAY } from './named-inputs.js';
 import { sandboxVariables, taskFilter } from './profile.js';
 import { routeOf } from './route.js';
 import { INFO_WORDS, PRELUDE, SandboxStart } from './sandbox-start.js';
@@ -57,23 +58,32 @@ export class JobSandbox {
   /** @returns false if the working directory cannot be entered @throws TaskError, or the reason of the job's signal */
   async prepare(host: { readonly env: NodeJS.ProcessEnv; readonly socket?: string | undefined }): Promise<boolean> {
     const { task, limits, job } = this;
-    const { cwd, files: { inputs = [], out } = {} } = this.launch;
+    const { cwd, files: { inputs = [], out, named, outFolder } = {} } = this.launch;
     this.#mechanism = await findMechanism(host.env, limits.tasks * KERNEL_PROCESS_FACTOR + SPARE_PROCESSES);
-    const { options } = this.#mechanism;
+    const { bwrap, options } = this.#mechanism;
     const inMemory = (path: string): string[] => memoryFolder(path, limits.memoryBytes, options);
     const paths = [cwd, ...inputs, ...(out === undefined ? [] : [out]), ...ownersPaths(task)];
     await this.run(TOUCH, [this.#env['PATH'] ?? '', task.program, ...paths], job.signal);
     const view = new JobView(await taskView(task, this.#env, inMemory));
     this.#view = view;
     this.#home = (await routeOf(this.#env['HOME'] ?? '/'))?.real;
-    const mayFollowLinks = async (): Promise<boolean> => !(await isFromWatch(host.socket, job));
+    let isWatched: Promise<boolean> | undefined;
+    const mayFollowLinks = async (): Promise<boolean> => {
+      isWatched ??= isFromWatch(host.socket, job);
+      return !(await isWatched);
+    };
+    const canOverlay = async (folder: string): Promise<boolean> =>
+      (await this.run(TRY_OVERLAY, [bwrap, folder], job.signal)).exitCode === 0;
     try {
-      for (const input of inputs)
-        this.#listed.set(dirname(await view.addInput(input, mayFollowLinks)), 'beside file: ');
+      if (named !== undefined)
+        await showNamedInputs(view, { task, paths: inputs, cwd, inMemory, mayFollowLinks, canOverlay });
+      else
+        for (const input of inputs)
+          this.#listed.set(dirname(await view.addInput(input, mayFollowLinks)), 'beside file: ');
       if (out !== undefined) {
         this.#delivery = new Delivery(out, inputs[0] ?? '', job);
         await this.#delivery.prepare();
-        this.#standIn = await view.addStandIn(out, await this.#delivery.open(), mayFollowLinks);
+        this.#standIn = await view.addStandIn(out, await this.#delivery.open(), mayFollowLinks, outFolder);
       }
     } catch (error) {
       throw fileError(error);
@@ -81,8 +91,10 @@ export class JobSandbox {
     const workingDir = await view.addWorkingDir(cwd, inMemory);
     if (workingDir === undefined) return false;
     this.#listed.set(workingDir, './');
-    for (const folder of this.#listed.keys())
-      if (view.layout.mountOf(folder)?.kind !== 'memory') this.#listed.delete(folder);
+    for (const folder of this.#listed.keys()) {
+      const { kind, isOverlay = false } = view.layout.mountOf(folder) ?? {};
+      if (kind !== 'memory' && !isOverlay) this.#listed.delete(folder);
+    }
     this.#start = new SandboxStart(view.layout.memoryFolders, [...this.#listed.keys()]);
     return true;
   }
@@ -125,7 +137,7 @@ export class JobSandbox {
   async deliver(): Promise<Omit<RunFiles, 'out'>> {
     const { hasOutputs, ignored } = await this.#commit().catch((error: unknown) => Promise.reject(fileError(error)));
     for (const [folder, prefix] of this.#listed)
-      ignored.push(...this.#results(folder, this.#start.namesIn(folder)).map((name) => prefix + name));
+      ignored.push(...this.#results(folder, await this.#namesWritten(folder)).map((name) => prefix + name));
     return { hasOutputs, leftovers: shortList(ignored) };
   }
 
@@ -160,6 +172,11 @@ export class JobSandbox {
     this.job.signal.throwIfAborted();
     if (hasOutputs) await this.#delivery?.commit(standIn);
     return { hasOutputs, ignored: ignored.filter((name) => !this.#isSetting(folder, name)) };
+  }
+
+  async #namesWritten(folder: string): Promise<string[]> {
+    const isOverlay = this.#view.layout.mountOf(folder)?.isOverlay === true;
+    return isOverlay ? namesWritten(this.#start.pathTo(folder), folder) : this.#start.namesIn(folder);
   }
 
   #results(folder: string, names: readonly string[]): string[] {

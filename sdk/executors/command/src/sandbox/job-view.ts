@@ -21,7 +21,7 @@ const MAX_ENTRIES_BESIDE_OUT = 500;
 export interface StandIn extends Places {
   /** The real path of the stand-in when the job started. */
   readonly path: string;
-  /** That of the folder of `out`. */
+  /** Where the program sees it. */
   readonly folder: string;
 }
 
@@ -39,34 +39,58 @@ export class JobView {
    * @throws TaskError `invalid_args`
    */
   async addInput(path: string, mayFollowLinks: () => Promise<boolean>): Promise<string> {
+    const route = await this.follow(path, mayFollowLinks);
+    if (!route.stats.isFile()) throw new TaskError('invalid_args', `${path} is not a regular file`);
+    await this.show(route.real, true, path);
+    return route.real;
+  }
+
+  /** Makes the path of an input lead to its end, but shows nothing yet. @throws TaskError `invalid_args` */
+  async follow(path: string, mayFollowLinks: () => Promise<boolean>): Promise<Route> {
     const route = await routeOf(path);
     if (route === undefined) throw new TaskError('invalid_args', `${path} does not exist or cannot be reached`);
     await checkLinks(path, route, mayFollowLinks, 'show it');
-    if (!route.stats.isFile()) throw new TaskError('invalid_args', `${path} is not a regular file`);
-    if (!(await this.#pin(route.real, route.real, 'shown', true))) throw swapped(path, 'show it');
     this.layout.lead(route);
-    return route.real;
+    return route;
+  }
+
+  /** Shows a real path, read-only. Call it once for each. @throws TaskError `invalid_args` */
+  async show(real: string, mustBeFile: boolean, path = real): Promise<void> {
+    if (!(await this.#pin(real, real, 'shown', mustBeFile))) throw swapped(path, 'show it');
+  }
+
+  /** Shows a real folder, in which the program can write without changing it. */
+  addOverlay(path: string): void {
+    const words = ['--overlay-src', path, '--tmp-overlay', path];
+    this.layout.mount({ path, kind: 'shown', words, isPinned: true, isOverlay: true });
   }
 
   /**
    * Puts `standIn` in the place of the folder of `out`.
    * @param mayFollowLinks false for the results of a watch, whose folder had no link in its path
+   * @param at another place for it
    * @throws TaskError `invalid_args`, `output_blocked`
    */
-  async addStandIn(out: string, standIn: string, mayFollowLinks: () => Promise<boolean>): Promise<StandIn> {
+  async addStandIn(
+    out: string,
+    standIn: string,
+    mayFollowLinks: () => Promise<boolean>,
+    at?: string,
+  ): Promise<StandIn> {
     const route = await routeOf(dirname(out));
     if (route === undefined || route.real === '/')
       throw new TaskError('invalid_args', `a sandbox cannot write to ${dirname(out)}; choose another folder for out`);
     await checkLinks(dirname(out), route, mayFollowLinks, 'write there');
     this.#outFolder = isWithin(standIn, route.real) ? await openExactly(route.real, false) : undefined;
     if (this.#outFolder === undefined) throw swapped(dirname(out), 'write there');
-    const there = this.layout.mountOf(route.real);
-    if (there?.kind === 'shown' && there.path === route.real) await this.#showEntries(route.real, basename(out));
-    this.layout.lead(route);
-    const handle = await this.#pin(standIn, route.real, 'standIn', false);
+    const folder = at ?? route.real;
+    const there = this.layout.mountOf(folder);
+    if (there?.kind === 'shown' && there.path === folder) await this.#showEntries(folder, basename(out));
+    if (at === undefined) this.layout.lead(route);
+    const handle = await this.#pin(standIn, folder, 'standIn', false);
     if (handle === undefined)
       throw new TaskError('output_blocked', `the outputs cannot wait in ${standIn}: it is a link`);
-    return { path: standIn, folder: route.real, from: pathOf(handle), to: pathOf(this.#outFolder) };
+    return { path: standIn, folder, from: pathOf(handle), to: pathOf(this.#outFolder) };
   }
 
   /** @returns its real path, or undefined if it cannot be entered */

@@ -15,6 +15,8 @@ export interface Mount {
   readonly words: readonly string[];
   /** It is mounted from an open file, so it is needed even inside a folder that is shown. */
   readonly isPinned?: boolean;
+  /** It is shown, and what the program writes there stays in memory. */
+  readonly isOverlay?: boolean;
 }
 
 export class Layout {
@@ -61,7 +63,10 @@ export class Layout {
   }
 
   get memoryFolders(): string[] {
-    return [...this.#mounts.values()].filter(({ kind }) => kind === 'memory').map(({ path }) => path);
+    const mounts = [...this.#mounts.values()];
+    // All overlays write to one file system, which must count once.
+    const overlay = mounts.find(({ isOverlay }) => isOverlay);
+    return mounts.filter((mount) => mount.kind === 'memory' || mount === overlay).map(({ path }) => path);
   }
 
   /** Outer mounts come first. What a shown folder holds already is left out, because nothing can be made in it. */

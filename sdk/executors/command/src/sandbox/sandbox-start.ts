@@ -69,10 +69,15 @@ export class SandboxStart {
     }, 0);
   }
 
+  /** A path that leads to one of the listed folders. */
+  pathTo(path: string): string {
+    return `/proc/self/fd/${this.#folders.get(path)}`;
+  }
+
   /** The names in one of the listed folders. */
   namesIn(path: string): string[] {
     try {
-      return readdirSync(`/proc/self/fd/${this.#folders.get(path)}`);
+      return readdirSync(this.pathTo(path));
     } catch {
       return []; // The program has removed it, or closed it to its owner.
     }

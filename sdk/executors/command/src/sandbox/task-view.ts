@@ -38,9 +38,7 @@ export async function taskView(
     Promise.all(grantsOf(task).map(([key, path]) => grantedRoute(key, path, places))),
     routesOf(namedPaths(task)),
     installationOf(task.program, env['PATH'] ?? '', places.home),
-    routesOf(
-      [places.configuration, places.state, places.socket, ...task.sandbox.secrets].flatMap((path) => path ?? []),
-    ),
+    hiddenRoutes(task),
   ]);
   if (installation.packaging !== undefined) {
     const problem = `${task.program} is a ${installation.packaging}, which cannot start inside a sandbox`;
@@ -56,8 +54,21 @@ export async function taskView(
   }
   const files = named.filter(({ stats }) => stats.isFile());
   for (const route of [...system, ...installation.routes, ...grants, ...files]) if (route) layout.show(route);
-  for (const route of secrets.sort((a, b) => a.real.length - b.real.length)) mask(layout, route, memoryFolder);
+  maskAll(layout, secrets, memoryFolder);
   return layout;
+}
+
+/** reelhost's own files and folders, the outer ones first. */
+export async function hiddenRoutes({ sandbox: { places, secrets } }: SandboxedTask): Promise<Route[]> {
+  const routes = await routesOf(
+    [places.configuration, places.state, places.socket, ...secrets].flatMap((path) => path ?? []),
+  );
+  return routes.sort((a, b) => a.real.length - b.real.length);
+}
+
+/** Covers those of `hidden` that the layout shows so far. */
+export function maskAll(layout: Layout, hidden: readonly Route[], memoryFolder: MemoryFolder): void {
+  for (const route of hidden) mask(layout, route, memoryFolder);
 }
 
 function grantsOf({ sandbox, workingDir }: SandboxedTask): (readonly [key: string, path: string])[] {

@@ -1,0 +1,73 @@
+/**
+ * Shows the files and folders that a job of a task with `inputs` names, each at its own path. The program never writes
+ * to them. Where it starts, a folder is an overlay that keeps changes in memory, so it can write as in a fleet's copy.
+ */
+import { lstat, readdir } from 'node:fs/promises';
+import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
+import type { JobView } from './job-view.js';
+import { type Route, routeOf, routesOf } from './route.js';
+import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './task-view.js';
+
+/** Each takes a descriptor and a mount. */
+const MAX_NAMED_PATHS = 500;
+
+/** Succeeds if the bubblewrap `$1` can put an overlay on the folder `$2`, which also depends on its file system. */
+export const TRY_OVERLAY =
+  '"$1" --unshare-user --ro-bind / / --overlay-src "$2" --tmp-overlay "$2" /bin/sh -c : 2>/dev/null';
+
+export interface NamedInputs {
+  readonly task: SandboxedTask;
+  readonly paths: readonly string[];
+  readonly cwd: string;
+  readonly inMemory: MemoryFolder;
+  mayFollowLinks(): Promise<boolean>;
+  canOverlay(folder: string): Promise<boolean>;
+}
+
+/** @throws TaskError `invalid_args` */
+export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promise<void> {
+  const { task, paths, mayFollowLinks } = inputs;
+  if (paths.length > MAX_NAMED_PATHS) {
+    const problem = `the job names ${paths.length} paths, but a sandbox shows at most ${MAX_NAMED_PATHS}`;
+    throw new TaskError('invalid_args', `${problem}; name their folder`, { final: true });
+  }
+  const [hidden, [home], start] = await Promise.all([
+    hiddenRoutes(task),
+    routesOf([task.sandbox.places.home]),
+    routeOf(inputs.cwd),
+  ]);
+  const routes: Route[] = [];
+  for (const path of paths) routes.push(await view.follow(path, mayFollowLinks));
+  const shown: string[] = [];
+  for (const { real, stats } of routes.sort((a, b) => a.real.length - b.real.length)) {
+    if (shown.some((outer) => isWithin(real, outer))) continue;
+    shown.push(real);
+    const isFolder = stats.isDirectory();
+    if (isFolder) requireShowable(real, home, hidden);
+    const isAtStart = isFolder && start !== undefined && (isWithin(start.real, real) || isWithin(real, start.real));
+    // bubblewrap finds an overlay by its path, which a stranger could swap for a link in a watched folder.
+    if (isAtStart && (await mayFollowLinks()) && (await inputs.canOverlay(real))) view.addOverlay(real);
+    else await view.show(real, !isFolder);
+  }
+  maskAll(view.layout, hidden, inputs.inMemory);
+}
+
+/** The names that the program has made or changed in an overlay. `seen` leads to its view of `folder`. */
+export async function namesWritten(seen: string, folder: string): Promise<string[]> {
+  const written: string[] = [];
+  for (const name of await readdir(seen).catch(() => [])) {
+    const [after, before] = await Promise.all(
+      [seen, folder].map((at) => lstat(`${at}/${name}`).catch(() => undefined)),
+    );
+    if (after !== undefined && (before === undefined || after.mtimeMs > before.mtimeMs)) written.push(name);
+  }
+  return written;
+}
+
+function requireShowable(folder: string, home: Route | undefined, hidden: readonly Route[]): void {
+  const isHidden = isKernelPath(folder) || hidden.some(({ real }) => real === folder);
+  if (!isHidden && !(home !== undefined && isWithin(home.real, folder))) return;
+  const problem = isHidden ? 'is a folder that a sandbox hides' : 'contains the home folder, which a sandbox hides';
+  throw new TaskError('invalid_args', `${folder} ${problem}; name only what the program needs`, { final: true });
+}
