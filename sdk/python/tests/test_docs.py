@@ -53,7 +53,7 @@ class Readme(BrokerCase):
 
 class Guide(BrokerCase):
     def test_its_first_executor_runs_a_job(self) -> None:
-        self.start(sys.executable, "-c", blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["upper.py"])
+        self.start(sys.executable, "-c", blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["~/text/text.py"])
         job = self.client().enqueue("upper", {"text": "hello"}, timeout=30)
         self.assertEqual(job.outcome(30).result, {"text": "HELLO"})
 
