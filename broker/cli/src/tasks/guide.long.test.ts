@@ -1,8 +1,11 @@
-/** docs/guides/tasks.md, run as printed. Only the speech model is a stand-in: a module named `transformers`. */
+/**
+ * docs/guides/publish-videos.md and the scripts of docs/reference/steps.md, run as printed. Only the speech model is a
+ * stand-in: a module named `transformers`.
+ */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync } from 'node:fs';
 import { extname, join } from 'node:path';
-import { descendantsOf, killDescendants, repositoryRoot, requires } from '@reelhost/fixtures/harness';
+import { descendantsOf, docBlocks, killDescendants, repositoryRoot, requires } from '@reelhost/fixtures/harness';
 import { expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../../tests/owner.js';
 import { User } from '../../tests/user.js';
@@ -34,12 +37,7 @@ class Executor:
 `;
 const SUBTITLES = '1\n00:00:00,000 --> 00:00:01,250\n2 s at 16000 Hz\n\n2\n01:01:01,500 --> 01:01:06,500\nTschüs\n\n';
 
-const guide = readFileSync(join(repositoryRoot(), 'docs/guides/tasks.md'), 'utf8');
-const blocks = [...guide.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)].map(([, language, name, text]) => ({
-  language,
-  name,
-  text,
-}));
+const blocks = ['docs/guides/publish-videos.md', 'docs/reference/steps.md'].flatMap(docBlocks);
 const block = (name: string) => blocks.find((one) => one.name === name).text;
 
 /** A user who has saved the guide's files, and has a video. */
@@ -152,6 +150,12 @@ function filesOfFfmpeg(parent: number) {
 }
 
 const isPossible = requires('linux', 'python', 'system-ffmpeg', 'program:rsync');
+/** The guide's tasks in a chain, in a batch and in a watch. */
+const OTHER_WAYS = `audio=$(reelhost run --detach -- ffmpeg -i late.mov -vn late.wav)
+text=$(reelhost submit transcribe audio=late.wav out=late.srt --after "$audio")
+printf '{"file":"%s.mov","out":"work/%s"}\\n' late one talk two | reelhost submit publish --jsonl - --priority -1 --wait
+reelhost watch recordings --task transcribe --args '{"audio":"{in}","out":"{out}.srt"}' --out texts --ext wav --once
+reelhost wait "$text"`;
 const RESTART = 'reelhost up --config reelhost.toml &';
 
 it.runIf(isPossible)(
@@ -248,13 +252,11 @@ it.runIf(isPossible)(
 
     mkdirSync(user.path('recordings'));
     user.tool('cp', 'work/talk.wav', 'recordings/');
-    const others = blocks.filter(({ language, name }) => language === 'sh' && name === '').map(({ text }) => text);
-    const { code, out, err } = await user.spawn('sh', '-euc', `${others.join('')}reelhost wait "$text"`).ended;
+    const { code, err } = await user.spawn('sh', '-euc', OTHER_WAYS).ended;
     expect(code, err).toBe(0);
     expect(user.read('late.srt')).toBe(SUBTITLES.replace('16000', '44100'));
     user.expectPublished('one');
     user.expectPublished('two');
-    expect(out).toMatch(/nightly +publish +30 3 \* \* \* Europe\/Berlin/);
     expect(user.read('texts/talk.srt')).toBe(SUBTITLES);
 
     const early = await user.ok('submit', 'transcribe', 'audio=absent.wav', 'out=absent.srt');

@@ -175,8 +175,8 @@ describe('a step', { timeout: 240_000 }, () => {
     expect(stderr).toMatch(/^(warning: step "loop \d" does not get this standard input; .*--stdin -.*\n){2}$/);
   });
 
-  it("gives the guide's script with pipes the result of plain commands, without a warning", async () => {
-    const guide = readFileSync(join(repositoryRoot(), 'docs/guides/tasks.md'), 'utf8');
+  it("gives the reference's script with pipes the result of plain commands, without a warning", async () => {
+    const guide = readFileSync(join(repositoryRoot(), 'docs/reference/steps.md'), 'utf8');
     user.write('pipes', /^```bash pipes\n(.*?)^```$/ms.exec(guide)[1], 0o700);
     for (const name of ['a', 'b c']) user.write(`photos/${name}`, name);
     const { out: stdout } = await user.spawn('cksum', 'photos/b c', 'photos/a').ended;
