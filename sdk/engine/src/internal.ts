@@ -3,6 +3,8 @@ import { clearGroup } from './encode/job-group.js';
 import { gatewayFiles } from './files/file-store.js';
 import { GatewayApi } from './gateway/gateway-api.js';
 
+export { SharedInput } from './files/shared-input.js';
+
 const ANSWER_WITHIN_MS = 10_000;
 
 /** Cancels the jobs of an encode that will not resume, and removes their files from the store. @throws EngineError */

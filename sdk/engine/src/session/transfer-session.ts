@@ -4,6 +4,7 @@ import { basename } from 'node:path';
 import { FileDiffers, OpFailed, ResultsDiffer } from '../errors.js';
 import { Input } from '../files/input.js';
 import { type Brought, type Destination, isMissingObject, type Places, type Source } from '../files/places.js';
+import { SharedInput, type Uploader } from '../files/shared-input.js';
 import type { Digest } from '../files/transfer.js';
 import type { Json } from '../gateway/gateway-api.js';
 import type { OpLog } from '../restart/op-log.js';
@@ -50,12 +51,14 @@ export abstract class TransferSession extends Session {
   protected readonly maxSec: number;
   readonly #maxOutputBytes: number;
   readonly #roomWithinMs: number;
+  readonly #signal: AbortSignal | undefined;
   #published = 0;
 
   constructor(context: SessionContext, log: OpLog, places: Places) {
     super(context, log);
     this.places = places;
     this.#roomWithinMs = context.startWithinMs ?? context.stalledAfterMs;
+    this.#signal = context.signal;
     this.maxSec = context.order.timeoutSec;
     this.#maxOutputBytes = context.order.maxOutputBytes;
   }
@@ -211,19 +214,35 @@ export abstract class TransferSession extends Session {
   /** Like `staging`, but the upload waits for its turn in the batch, and the store may evict it. */
   protected async stagingInTurn(source: Source, path: string, options: StageOptions): Promise<Step> {
     this.placement.suggestName(basename(typeof source === 'string' ? source : isStored(source) ? source.key : path));
-    if (isStored(source)) return (await this.staging(source, path, options)).step;
     const { label = `stage ${path}` } = options;
+    if (source instanceof SharedInput) return await this.#stagingShared(source, path, label);
+    if (isStored(source)) return (await this.staging(source, path, options)).step;
     const content = await this.places.contentOf(source);
     const key = this.places.newKey();
-    const input = new Input(this.places.store, key, label, (evictable) => {
-      const until = Date.now() + this.#roomWithinMs;
-      return this.places.put({ key, evictable }, content, this.moving(label, 'upload'), (why) => {
-        this.placement.tellWaiting(why, false);
-        return Date.now() < until;
-      });
-    });
+    const input = new Input(this.places.store, key, label, (evictable) =>
+      this.places.put({ key, evictable }, content, this.moving(label, 'upload'), this.#waitsForRoom()),
+    );
     await this.placement.ahead(content.bytes, () => input.cache());
     return { ...this.#stageStep(label, path, () => input.provide()), done: () => input.fetched() };
+  }
+
+  async #stagingShared(input: SharedInput, path: string, label: string): Promise<Step> {
+    const by: Uploader = {
+      store: this.places.store,
+      signal: this.#signal,
+      moved: this.moving(label, 'upload'),
+      waitsForRoom: () => this.#waitsForRoom(),
+    };
+    await this.placement.ahead(input.missingBytes, () => input.cache(by));
+    return { ...this.#stageStep(label, path, () => input.provide(by)), done: () => input.fetched(by) };
+  }
+
+  #waitsForRoom(): (why: string) => boolean {
+    const until = Date.now() + this.#roomWithinMs;
+    return (why) => {
+      this.placement.tellWaiting(why, false);
+      return Date.now() < until;
+    };
   }
 
   #stageStep(label: string, path: string, provide: () => Promise<Brought>): Step {

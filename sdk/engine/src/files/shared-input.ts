@@ -1,0 +1,114 @@
+/**
+ * One input of several pieces of work, which is uploaded once for all of them. As for an `Input`, the store may refuse or
+ * evict the early copy. Whoever needs it then uploads it again, and the others wait. Its maker removes it in the end.
+ */
+import { randomUUID } from 'node:crypto';
+import { ResultsDiffer, StoreFailed } from '../errors.js';
+import { throwIfCancelled } from '../gateway/gateway-api.js';
+import type { Evictable, FileStore } from './file-store.js';
+import type { Content, Digest, Moved } from './transfer.js';
+import { upload } from './transfer.js';
+
+/** The piece of work that an upload belongs to. If it is cancelled, the next one starts over. */
+export interface Uploader {
+  readonly store: FileStore;
+  readonly signal: AbortSignal | undefined;
+  readonly moved: Moved;
+  /** Called at the start of an upload. Its result decides whether to wait for room in the store. */
+  waitsForRoom(): (why: string) => boolean;
+}
+
+export class SharedInput {
+  /** It has the form of an execution's upload, which a runner's cache knows by its content. */
+  readonly key = `projects/${randomUUID()}/sources/shared/${randomUUID()}`;
+  #storedAs: Evictable | undefined;
+  #digest: Digest | undefined;
+  #turn: Promise<unknown> = Promise.resolve();
+  readonly #fetching = new Set<Uploader>();
+
+  /** An error of `content` ends the upload, and reaches the work as it is. */
+  constructor(private readonly content: Content) {}
+
+  /** What is still to be uploaded. */
+  get missingBytes(): number {
+    return this.#storedAs === undefined ? this.content.bytes : 0;
+  }
+
+  /** Uploads it now, unless the store has it or has no room to spare. */
+  cache(by: Uploader): Promise<void> {
+    return this.#inTurn(by, async () => {
+      try {
+        if (this.#storedAs === undefined) await this.#upload('cache', by);
+      } catch (error) {
+        if (!(error instanceof StoreFailed) || error.status !== 507) throw error;
+      }
+    });
+  }
+
+  /** Makes sure that the store has it. @throws StoreFailed, ResultsDiffer if the content has changed */
+  provide(by: Uploader): Promise<Partial<Digest> & { readonly key: string }> {
+    return this.#inTurn(by, async () => {
+      // A bucket's credentials may lack the right to list. Buckets evict nothing.
+      const isGone =
+        this.#storedAs === undefined || (await by.store.list(this.key).catch(() => undefined))?.length === 0;
+      if (isGone) await this.#upload('transit', by);
+      this.#fetching.add(by);
+      return { key: this.key, ...this.#digest };
+    });
+  }
+
+  /** A runner has it. A store that had no room for the early copy gets the room back, once no runner is fetching. */
+  async fetched(by: Uploader): Promise<void> {
+    this.#fetching.delete(by);
+    if (this.#storedAs !== 'transit') return;
+    await this.#inTurn(by, async () => {
+      if (this.#storedAs === 'transit' && this.#fetching.size === 0) await this.remove(by.store);
+    });
+  }
+
+  /** Never throws. What stays behind is removed by the store's own life time. */
+  async remove(store: FileStore): Promise<void> {
+    this.#storedAs = undefined;
+    await store.remove([this.key]).catch(() => undefined);
+  }
+
+  async #inTurn<T>({ signal }: Uploader, work: () => Promise<T>): Promise<T> {
+    const earlier = this.#turn;
+    let wake = (): void => undefined;
+    const ready = new Promise<void>((resolve) => {
+      wake = resolve;
+    });
+    if (signal?.aborted) wake();
+    signal?.addEventListener('abort', wake);
+    const result = Promise.race([earlier, ready]).then(() => {
+      signal?.removeEventListener('abort', wake);
+      throwIfCancelled(signal);
+      return work();
+    });
+    this.#turn = Promise.allSettled([earlier, result]).then(() => undefined);
+    return await result;
+  }
+
+  async #upload(evictable: Evictable, by: Uploader): Promise<void> {
+    const { key, content } = this;
+    this.#storedAs = undefined;
+    // `upload` would take an error of the content for a broken connection, and try again.
+    const unreadable = new AbortController();
+    const open = async function* (): AsyncGenerator<Uint8Array> {
+      try {
+        yield* content.open();
+      } catch (error) {
+        unreadable.abort(error);
+        throw error;
+      }
+    };
+    const url = (): Promise<string> => by.store.presign({ method: 'PUT', key, evictable, maxBytes: content.bytes });
+    const signal = AbortSignal.any([unreadable.signal, ...(by.signal === undefined ? [] : [by.signal])]);
+    const digest = await upload(url, { bytes: content.bytes, open }, signal, by.moved, by.waitsForRoom()).catch(
+      (error: unknown) => Promise.reject(unreadable.signal.reason ?? error),
+    );
+    this.#digest ??= digest;
+    if (digest.sha256 !== this.#digest.sha256) throw new ResultsDiffer('a shared input', this.#digest, digest);
+    this.#storedAs = evictable;
+  }
+}
