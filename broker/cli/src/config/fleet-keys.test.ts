@@ -17,6 +17,8 @@ test.each([
   ['inputs: must be a list of the names', `${sent}inputs = "assets"`],
   ['inputs[0]: must be a list of the names', `${sent}inputs = ["../textures"]`],
   ['inputs: must not have out', `${sent}inputs = ["out"]`],
+  ['max_input_files: needs inputs', `${sent}max_input_files = 5`],
+  ['max_input_bytes: ', `${sent}inputs = ["a"]\nmax_input_bytes = 40_000_000_000`],
   ['inputs: needs offer', `${executor}inputs = ["assets"]`],
   ['offer_args: must not have a:', `${executor}offer = ["t"]\ninputs = ["a"]\noffer_args = { a = ["x"] }`],
   ['no sender could fill {lang}', offered.replace('{out}', '{lang}')],

@@ -1,5 +1,6 @@
 /** The keys by which a host offers a task to its gateway, or sends one there. docs/guides/fleet-tasks.md */
 import { commandTaskProblem, jobPlaceholdersOf, parseArgument, placeholdersOf } from '@reelhost/daemon/command-task';
+import { DEFAULT_INPUT_LIMITS, HIGHEST_INPUT_LIMITS, type InputLimits } from '@reelhost/daemon/internal';
 import { z } from 'zod';
 import { type OfferedArg, offeredArgsOf } from './offer-args.js';
 
@@ -39,6 +40,19 @@ export const Inputs = z
   .refine((names) => !names.includes('out'), 'must not have out, which names the outputs')
   .transform((names) => (names.length === 0 ? undefined : [...new Set(names)]));
 
+export const InputLimitKeys = z.object({
+  max_input_files: z.int().min(1).max(HIGHEST_INPUT_LIMITS.maxFiles).optional(),
+  max_input_bytes: z.int().min(1).max(HIGHEST_INPUT_LIMITS.maxBytes).optional(),
+});
+type InputLimitKeys = z.infer<typeof InputLimitKeys>;
+
+export function inputLimitsOf(block: InputLimitKeys): InputLimits {
+  return {
+    maxFiles: block.max_input_files ?? DEFAULT_INPUT_LIMITS.maxFiles,
+    maxBytes: block.max_input_bytes ?? DEFAULT_INPUT_LIMITS.maxBytes,
+  };
+}
+
 const LABELS = 'must be a list of labels that hosts have under [bridge], such as ["speed=fast"]';
 /** As for a host. */
 const MAX_LABELS = 64;
@@ -59,7 +73,7 @@ export const Labels = z
 type Problem = readonly [key: string, message: string];
 type Table = Readonly<Record<string, unknown>>;
 
-interface OfferKeys {
+interface OfferKeys extends InputLimitKeys {
   readonly name: string;
   readonly command?: readonly string[] | undefined;
   readonly idempotent?: boolean | undefined;
@@ -80,6 +94,7 @@ type TaskKeys = OfferKeys & { readonly [Key in (typeof PROGRAM_KEYS | typeof GAT
 
 export function* taskProblems(task: TaskKeys): Generator<Problem> {
   if (task.offer === undefined && task.offer_args !== undefined) yield ['offer_args', 'needs offer = true'];
+  yield* limitProblems(task);
   if (task.gateway !== undefined) return yield* sentProblems(task, task.gateway);
   for (const key of GATEWAY_KEYS)
     if (task[key] !== undefined)
@@ -150,12 +165,18 @@ export function* executorProblems(block: ExecutorKeys): Generator<Problem> {
   const { offer, command, offer_args: allowed = {}, inputs = [] } = block;
   for (const key of ['offer_args', 'inputs', 'idempotent'] as const)
     if (offer === undefined && block[key] !== undefined) yield [key, 'needs offer'];
+  yield* limitProblems(block);
   if (offer === undefined || offer.length === 0) return;
   if (command === undefined) yield ['offer', 'does not apply to a built-in executor'];
   if (block.idempotent === false)
     yield ['idempotent', 'must not be false with offer: a job runs again if its host is lost'];
   for (const name of offer) yield* nameProblems('offer', name);
   yield* argsProblems(allowed, inputs);
+}
+
+function* limitProblems(block: OfferKeys): Generator<Problem> {
+  for (const key of InputLimitKeys.keyof().options)
+    if (block[key] !== undefined && block.inputs === undefined) yield [key, 'needs inputs'];
 }
 
 function* nameProblems(key: string, name: string): Generator<Problem> {

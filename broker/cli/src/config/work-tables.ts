@@ -5,7 +5,7 @@ import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/internal';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { parseChunkSec } from '../terminal/flag-values.js';
-import { executorProblems, Inputs, Labels, taskProblems } from './fleet-keys.js';
+import { executorProblems, InputLimitKeys, Inputs, Labels, taskProblems } from './fleet-keys.js';
 import { EXECUTOR_NAMES } from './handover.js';
 import { OfferArgs } from './offer-args.js';
 import { PRESETS } from './presets.js';
@@ -74,6 +74,7 @@ export const Executor = z
     offer_args: OfferArgs.optional(),
     /** The arguments of the offered tasks whose values are paths. */
     inputs: Inputs.optional(),
+    ...InputLimitKeys.shape,
     /** The offered tasks may run twice, although the executor does not declare that. */
     idempotent: z.boolean().optional(),
     sandbox: z.never(NO_SANDBOX).optional(),
@@ -115,6 +116,7 @@ export const Task = z
     allow_env: z.array(Variable).default([]),
     /** The arguments whose values are paths that the program reads. */
     inputs: Inputs.optional(),
+    ...InputLimitKeys.shape,
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
     /** Unset differs from false only for `doctor`, which then may suggest it. */
     sandbox: Sandbox.optional(),

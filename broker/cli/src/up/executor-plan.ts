@@ -20,6 +20,7 @@ import { COMMAND_FILE } from '../command-file.js';
 import { bencherExecutor } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
+import { inputLimitsOf } from '../config/fleet-keys.js';
 import { LEAVE_FOLDER_VARIABLE } from '../config/handover.js';
 import { offeredArgsOf } from '../config/offer-args.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
@@ -105,7 +106,7 @@ export function offersOf(config: UpConfig): Offer[] {
     executors,
     ...offeredArgsOf(block.offer_args),
     ...(block.offer === true && placeholdersOf(block.command).includes('file') && { needsFile: true }),
-    ...(block.inputs && { inputs: block.inputs }),
+    ...(block.inputs && { inputs: block.inputs, inputLimits: inputLimitsOf(block) }),
     isIdempotent: block.idempotent === true,
     ...(block.sandbox && { sandbox: true }),
   });
@@ -150,6 +151,8 @@ function planSentTask(block: TaskConfig, host: Host): PartPlan {
     ...flag('--timeout-sec', block.timeout_sec),
     ...flag('--max-output-bytes', block.max_output_bytes),
     ...flag('--inputs', block.inputs?.join(',')),
+    ...flag('--max-input-files', block.max_input_files),
+    ...flag('--max-input-bytes', block.max_input_bytes),
     ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
   ];
   const base = planFleetProcess(block, `task:${block.name}`, flags, host);

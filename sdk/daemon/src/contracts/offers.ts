@@ -28,6 +28,17 @@ export interface OfferedArgs {
   readonly texts?: Readonly<Record<string, OfferedText>> | undefined;
 }
 
+/** For the inputs of one job together. */
+export interface InputLimits {
+  /** Files and folders. */
+  readonly maxFiles: number;
+  readonly maxBytes: number;
+}
+
+export const DEFAULT_INPUT_LIMITS: InputLimits = { maxFiles: 20_000, maxBytes: 16 * 1024 ** 3 };
+/** The staged inputs and their list must fit into a session's quota. */
+export const HIGHEST_INPUT_LIMITS: InputLimits = { maxFiles: 100_000, maxBytes: 31 * 1024 ** 3 };
+
 export interface Offer extends OfferedArgs {
   readonly task: string;
   /** The broker's names of the processes that the owner has configured for this task. */
@@ -36,6 +47,8 @@ export interface Offer extends OfferedArgs {
   readonly needsFile?: true | undefined;
   /** The arguments whose files and folders a sender may bring. Unset if there are none. */
   readonly inputs?: readonly string[] | undefined;
+  /** Default: {@link DEFAULT_INPUT_LIMITS}. */
+  readonly inputLimits?: InputLimits | undefined;
   /** The configuration says so. Otherwise the executor must declare it. */
   readonly isIdempotent: boolean;
   /** Set if the task runs in a sandbox. */

@@ -1,7 +1,7 @@
 /** Decides which of a job's values are paths, and so what a sandbox shows. docs/reference/task-sandbox.md */
 import { basename, dirname } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
-import { runScript, type TaskSandbox } from '@reelhost/daemon/internal';
+import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
 import { PathList, type Values } from './arguments.js';
 import { type InputPaths, inputPathsOf } from './input-paths.js';
 import { pathOf } from './job-paths.js';
@@ -17,6 +17,8 @@ export interface JobFiles {
   readonly named?: Readonly<Record<string, InputPaths>>;
   /** Where the program sees the folder of `out`. Default: at its own path. */
   readonly outFolder?: string;
+  /** An offered job's own copies of its inputs, which it may change. `inputs` leaves out the paths in there. */
+  readonly copy?: string | undefined;
 }
 
 export interface JobPaths {
@@ -33,12 +35,17 @@ interface PathKeys {
   readonly sandbox: TaskSandbox | undefined;
 }
 
-/** @param directory the base of relative paths @throws TaskError `invalid_args` */
+/**
+ * @param directory the base of relative paths
+ * @param copy see {@link JobFiles}
+ * @throws TaskError `invalid_args`
+ */
 export async function jobPaths(
   task: PathKeys,
   given: Values,
   directory: string,
   signal: AbortSignal,
+  copy?: string,
 ): Promise<JobPaths> {
   const isSandboxed = task.sandbox !== undefined;
   const used = placeholdersOf(task.templates);
@@ -61,9 +68,10 @@ export async function jobPaths(
   const named = Object.fromEntries(entries);
   const [file] = named['file']?.paths ?? [];
   const out = plain('out');
+  const inputs = entries.flatMap(([, { paths }]) => paths).filter((path) => !copy || !isWithin(path, copy));
   return {
     values: { ...values, ...(out && { out: `${OUT_FOLDER}/${basename(out)}` }) },
-    files: { inputs: entries.flatMap(([, { paths }]) => paths), out, named, outFolder: OUT_FOLDER },
+    files: { inputs, out, named, outFolder: OUT_FOLDER, copy },
     start: file && (task.inputs.includes('file') && (await isFolder(file, signal)) ? file : dirname(file)),
   };
 }

@@ -11,6 +11,7 @@ import {
 } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
+import { copyFolderOf } from './fleet/inputs/copy-folder.js';
 import { type JobFiles, jobPaths } from './job-files.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
@@ -95,7 +96,7 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const directory = job.cwd ?? task.workingDir ?? task.startDir;
   const ofJob = await jobValues([...templates, ...(task.outputs ?? [])], job);
   const given = { ...task.defaults, ...parseValues(job.rawArgs), ...ofJob };
-  const { values: paths, files, start } = await jobPaths(task, given, directory, job.signal);
+  const { values: paths, files, start } = await jobPaths(task, given, directory, job.signal, copyFolderOf(job));
   const cwd = task.workingDir ?? start ?? directory;
   const values = { ...given, ...paths };
   const argv = fillArguments(templates, values, directory);

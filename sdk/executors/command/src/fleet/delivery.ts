@@ -23,13 +23,17 @@ export interface Places {
   readonly to: string;
 }
 
+/** What no output may replace: the path of one input, or a test of a real path and its file. */
+export type InputGuard = string | IsInput;
+type IsInput = (path: string, stats: Stats) => boolean;
+
 export class Delivery {
   #folder: string;
   readonly #name: string;
 
   constructor(
     out: string,
-    private readonly input: string,
+    private readonly input: InputGuard,
     private readonly job: Pick<TaskContext, 'jobId' | 'task' | 'umask'>,
   ) {
     this.#folder = dirname(out);
@@ -94,7 +98,7 @@ export class Delivery {
    * @throws TaskError `output_blocked`
    */
   async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<void> {
-    const input = await stat(this.input).catch(() => undefined);
+    const input = typeof this.input === 'string' ? await isSameFileAs(this.input) : this.input;
     const names = await this.#moves(places, '', input);
     const inners = new Set(names.map((name) => name.slice(0, name.lastIndexOf('/'))));
     for (const inner of inners) await this.#requireReachable(places, inner);
@@ -147,7 +151,7 @@ export class Delivery {
   }
 
   /** Another job may have delivered a folder of this name since the check. @returns the entries that have moved */
-  async #move(places: Places, name: string, input: Stats | undefined): Promise<string[]> {
+  async #move(places: Places, name: string, input: IsInput): Promise<string[]> {
     try {
       await rename(places.from + name, places.to + name);
       return [name];
@@ -160,12 +164,12 @@ export class Delivery {
   }
 
   /** The entries below `inner` that move with one rename each. */
-  async #moves(places: Places, inner: string, input: Stats | undefined): Promise<string[]> {
+  async #moves(places: Places, inner: string, input: IsInput): Promise<string[]> {
     const names: string[] = [];
     for (const entry of await readdir(places.from + inner, { withFileTypes: true })) {
       const name = `${inner}/${entry.name}`;
       const there = await entryAt(places.to + name);
-      const obstacle = there && obstacleOf(there, entry.isDirectory(), input);
+      const obstacle = there && obstacleOf(there, entry.isDirectory(), input(this.#folder + name, there));
       if (obstacle)
         throw new TaskError('output_blocked', `an output cannot replace ${this.#folder + name}: it is ${obstacle}`);
       names.push(...(there?.isDirectory() ? await this.#moves(places, name, input) : [name]));
@@ -198,10 +202,15 @@ function hasTooManyEntries(outputs: readonly Output[]): boolean {
   return false;
 }
 
-function obstacleOf(there: Stats, isFolder: boolean, input: Stats | undefined): string | undefined {
+async function isSameFileAs(path: string): Promise<IsInput> {
+  const input = await stat(path).catch(() => undefined);
+  return (_path, { dev, ino }) => input?.dev === dev && input.ino === ino;
+}
+
+function obstacleOf(there: Stats, isFolder: boolean, isInput: boolean): string | undefined {
   if (there.isSymbolicLink()) return 'a link';
   // After a crash the job would run again, on its own output.
-  if (input?.dev === there.dev && input.ino === there.ino) return "the job's input";
+  if (isInput) return "the job's input; choose an out outside the inputs";
   if (isFolder) return there.isDirectory() ? undefined : 'not a folder';
   return there.isFile() ? undefined : 'not a regular file';
 }

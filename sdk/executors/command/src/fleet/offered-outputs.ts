@@ -6,6 +6,7 @@ import { flushTree, MAX_DEPTH, outputDirOf, readJobWarnings, readOutput, stateDi
 import { type JobOutcome, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignStart, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { changesIn, type InputMarks } from './input-changes.js';
+import { COPY_FOLDER } from './inputs/copy-folder.js';
 import { shortList, sortOutputs } from './output-rule.js';
 import { fieldsOf, type Output, type TaskReply } from './task-op.js';
 
@@ -35,7 +36,7 @@ export async function collectOutputs(
     outputs.push({ suffix: name.slice(out?.length), ...(file && { file }) });
   }
   const ignored = written.others.map(({ name }) => name);
-  const { added, changed } = await changesIn(join(sessionDir, home, 'in'), marks);
+  const { added, changed } = await changesIn(join(sessionDir, home, COPY_FOLDER), marks);
   ignored.push(...changed.map((name) => `changes to ${name}`), ...added.map((name) => `beside file: ${name}`));
   // A program may have removed its working directory.
   for (const name of await readdir(cwd).catch(() => [])) ignored.push(`./${name}`);
@@ -72,6 +73,6 @@ export async function collectStreams(
 
 /** A session outlives a reboot, and an executor need not have flushed its files. */
 export async function flushRun({ sessionDir, home }: RunPlace): Promise<void> {
-  await removeTree(join(sessionDir, home, 'in'));
+  await removeTree(join(sessionDir, home, COPY_FOLDER));
   await flushTree(join(sessionDir, home), { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true);
 }

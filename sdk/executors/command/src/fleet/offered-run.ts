@@ -2,9 +2,7 @@
  * Runs one op `task.NAME` on the offering host: checks what the gateway asks for, runs the task, and lists its outputs.
  * The task is a step of the op, so the broker ends it whenever the op ends: by a cancel, a hand-back or a crash.
  */
-import { constants, copyFile, readdir } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import { removeTree } from '@reelhost/daemon/folder-tree';
+import { join } from 'node:path';
 import { type Offer, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { type BrokerClient, type JsonObject, readSessionOrder, type TaskContext, TaskError } from '@reelhost/sdk';
@@ -18,6 +16,8 @@ import {
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
 import { markInputs } from './input-changes.js';
+import { COPY_FOLDER } from './inputs/copy-folder.js';
+import { prepareInputs } from './inputs/offered-inputs.js';
 import { endOf } from './offered-end.js';
 import { collectOutputs, collectStreams, flushRun } from './offered-outputs.js';
 import { allowedValues } from './offered-values.js';
@@ -39,7 +39,6 @@ export async function runOffered(
     throw new TaskError('offer_refused', 'this host runs offered tasks only for a reelhost gateway, 0.4.0 or later');
   const request = parseArgs(TaskRequest, order.args);
   const values = allowedValues(offer, request.values);
-  const input = await job.workspace.input(request.file);
   const sessionDir = job.sessionDir ?? '';
   const totalBytes = Number(SESSION_OPTIONS['session-quota-bytes'].initial);
   const bounds: SessionBounds = {
@@ -54,21 +53,24 @@ export async function runOffered(
     const home = `task-${crypto.randomUUID()}`;
     const written = join(sessionDir, home, 'run');
     const place = { sessionDir, home, cwd: join(written, 'work'), outDir: join(written, 'out') };
-    const file = await isolate(sessionDir, input.absolute, join(sessionDir, home, 'in', request.file));
-    const marks = await markInputs(dirname(file));
+    const copies = join(sessionDir, home, COPY_FOLDER);
+    const inputs = await prepareInputs(offer, request, copies, job);
+    const marks = await markInputs(copies);
     makePrivateFolder(place.cwd);
     makePrivateFolder(place.outDir);
     const step = await client.enqueue({
       task: offer.task,
-      args: { ...values, file, ...(request.out !== undefined && { out: join(place.outDir, request.out) }) },
-      cwd: place.cwd,
+      args: { ...values, ...inputs.args, ...(request.out !== undefined && { out: join(place.outDir, request.out) }) },
+      cwd: inputs.cwd ?? place.cwd,
       parent: job.jobId,
       step: offer.task,
       // A retry here would find the failed attempt's files. The sender's retry gets an empty folder.
       retries: 0,
       timeoutMs: Number.POSITIVE_INFINITY,
     });
-    const outcome = await awaitStep(client, step, job, written, bounds);
+    // A program that starts among its inputs also writes there.
+    const watched = inputs.cwd === undefined ? written : join(sessionDir, home);
+    const outcome = await awaitStep(client, step, job, watched, inputs.widen(bounds));
     const end = endOf(outcome);
     if (end.exitCode !== 0) await requireRoom(sessionDir, bounds);
     const breach = await findBreach(written, bounds, new Map());
@@ -87,18 +89,6 @@ export async function runOffered(
       cause,
     });
   }
-}
-
-/**
- * Gives the input a folder of its own. Programs read settings from the folders above their files, so the session may
- * hold nothing else that a sender has staged.
- */
-async function isolate(sessionDir: string, staged: string, file: string): Promise<string> {
-  for (const name of await readdir(sessionDir)) if (name !== basename(staged)) await removeTree(join(sessionDir, name));
-  makePrivateFolder(dirname(file));
-  // A program may change or remove its input, and a repeated op needs it again.
-  await copyFile(staged, file, constants.COPYFILE_FICLONE);
-  return file;
 }
 
 /** A program that fails on a full disk may succeed on another host. */

@@ -1,5 +1,5 @@
 /**
- * One job of a task with `gateway`: stages the file, runs the op, fetches the outputs, and only then puts them in place.
+ * One job of a task with `gateway`: stages the files, runs the op, fetches the outputs, and only then puts them in place.
  * Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
  */
 import { basename } from 'node:path';
@@ -8,18 +8,23 @@ import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { pathOf } from '../job-paths.js';
 import { Delivery } from './delivery.js';
-import { requireFile } from './input-file.js';
+import type { InputTask } from './inputs/sent-inputs.js';
 import { type RemoteRun, send } from './send.js';
+import { findFiles, type SentFiles } from './sent-files.js';
 import { SentOutput } from './sent-output.js';
-import { fieldsOf, inputName, plainName, TaskReply } from './task-op.js';
+import { fieldsOf, plainName, TaskReply, type TaskRequest } from './task-op.js';
 
-export interface SentTask {
+/** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
+const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
+const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
+
+export interface SentTask extends InputTask {
   readonly name: string;
   readonly gateway: string;
   readonly tokenFile: string;
   readonly defaults: JsonObject;
-  /** The arguments whose files and folders travel. */
-  readonly inputs: readonly string[];
+  /** Only a host with all of these gets a job. */
+  readonly labels: readonly string[];
   readonly maxOutputBytes: number;
   /** @throws TaskError `token_missing` */
   engine(): Engine;
@@ -27,8 +32,8 @@ export interface SentTask {
 
 interface Run {
   readonly task: SentTask;
-  readonly file: string;
-  readonly request: { readonly file: string; readonly out: string | undefined; readonly values: JsonObject };
+  readonly files: SentFiles;
+  readonly request: TaskRequest;
   readonly delivery: Delivery | undefined;
   readonly output: SentOutput;
 }
@@ -58,15 +63,14 @@ async function sendAndDeliver(
 ): Promise<TaskReply> {
   if (job.isForeign || job.sessionId !== undefined)
     throw new TaskError('owner_only', "only the host's owner can send its files to a gateway", { final: true });
-  const { file: givenFile, out: givenOut, ...values } = { ...task.defaults, ...args };
-  const file = pathOf('file', givenFile, job.cwd);
+  const { out: givenOut, ...given } = { ...task.defaults, ...args };
   const out = givenOut === undefined ? undefined : pathOf('out', givenOut, job.cwd);
-  await requireFile(file);
-  const request = { file: inputName(basename(file)), out: out && plainName(basename(out)), values };
-  const delivery = out === undefined ? undefined : new Delivery(out, file, job);
+  const { files, values } = await findFiles(task, given, out, job);
+  const request = { ...files.request, out: out && plainName(basename(out)), values };
+  const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job);
   try {
     await delivery?.prepare();
-    const reply = await send(remoteRunOf({ task, file, request, delivery, output }), job);
+    const reply = await send(remoteRunOf({ task, files, request, delivery, output }), job);
     output.write(reply);
     job.signal.throwIfAborted();
     if (reply.exitCode !== 0 || reply.error !== undefined) return reply;
@@ -74,18 +78,21 @@ async function sendAndDeliver(
     await delivery?.commit();
     return reply;
   } finally {
+    files.release();
     await delivery?.discard().catch(() => undefined);
   }
 }
 
-function remoteRunOf({ task, file, request, delivery, output }: Run): RemoteRun {
+function remoteRunOf({ task, files, request, delivery, output }: Run): RemoteRun {
   const op = TASK_OP_PREFIX + task.name;
+  const name = files.name === undefined ? task.name : `${task.name} ${files.name}`;
+  const requires = { ops: [op], ...(task.labels.length > 0 && { labels: task.labels }) };
   return {
     op,
     engine: () => task.engine(),
-    options: { name: `${task.name} ${basename(file)}`, requires: { ops: [op] }, maxOutputBytes: task.maxOutputBytes },
+    options: { name, requires, maxOutputBytes: task.maxOutputBytes },
     output,
-    stage: (session) => session.stage(file, request.file),
+    stage: (session) => files.stage(session),
     run: async (session) => readReply(await session.op(op, request, { replay: false }), task),
     async fetch(session, reply) {
       if (reply.exitCode === 0) await delivery?.fetch(session, reply.outputs);
@@ -118,7 +125,8 @@ function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes }: Sen
     // A host's other limits have the same code, and the key lifts none of them.
     const isOwnLimit = reason === 'output_too_large' && message.split(/\D/).includes(String(maxOutputBytes));
     const limit = isOwnLimit ? ' (see max_output_bytes)' : '';
-    return new TaskError(reason, `on ${host}: ${message.slice(`${op}: ${reason}: `.length)}${limit}`, { cause });
+    const problem = message.slice(`${op}: ${reason}: `.length).replaceAll(OLD_HOST, UPGRADE);
+    return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {
     // Only a sender's token gets a reason, which also says what to do.

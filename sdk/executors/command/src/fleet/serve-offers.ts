@@ -40,7 +40,11 @@ export function serveOffers(argv: readonly string[]): Promise<number> {
 /** The ops that the ffmpeg executor serves on other hosts: `stage`, `publish` and `close`. */
 export function serveTransfers(argv: readonly string[]): Promise<number> {
   const about = 'Moves the files of offered tasks on a host without ffmpeg.';
-  const open = async (): Promise<Opened<object>> => ({ services: {}, attributes: { onlyOfferedTasks: true } });
+  // It runs no program, so nothing can write through a pin.
+  const open = async (): Promise<Opened<object>> => ({
+    services: { canPin: () => true },
+    attributes: { onlyOfferedTasks: true, knowsPins: true },
+  });
   return serveSessions({ name: 'transfers', about, tasks: [sessionTaskKey(JOB_TYPE)], ops: { list }, open }, argv);
 }
 
@@ -67,7 +71,12 @@ async function followExecutors(offers: readonly Offer[], executor: Executor, cli
     const served = offers.filter((_, at) => states[at]?.problem === null);
     const ops = served.map(({ task }) => TASK_OP_PREFIX + task);
     if (ops.length === 0) executor.removeTask(key);
-    else executor.setTask(key, { ops, handler: (order, job) => runOffered(served, client, order, job) });
+    else
+      executor.setTask(key, {
+        ops,
+        attributes: { knowsPins: true },
+        handler: (order, job) => runOffered(served, client, order, job),
+      });
     executor.setTask(OFFERS_TASK, { attributes: { offers: JSON.parse(declared) }, handler: () => null });
   }
 }

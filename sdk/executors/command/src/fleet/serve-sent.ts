@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import type { Logger } from '@reelhost/daemon';
-import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { withCaFile } from '@reelhost/daemon/internal/http-client';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Engine } from '@reelhost/engine';
@@ -18,6 +18,7 @@ import {
   wholeNumber,
 } from '@reelhost/session-ops/options';
 import { eventsTo } from '../task-process.js';
+import { PackShelf } from './inputs/pack-shelf.js';
 import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
 
@@ -54,6 +55,18 @@ const OPTIONS = {
     read: (json: string): JsonObject => JSON.parse(json),
   },
   inputs: { value: 'NAMES', help: 'arguments whose files and folders travel', read: anyText },
+  'max-input-files': {
+    value: 'N',
+    help: 'all files and folders of a job together',
+    initial: String(DEFAULT_INPUT_LIMITS.maxFiles),
+    read: wholeNumber(1),
+  },
+  'max-input-bytes': {
+    value: 'N',
+    help: 'all inputs of a job together',
+    initial: String(DEFAULT_INPUT_LIMITS.maxBytes),
+    read: wholeNumber(1),
+  },
   concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
   'timeout-sec': { value: 'N', help: 'upper bound for the timeout of a job', read: wholeNumber(1) },
   'max-output-bytes': { ...SESSION_OPTIONS['max-output-bytes'], help: 'all outputs of a job together' },
@@ -94,7 +107,11 @@ function serve(options: Options, log: Logger): Promise<void> {
     gateway,
     tokenFile: options['token-file'],
     defaults,
+    labels: options.labels,
     inputs: options.inputs?.split(',') ?? [],
+    inputLimits: { maxFiles: options['max-input-files'], maxBytes: options['max-input-bytes'] },
+    shelf: new PackShelf(() => task.engine().files),
+    socket: options.socket,
     maxOutputBytes: options['max-output-bytes'],
     // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
     engine() {
@@ -108,7 +125,7 @@ function serve(options: Options, log: Logger): Promise<void> {
   const definition: TaskDefinition = {
     idempotent: true,
     maxTimeoutMs: timeoutSec && timeoutSec * 1_000,
-    attributes: { sentTo: gateway, required: Object.hasOwn(defaults, 'file') ? [] : ['file'] },
+    attributes: { sentTo: gateway, required: [] },
     handler: (args, job) => trusting(() => runSent(task, args, job)),
   };
   const executor = createExecutor({
@@ -120,7 +137,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     onEvent: eventsTo(log),
     tasks: { [name]: definition },
   });
-  return untilStopped(executor, log, { task: name, concurrency });
+  return untilStopped(executor, log, { task: name, concurrency }).finally(() => task.shelf.close());
 }
 
 /** The path is not repeated: it may be the token itself, given by mistake. */

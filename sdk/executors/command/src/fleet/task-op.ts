@@ -1,6 +1,7 @@
 /** The op `task.NAME`, as the sending and the offering host both read it. docs/reference/remote-protocol.md, Offered tasks. */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { MAX_PACKS } from './inputs/input-list.js';
 
 export const JOB_TYPE = 'video.compile';
 /** Files and folders that one job may return. */
@@ -13,7 +14,12 @@ const MAX_OUT_BYTES = 200;
 
 /** The two names reach a command line, so they have no character that a shell, a pattern or a filter would read. */
 export const TaskRequest = z.strictObject({
-  file: z.string().refine((name) => name === inputName(name), 'must be "input" and an extension'),
+  file: z
+    .string()
+    .refine((name) => name === inputName(name), 'must be "input" and an extension')
+    .optional(),
+  /** In place of `file`: the list of the inputs and so many packs are staged. See inputs/input-list.ts. */
+  inputs: z.strictObject({ packs: z.int().min(0).max(MAX_PACKS) }).optional(),
   out: z
     .string()
     .refine((name) => name !== '' && name === plainName(name), 'must be a plain file name')
@@ -45,6 +51,7 @@ export const TaskReply = z.object({
   stderr: z.string().default(''),
 });
 
+export type TaskRequest = z.infer<typeof TaskRequest>;
 export type SentFile = z.infer<typeof SentFile>;
 export type Output = z.infer<typeof Output>;
 export type TaskReply = z.infer<typeof TaskReply>;

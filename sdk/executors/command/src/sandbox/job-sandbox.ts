@@ -58,7 +58,7 @@ export class JobSandbox {
   /** @returns false if the working directory cannot be entered @throws TaskError, or the reason of the job's signal */
   async prepare(host: { readonly env: NodeJS.ProcessEnv; readonly socket?: string | undefined }): Promise<boolean> {
     const { task, limits, job } = this;
-    const { cwd, files: { inputs = [], out, named, outFolder } = {} } = this.launch;
+    const { cwd, files: { inputs = [], out, named, outFolder, copy } = {} } = this.launch;
     this.#mechanism = await findMechanism(host.env, limits.tasks * KERNEL_PROCESS_FACTOR + SPARE_PROCESSES);
     const { bwrap, options } = this.#mechanism;
     const inMemory = (path: string): string[] => memoryFolder(path, limits.memoryBytes, options);
@@ -75,6 +75,7 @@ export class JobSandbox {
     const canOverlay = async (folder: string): Promise<boolean> =>
       (await this.run(TRY_OVERLAY, [bwrap, folder], job.signal)).exitCode === 0;
     try {
+      if (copy !== undefined) await view.addCopy(copy);
       if (named !== undefined)
         await showNamedInputs(view, { task, paths: inputs, cwd, inMemory, mayFollowLinks, canOverlay });
       else

@@ -65,6 +65,14 @@ export class JobView {
     this.layout.mount({ path, kind: 'shown', words, isPinned: true, isOverlay: true });
   }
 
+  /** Shows the folder with an offered job's copies of its inputs, writable. @throws TaskError `invalid_args` */
+  async addCopy(folder: string): Promise<void> {
+    const route = await routeOf(folder);
+    if (route === undefined || !(await this.#pin(route.real, route.real, 'standIn', false)))
+      throw swapped(folder, 'show it');
+    this.layout.lead(route);
+  }
+
   /**
    * Puts `standIn` in the place of the folder of `out`.
    * @param mayFollowLinks false for the results of a watch, whose folder had no link in its path

@@ -1,0 +1,121 @@
+/**
+ * Makes one job's own copy of its inputs on the offering host, from the staged list and packs. It writes nothing before
+ * the whole list is checked, and creates only folders and regular files.
+ */
+import { type FileHandle, mkdir, open, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { hostDiskFull, hostRoom, type SessionBounds } from '@reelhost/session-ops/session/disk-usage';
+import { type InputList, type ListedFile, type ListRules, MAX_LIST_BYTES, parentOf, readList } from './input-list.js';
+import { bytesOf } from './pack-plan.js';
+
+const FILES_AT_ONCE = 4;
+const BUFFER_BYTES = 512 * 1024;
+/** The most disk space that a file or folder takes beyond its length. */
+const BLOCK_BYTES = 64 * 1024;
+
+export interface StagedInputs {
+  /** Absolute paths. */
+  readonly list: string;
+  readonly packs: readonly string[];
+}
+
+export interface InputCopy {
+  /** The task's arguments, as absolute paths. */
+  readonly args: Readonly<Record<string, string | string[]>>;
+  /** Set if the program starts among its inputs. */
+  readonly cwd?: string;
+  /** Makes a session's bounds count only what the program adds. */
+  widen(bounds: SessionBounds): SessionBounds;
+}
+
+/** @param root it must not exist @throws TaskError `invalid_args`, `disk_full` */
+export async function copyInputs(
+  staged: StagedInputs,
+  rules: Omit<ListRules, 'packBytes'>,
+  root: string,
+  { signal, terms }: Pick<TaskContext, 'signal'> & { readonly terms: { readonly hostReserveBytes: number } },
+): Promise<InputCopy> {
+  if ((await stat(staged.list)).size > MAX_LIST_BYTES)
+    throw new TaskError('invalid_args', `the list of inputs has more than ${MAX_LIST_BYTES} bytes`);
+  const packBytes = await Promise.all(staged.packs.map(async (path) => (await stat(path)).size));
+  const list = readList(await readFile(staged.list, 'utf8'), { ...rules, packBytes });
+  const bytes = bytesOf(list.files);
+  makePrivateFolder(root);
+  if ((await hostRoom(root, terms.hostReserveBytes, undefined, bytes)) < bytes)
+    throw hostDiskFull(terms.hostReserveBytes);
+  await unpack(list, staged.packs, root, signal).catch((error: unknown) => {
+    const { code = '' } = error as NodeJS.ErrnoException;
+    // Another host's disk may tell upper from lower case, or take longer names.
+    if (!['EEXIST', 'ENAMETOOLONG', 'EINVAL', 'EILSEQ'].includes(code)) throw error;
+    throw new TaskError('invalid_args', `this host's disk cannot hold the names of the inputs (${code})`);
+  });
+  const args = Object.entries(list.args).map(([name, value]) => [
+    name,
+    typeof value === 'string' ? join(root, value) : value.map((path) => join(root, path)),
+  ]);
+  const entries = list.folders.length + list.files.length;
+  return {
+    args: Object.fromEntries(args),
+    cwd: join(root, startOf(list)),
+    widen: (bounds) => ({
+      ...bounds,
+      totalBytes: bounds.totalBytes + bytes + entries * BLOCK_BYTES,
+      entries: bounds.entries + entries,
+      fileBytes: list.files.reduce((most, file) => Math.max(most, file.bytes), bounds.fileBytes),
+    }),
+  };
+}
+
+/** The folder of `file`, or `file` itself if it is one. A job without `file` starts in the common folder. */
+function startOf({ args, folders }: InputList): string {
+  const [file = ''] = [args['file'] ?? []].flat();
+  return folders.includes(file) ? file : parentOf(file);
+}
+
+async function unpack(list: InputList, paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
+  for (const folder of list.folders) await mkdir(join(root, folder), 0o700);
+  const packs: FileHandle[] = [];
+  const files = list.files.values();
+  let hasFailed = false;
+  const copySome = async (): Promise<void> => {
+    const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
+    for (const file of files) {
+      if (hasFailed) return;
+      await copyOne(file, packs[file.pack], join(root, file.path), buffer, signal).catch((error: unknown) => {
+        hasFailed = true;
+        throw error;
+      });
+    }
+  };
+  try {
+    for (const path of paths) packs.push(await open(path));
+    const results = await Promise.allSettled(Array.from({ length: FILES_AT_ONCE }, copySome));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  } finally {
+    await Promise.all(packs.map((pack) => pack.close()));
+  }
+}
+
+async function copyOne(
+  file: ListedFile,
+  pack: FileHandle | undefined,
+  to: string,
+  buffer: Buffer,
+  signal: AbortSignal,
+): Promise<void> {
+  const copy = await open(to, 'wx', file.executable ? 0o700 : 0o600);
+  try {
+    for (let at = 0; at < file.bytes; ) {
+      signal.throwIfAborted();
+      const read = await pack?.read(buffer, 0, Math.min(buffer.length, file.bytes - at), file.offset + at);
+      if (!read?.bytesRead) throw new Error('a pack has become shorter');
+      at += (await copy.write(buffer, 0, read.bytesRead, at)).bytesWritten;
+    }
+    // Programs such as make compare the times.
+    await copy.utimes(new Date(), new Date(file.mtimeMs));
+  } finally {
+    await copy.close();
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * The list of a job's inputs, as the sending and the offering host both read it. Names travel only in this list. The
+ * bytes travel in packs, each of which holds some files back to back. docs/reference/remote-protocol.md, Offered tasks.
+ */
+import type { InputLimits } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
+import { z } from 'zod';
+
+export const LIST_NAME = 'input-list';
+export const MAX_LIST_BYTES = 32 * 1024 ** 2;
+export const MAX_PACKS = 128;
+/** They leave room for the folders of a session above the copy. */
+const MAX_PATH_BYTES = 3_000;
+const MAX_PATH_DEPTH = 128;
+const MAX_NAME_BYTES = 255;
+/** The years 1970 to 9999. */
+export const MAX_MTIME_MS = 253_402_300_799_000;
+
+const Count = z.int().min(0);
+const ListedFile = z.strictObject({
+  path: z.string(),
+  bytes: Count,
+  /** An empty file is in no pack, and has 0 in both. */
+  pack: Count,
+  offset: Count,
+  mtimeMs: Count.max(MAX_MTIME_MS),
+  executable: z.boolean(),
+});
+const InputList = z.strictObject({
+  args: z.record(z.string(), z.union([z.string(), z.array(z.string())])),
+  /** Each comes after its parent. */
+  folders: z.array(z.string()),
+  files: z.array(ListedFile),
+});
+
+export type ListedFile = z.infer<typeof ListedFile>;
+export type InputList = z.infer<typeof InputList>;
+
+/** What the offering host accepts. */
+export interface ListRules extends InputLimits {
+  readonly task: string;
+  /** Its `inputs`. */
+  readonly names: readonly string[];
+  readonly packBytes: readonly number[];
+}
+
+export function packName(index: number): string {
+  return `input-pack-${index}`;
+}
+
+/** Checks everything that a sender says, so that the list can be written below an empty folder. @throws TaskError */
+export function readList(text: string, rules: ListRules): InputList {
+  const list = parseList(text);
+  const { args, folders, files } = list;
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
+  const excess = excessOf(folders.length + files.length, bytes, rules);
+  if (excess !== undefined) throw refusal(`${excess} on this host`);
+  const isFolder = new Map([['', true]]);
+  const add = (path: string, asFolder: boolean): void => {
+    const problem = pathProblem(path);
+    if (problem !== undefined) throw refusal(`the input ${shown(path)} ${problem}`);
+    if (isFolder.has(path) || isFolder.get(parentOf(path)) !== true)
+      throw refusal(`the input ${shown(path)} is listed twice, or without its folder`);
+    isFolder.set(path, asFolder);
+  };
+  for (const path of folders) add(path, true);
+  for (const file of files) {
+    add(file.path, false);
+    if (file.bytes > 0 && file.offset + file.bytes > (rules.packBytes[file.pack] ?? 0))
+      throw refusal(`the content of the input ${shown(file.path)} has not arrived`);
+  }
+  for (const [name, value] of Object.entries(args)) {
+    const paths = [value].flat();
+    const unlisted = paths.find((path) => path === '' || !isFolder.has(path));
+    if (unlisted !== undefined) throw refusal(`the input ${shown(unlisted)} has not arrived`);
+    const isOneFile = name === 'file' && typeof value === 'string' && isFolder.get(value) === false;
+    if (!isOneFile && !rules.names.includes(name)) {
+      const what = name === 'file' ? 'only one regular file as file' : `no input ${shown(name)}`;
+      throw refusal(`${rules.task} takes ${what}; the host's owner can add ${shown(name)} to inputs`);
+    }
+  }
+  return list;
+}
+
+/** Says which limit these totals are beyond, and ends with the advice to raise it. */
+export function excessOf(entries: number, bytes: number, { maxFiles, maxBytes }: InputLimits): string | undefined {
+  if (entries > maxFiles) return `the inputs have more than ${maxFiles} files and folders; raise max_input_files`;
+  return bytes > maxBytes ? `the inputs have more than ${maxBytes} bytes; raise max_input_bytes` : undefined;
+}
+
+/** Why a relative path cannot be that of an input. */
+export function pathProblem(path: string): string | undefined {
+  if (Buffer.byteLength(path) > MAX_PATH_BYTES) return `has a path of more than ${MAX_PATH_BYTES} bytes`;
+  const names = path.split('/');
+  if (names.length > MAX_PATH_DEPTH) return `lies more than ${MAX_PATH_DEPTH} folders deep`;
+  if (names.some((name) => Buffer.byteLength(name) > MAX_NAME_BYTES))
+    return `has a name of more than ${MAX_NAME_BYTES} bytes`;
+  // Half of a surrogate pair has no UTF-8, so two such names would be one file.
+  if (/[\0\p{Cs}]/u.test(path) || names.some((name) => /^\.{0,2}$/.test(name))) return 'has an unsafe name';
+  return undefined;
+}
+
+/** Empty for a name at the top. */
+export function parentOf(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
+}
+
+function parseList(text: string): InputList {
+  try {
+    return InputList.parse(JSON.parse(text));
+  } catch {
+    throw refusal('the list of inputs cannot be read; the sender may need the same release of reelhost as this host');
+  }
+}
+
+function shown(text: string): string {
+  return JSON.stringify(text.slice(0, 200));
+}
+
+function refusal(message: string): TaskError {
+  return new TaskError('invalid_args', message);
+}

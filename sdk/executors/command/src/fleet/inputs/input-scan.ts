@@ -1,0 +1,177 @@
+/**
+ * Finds the files and folders that a job's inputs name, and checks the limits. It reads no content. It follows a link
+ * that the user names. A link inside a folder counts only if it leads to an input, so no file travels by surprise.
+ */
+import { isUtf8 } from 'node:buffer';
+import type { BigIntStats } from 'node:fs';
+import { lstat, readdir, realpath } from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
+import type { InputLimits } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
+import type { InputPaths } from '../../input-paths.js';
+import { excessOf, type InputList, parentOf, pathProblem } from './input-list.js';
+import { commonFolder, placeOf } from './input-place.js';
+
+const AT_ONCE = 64;
+/** The outputs of other jobs wait in such a folder, see delivery.ts. */
+const WAITING_OUTPUTS = /^\.reelhost-[0-9a-f]{16}\.partial$/;
+
+/** A path that the user has named. */
+export interface NamedPath {
+  readonly argument: string;
+  /** Absolute, as the user has written it. */
+  readonly path: string;
+  /** See `placeOf`. */
+  readonly place: string;
+  readonly real: string;
+}
+
+export interface FoundFile {
+  /** From the common folder. */
+  readonly path: string;
+  readonly real: string;
+  readonly stats: BigIntStats;
+  /** The outermost named path that holds it. */
+  readonly under: NamedPath;
+}
+
+export interface FoundInputs extends Pick<InputList, 'args' | 'folders'> {
+  readonly files: readonly FoundFile[];
+  readonly named: readonly NamedPath[];
+}
+
+export interface ScanOptions {
+  readonly cwd: string;
+  readonly limits: InputLimits;
+  readonly signal: AbortSignal;
+}
+
+/** @throws TaskError `invalid_args`, `input_changed` */
+export async function scanInputs(
+  given: Readonly<Record<string, InputPaths>>,
+  options: ScanOptions,
+): Promise<FoundInputs> {
+  const all = Object.entries(given).flatMap(([argument, { paths }]) => paths.map((path) => ({ argument, path })));
+  requireWithin(all.length, 0, options.limits);
+  const cwd = await realpath(options.cwd).catch(() => '/');
+  const named = await inBatches(all, ({ argument, path }) => namedPath(argument, path, cwd));
+  const common = commonFolder(named.map(({ place }) => place));
+  const scan = new Scan(common, new Set(named.map(({ real }) => real)), options);
+  // Outer paths go first, so a file inside a named folder travels with that folder, whichever job names it.
+  for (const each of [...named].sort((a, b) => a.place.length - b.place.length)) await scan.addNamed(each);
+  const args = Object.entries(given).map(([name, { isArray }]) => {
+    const paths = named.filter(({ argument }) => argument === name).map(({ place }) => relative(common, place));
+    return [name, isArray ? paths : paths[0]];
+  });
+  return { args: Object.fromEntries(args), folders: [...scan.folders], files: [...scan.files.values()], named };
+}
+
+export function inputChanged(path: string): TaskError {
+  return new TaskError('input_changed', `${path} changed while it was read; try again when nothing writes to it`);
+}
+
+/** For a file that was there a moment ago. */
+export function readError(path: string, error: unknown): unknown {
+  const { code, syscall } = error as NodeJS.ErrnoException;
+  if (syscall === undefined) return error;
+  if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'ELOOP') return inputChanged(path);
+  return new TaskError(code === 'EACCES' ? 'invalid_args' : 'file_error', `${path} cannot be read (${code})`);
+}
+
+async function namedPath(argument: string, path: string, cwd: string): Promise<NamedPath> {
+  const [real, place] = await Promise.all([realpath(path), placeOf(path, cwd)]).catch(
+    ({ code }: NodeJS.ErrnoException) => {
+      throw invalid(`${path} ${code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`}`);
+    },
+  );
+  if (real === '/') throw invalid(`args.${argument} names the whole file system; name a folder in it`);
+  return { argument, path, place, real };
+}
+
+class Scan {
+  readonly folders = new Set<string>();
+  readonly files = new Map<string, FoundFile>();
+  #bytes = 0;
+
+  constructor(
+    private readonly common: string,
+    private readonly realInputs: ReadonlySet<string>,
+    private readonly options: ScanOptions,
+  ) {}
+
+  async addNamed(named: NamedPath): Promise<void> {
+    const path = relative(this.common, named.place);
+    if (this.folders.has(path) || this.files.has(path)) return;
+    const above: string[] = [];
+    for (let at = parentOf(path); at !== '' && !this.folders.has(at); at = parentOf(at)) above.unshift(at);
+    for (const folder of above) this.folders.add(folder);
+    await this.#add({ path, real: named.real, stats: await statsOf(named.real), under: named }, []);
+  }
+
+  /** @param inside the real paths of the folders that the scan has entered to get here */
+  async #add(entry: FoundFile, inside: readonly string[]): Promise<void> {
+    const { path, stats } = entry;
+    const problem = pathProblem(path);
+    if (problem !== undefined) throw this.#invalid(path, problem);
+    if (stats.isSymbolicLink()) return await this.#add(await this.#targetOf(entry), inside);
+    if (stats.isDirectory()) return await this.#addFolder(entry, inside);
+    if (!stats.isFile()) throw this.#invalid(path, 'is neither a regular file nor a folder; move it out of the inputs');
+    this.files.set(path, entry);
+    this.#bytes += Number(stats.size);
+    this.#requireRoomFor(0);
+  }
+
+  async #addFolder({ path, real, under }: FoundFile, inside: readonly string[]): Promise<void> {
+    this.options.signal.throwIfAborted();
+    if (inside.includes(real)) throw this.#invalid(path, 'leads back to a folder that holds it; remove that link');
+    this.folders.add(path);
+    const listed = await readdir(real, 'buffer').catch((error: unknown) => Promise.reject(readError(real, error)));
+    const unnamed = listed.find((name) => !isUtf8(name));
+    if (unnamed !== undefined) throw this.#invalid(`${path}/${unnamed}`, 'has a name that is not UTF-8; rename it');
+    const names = listed.map(String).filter((name) => !WAITING_OUTPUTS.test(name));
+    this.#requireRoomFor(names.length);
+    const entries = await inBatches(names.sort(), async (name) => {
+      const inner = `${real}/${name}`;
+      return { path: `${path}/${name}`, real: inner, stats: await statsOf(inner), under };
+    });
+    const within = [...inside, real];
+    for (const entry of entries) await this.#add(entry, within);
+  }
+
+  async #targetOf(link: FoundFile): Promise<FoundFile> {
+    const real = await realpath(link.real).catch(({ code }: NodeJS.ErrnoException) => {
+      throw this.#invalid(link.path, `is a link that leads nowhere (${code}); repair or remove it`);
+    });
+    for (let at = real; at !== '/'; at = dirname(at))
+      if (this.realInputs.has(at)) return { ...link, real, stats: await statsOf(real) };
+    throw this.#invalid(link.path, `is a link that leads out of the inputs, to ${real}; name that as an input too`);
+  }
+
+  #requireRoomFor(entries: number): void {
+    requireWithin(this.folders.size + this.files.size + entries, this.#bytes, this.options.limits);
+  }
+
+  #invalid(path: string, problem: string): TaskError {
+    return invalid(`${join(this.common, path)} ${problem}`);
+  }
+}
+
+function requireWithin(entries: number, bytes: number, limits: InputLimits): void {
+  const excess = excessOf(entries, bytes, limits);
+  if (excess !== undefined) throw invalid(`${excess} here and on the hosts that offer the task`);
+}
+
+function statsOf(real: string): Promise<BigIntStats> {
+  return lstat(real, { bigint: true }).catch((error: unknown) => Promise.reject(readError(real, error)));
+}
+
+async function inBatches<From, To>(items: readonly From[], work: (item: From) => Promise<To>): Promise<To[]> {
+  const results: To[] = [];
+  for (let at = 0; at < items.length; at += AT_ONCE)
+    results.push(...(await Promise.all(items.slice(at, at + AT_ONCE).map(work))));
+  return results;
+}
+
+function invalid(message: string): TaskError {
+  return new TaskError('invalid_args', message);
+}

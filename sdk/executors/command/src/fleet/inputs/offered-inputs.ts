@@ -1,0 +1,59 @@
+/** Turns what a sender has staged into the files of one run. The run gets copies, because a program may change them. */
+import { constants, copyFile, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { removeTree } from '@reelhost/daemon/folder-tree';
+import { DEFAULT_INPUT_LIMITS, type Offer, pinAt } from '@reelhost/daemon/internal';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { type TaskContext, TaskError } from '@reelhost/sdk';
+import type { TaskRequest } from '../task-op.js';
+import { copyInputs, type InputCopy } from './input-copy.js';
+import { LIST_NAME, packName } from './input-list.js';
+
+/** @param folder a new folder in the session, for the copies @throws TaskError */
+export async function prepareInputs(
+  offer: Offer,
+  request: Pick<TaskRequest, 'file' | 'inputs'>,
+  folder: string,
+  job: TaskContext,
+): Promise<InputCopy> {
+  const copy = await copyStaged(offer, request, folder, job);
+  if (offer.needsFile && !Object.hasOwn(copy.args, 'file'))
+    throw new TaskError('invalid_args', `${offer.task} needs a file; submit it with file=PATH`);
+  return copy;
+}
+
+async function copyStaged(
+  offer: Offer,
+  { file, inputs }: Pick<TaskRequest, 'file' | 'inputs'>,
+  folder: string,
+  job: TaskContext,
+): Promise<InputCopy> {
+  if (inputs === undefined) {
+    const [staged] = await isolate(file === undefined ? [] : [file], job);
+    makePrivateFolder(folder);
+    if (staged === undefined || file === undefined) return { args: {}, widen: (bounds) => bounds };
+    await copyFile(staged, join(folder, file), constants.COPYFILE_FICLONE);
+    return { args: { file: join(folder, file) }, widen: (bounds) => bounds };
+  }
+  const { task, inputs: names, inputLimits = DEFAULT_INPUT_LIMITS } = offer;
+  if (names === undefined)
+    throw new TaskError(
+      'invalid_args',
+      `${task} takes no inputs; the host's owner can give it the sender's key inputs`,
+    );
+  const packNames = Array.from({ length: inputs.packs }, (_, index) => packName(index));
+  const [list = '', ...packs] = await isolate([LIST_NAME, ...packNames], job);
+  return await copyInputs({ list, packs }, { task, names, ...inputLimits }, folder, job);
+}
+
+/**
+ * Programs read settings from the folders above their files, so the session may hold nothing else that a sender has
+ * staged. These names stay, because a repeated op needs them again.
+ * @returns the paths of their content, which is only to be read: it may be the source cache's own
+ */
+async function isolate(names: readonly string[], { sessionDir = '', workspace }: TaskContext): Promise<string[]> {
+  const paths: string[] = [];
+  for (const name of names) paths.push(pinAt(sessionDir, name)?.path ?? (await workspace.input(name)).absolute);
+  for (const name of await readdir(sessionDir)) if (!names.includes(name)) await removeTree(join(sessionDir, name));
+  return paths;
+}

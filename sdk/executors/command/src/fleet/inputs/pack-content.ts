@@ -1,0 +1,59 @@
+/** Reads the files of a pack, back to back. The last bytes come only if every file was still as the scan had found it. */
+import type { BigIntStats } from 'node:fs';
+import { constants, type FileHandle, open } from 'node:fs/promises';
+import { setTimeout as wait } from 'node:timers/promises';
+import { type FoundFile, inputChanged, readError } from './input-scan.js';
+
+const CHUNK_BYTES = 256 * 1024;
+/** How long a file system may stamp writes with one time. Some count whole seconds, or every second one. */
+const TICK_MS = { fine: 20, coarse: 2_000 };
+
+export type PackedFile = Pick<FoundFile, 'real' | 'stats'>;
+
+/** Differs after each change of a file, because no program can set the change time back. */
+export function versionOf({ real, stats }: PackedFile): string {
+  return `${stats.dev} ${stats.ino} ${stats.size} ${stats.mtimeNs} ${stats.ctimeNs} ${real}`;
+}
+
+/** @throws TaskError `input_changed`, `invalid_args`, `file_error` */
+export async function* readPack(files: readonly PackedFile[]): AsyncGenerator<Uint8Array> {
+  // A write in the same tick as the scan leaves the version as it is, so such writes must be over before the read.
+  await wait(files.some(({ stats }) => hasCoarseTimes(stats)) ? TICK_MS.coarse : TICK_MS.fine);
+  let chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+  let filled = 0;
+  for (const file of files) {
+    let handle: FileHandle | undefined;
+    try {
+      // A FIFO may have taken the file's place.
+      handle = await open(file.real, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
+      await requireUnchanged(handle, file);
+      for (let left = Number(file.stats.size); left > 0; ) {
+        if (filled === CHUNK_BYTES) {
+          yield chunk;
+          chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+          filled = 0;
+          await requireUnchanged(handle, file);
+        }
+        const { bytesRead } = await handle.read(chunk, filled, Math.min(left, CHUNK_BYTES - filled), null);
+        if (bytesRead === 0) throw inputChanged(file.real);
+        filled += bytesRead;
+        left -= bytesRead;
+      }
+      await requireUnchanged(handle, file);
+    } catch (error) {
+      throw readError(file.real, error);
+    } finally {
+      await handle?.close();
+    }
+  }
+  yield chunk.subarray(0, filled);
+}
+
+function hasCoarseTimes({ ctimeNs }: BigIntStats): boolean {
+  return ctimeNs % 1_000_000_000n === 0n;
+}
+
+async function requireUnchanged(handle: FileHandle, file: PackedFile): Promise<void> {
+  const stats = await handle.stat({ bigint: true });
+  if (versionOf({ real: file.real, stats }) !== versionOf(file)) throw inputChanged(file.real);
+}

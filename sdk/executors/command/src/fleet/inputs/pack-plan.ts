@@ -1,0 +1,72 @@
+/**
+ * Decides which packs carry a job's files. A job takes an earlier job's pack only if all files in it are its own inputs
+ * too, and unchanged. So a batch shares its packs, and no host gets a file that its job does not name.
+ */
+
+/** Each pack costs a job one `stage` op, so there are few. */
+const MAX_REUSED = 16;
+const MAX_OWN = 8;
+/** A named path of this size gets a pack of its own, which other jobs can take whatever else they name. */
+const OWN_PACK_BYTES = 1024 ** 2;
+/** A further file starts a new pack, because a store limits the size of one object. */
+const FULL_PACK_BYTES = 1024 ** 3;
+
+export interface PlannedFile {
+  /** Equal for the same file with the same content. */
+  readonly version: string;
+  readonly bytes: number;
+  /** The path that the user has named, and its argument. */
+  readonly under: { readonly argument: string; readonly place: string };
+}
+
+export interface KnownPack {
+  readonly versions: readonly string[];
+  readonly bytes: number;
+}
+
+/** Each version with content is in exactly one of the packs. */
+export function planPacks<File extends PlannedFile, Pack extends KnownPack>(
+  files: readonly File[],
+  known: Iterable<Pack>,
+): { reused: Pack[]; fresh: File[][] } {
+  const left = new Map(files.filter(({ bytes }) => bytes > 0).map((file) => [file.version, file]));
+  const reused: Pack[] = [];
+  for (const pack of [...known].sort((a, b) => b.bytes - a.bytes)) {
+    if (reused.length === MAX_REUSED || !pack.versions.every((version) => left.has(version))) continue;
+    reused.push(pack);
+    for (const version of pack.versions) left.delete(version);
+  }
+  const byPath = groupBy([...left.values()], ({ under }) => under.place).sort((a, b) => bytesOf(b) - bytesOf(a));
+  const own = byPath.slice(0, MAX_OWN).filter((group) => bytesOf(group) >= OWN_PACK_BYTES);
+  const byArgument = groupBy(byPath.slice(own.length).flat(), ({ under }) => under.argument);
+  const groups = [...own, ...byArgument.slice(0, MAX_OWN), byArgument.slice(MAX_OWN).flat()];
+  return { reused, fresh: groups.flatMap(splitBySize) };
+}
+
+export function bytesOf(files: readonly { readonly bytes: number }[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+function groupBy<File>(files: readonly File[], keyOf: (file: File) => string): File[][] {
+  const groups = new Map<string, File[]>();
+  for (const file of files) {
+    const group = groups.get(keyOf(file)) ?? [];
+    group.push(file);
+    groups.set(keyOf(file), group);
+  }
+  return [...groups.values()];
+}
+
+function splitBySize<File extends PlannedFile>(files: readonly File[]): File[][] {
+  const packs: File[][] = [];
+  let bytes = FULL_PACK_BYTES;
+  for (const file of files) {
+    if (bytes >= FULL_PACK_BYTES) {
+      packs.push([]);
+      bytes = 0;
+    }
+    packs.at(-1)?.push(file);
+    bytes += file.bytes;
+  }
+  return packs;
+}

@@ -1,0 +1,81 @@
+/** The packs that this process has in the gateway's store. Each stays while a job uses it, and a little longer for the next. */
+import type { FileStore } from '@reelhost/engine';
+import { SharedInput } from '@reelhost/engine/internal';
+import type { FoundFile } from './input-scan.js';
+import { readPack, versionOf } from './pack-content.js';
+import { bytesOf, type KnownPack, planPacks } from './pack-plan.js';
+
+/** Jobs that a script submits one after the other share their packs too. */
+const IDLE_MS = 120_000;
+/** Unused packs take room from other uploads. Those of the job that has ended last stay in any case. */
+const MAX_IDLE = { packs: 64, bytes: 1024 ** 3 };
+/** A gateway that is away must not hold up the end of this process. */
+const CLOSE_WITHIN_MS = 2_000;
+
+export interface Pack extends KnownPack {
+  readonly input: SharedInput;
+  /** Where each version begins. */
+  readonly offsets: readonly number[];
+}
+
+export class PackShelf {
+  readonly #users = new Map<Pack, number>();
+  /** The oldest first. */
+  readonly #idle = new Map<Pack, NodeJS.Timeout>();
+  readonly #removals = new Set<Promise<void>>();
+
+  constructor(private readonly store: () => FileStore) {}
+
+  /** Synchronous, so that jobs that start together get the same packs. `release` must follow. */
+  take(files: readonly FoundFile[]): Pack[] {
+    const planned = files.map((file) => ({ ...file, version: versionOf(file), bytes: Number(file.stats.size) }));
+    const { reused, fresh } = planPacks(planned, this.#users.keys());
+    const packs = [...reused, ...fresh.map(packOf)];
+    for (const pack of packs) {
+      this.#users.set(pack, (this.#users.get(pack) ?? 0) + 1);
+      clearTimeout(this.#idle.get(pack));
+      this.#idle.delete(pack);
+    }
+    return packs;
+  }
+
+  release(packs: readonly Pack[]): void {
+    for (const pack of packs) {
+      const users = (this.#users.get(pack) ?? 1) - 1;
+      this.#users.set(pack, users);
+      if (users === 0) this.#idle.set(pack, setTimeout(() => this.#remove(pack), IDLE_MS).unref());
+    }
+    const older = [...this.#idle.keys()].filter((pack) => !packs.includes(pack));
+    while (older.length > MAX_IDLE.packs || bytesOf(older) > MAX_IDLE.bytes) this.#remove(older.shift() as Pack);
+  }
+
+  /** Removes the unused packs. What stays behind is removed by the store's own life time. */
+  async close(): Promise<void> {
+    for (const pack of this.#idle.keys()) this.#remove(pack);
+    const late = new Promise((resolve) => setTimeout(resolve, CLOSE_WITHIN_MS).unref());
+    await Promise.race([Promise.all(this.#removals), late]);
+  }
+
+  #remove(pack: Pack): void {
+    clearTimeout(this.#idle.get(pack));
+    this.#idle.delete(pack);
+    this.#users.delete(pack);
+    // The token may have become unreadable.
+    const removal = Promise.resolve()
+      .then(() => pack.input.remove(this.store()))
+      .catch(() => undefined)
+      .finally(() => this.#removals.delete(removal));
+    this.#removals.add(removal);
+  }
+}
+
+function packOf(files: readonly (FoundFile & { readonly version: string; readonly bytes: number })[]): Pack {
+  const offsets: number[] = [];
+  let bytes = 0;
+  for (const file of files) {
+    offsets.push(bytes);
+    bytes += file.bytes;
+  }
+  const input = new SharedInput({ bytes, open: () => readPack(files) });
+  return { input, bytes, offsets, versions: files.map(({ version }) => version) };
+}

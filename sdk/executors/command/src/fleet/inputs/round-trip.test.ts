@@ -1,0 +1,220 @@
+/** Takes real folders from the scan through their packs to a copy, without a gateway. */
+import { execFileSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative } from 'node:path';
+import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/internal';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { copyInputs } from './input-copy.js';
+import { LIST_NAME, packName } from './input-list.js';
+import { PackShelf } from './pack-shelf.js';
+import { SentInputs } from './sent-inputs.js';
+
+vi.mock('../../sandbox/job-origin.js', () => ({ isFromWatch: async (_socket, job) => job.jobId === 'watched' }));
+vi.mock('@reelhost/engine/internal', () => ({
+  SharedInput: class {
+    missingBytes = 0;
+    constructor(readonly content) {}
+    async remove(store) {
+      store.removed.push(this);
+    }
+  },
+}));
+
+const { signal } = new AbortController();
+const MIB = 'x'.repeat(1024 ** 2);
+
+/** A content that begins with `->` makes a link, and a name that ends with `/` a folder. */
+function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) {
+  const top = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'inputs-')));
+  onTestFinished(() => fs.rmSync(top, { recursive: true }));
+  const at = (name: string) => join(top, 'home/work', name);
+  for (const [name, content] of Object.entries(tree)) {
+    fs.mkdirSync(name.endsWith('/') ? at(name) : dirname(at(name)), { recursive: true });
+    if (content.startsWith('->')) fs.symlinkSync(content.slice(2), at(name));
+    else if (!name.endsWith('/')) fs.writeFileSync(at(name), content);
+  }
+  const store = { removed: [] };
+  const shelf = new PackShelf(() => store);
+  const task = { inputs, inputLimits: { ...DEFAULT_INPUT_LIMITS, ...limits }, shelf };
+  const find = (args, out?, jobId = 'job') => SentInputs.find(task, args, out, { cwd: at('.'), signal, jobId });
+  const uploads = new Map<object, Buffer>();
+  async function carry(sent: SentInputs) {
+    const session = fs.mkdtempSync(join(top, 'session-'));
+    await sent.stage({
+      async stage(source, name) {
+        if (source.content && !uploads.has(source)) {
+          const chunks = [];
+          for await (const chunk of source.content.open()) chunks.push(chunk);
+          uploads.set(source, Buffer.concat(chunks));
+        }
+        fs.writeFileSync(join(session, name), uploads.get(source) ?? source);
+      },
+    });
+    sent.release();
+    const packs = Array.from({ length: sent.request.inputs.packs }, (_, index) => join(session, packName(index)));
+    const root = join(session, 'in');
+    const rules = { task: 't', names: inputs, ...DEFAULT_INPUT_LIMITS };
+    const job = { signal, terms: { hostReserveBytes: 0 } };
+    const copy = await copyInputs({ list: join(session, LIST_NAME), packs }, rules, root, job);
+    const stagedBytes = packs.reduce((sum, pack) => sum + fs.statSync(pack).size, 0);
+    return { ...copy, root, tree: treeOf(root), start: relative(root, copy.cwd), stagedBytes };
+  }
+  const uploadedBytes = () => [...uploads.values()].reduce((sum, { length }) => sum + length, 0);
+  return { at, find, carry, shelf, store, uploadedBytes, send: async (args) => carry(await find(args)) };
+}
+
+function treeOf(root: string): Record<string, string> {
+  const entries = fs.readdirSync(root, { recursive: true }).map((name) => {
+    const stats = fs.lstatSync(join(root, name));
+    expect(stats.isSymbolicLink()).toBe(false);
+    return stats.isDirectory() ? [`${name}/`, ''] : [name, fs.readFileSync(join(root, name), 'utf8')];
+  });
+  return Object.fromEntries(entries);
+}
+
+test('files keep their places, and nothing above their common folder shows', async () => {
+  const { send } = laptop({ 'shot/a.blend': 'a', 'shot/other': 'o', 'textures/b': 'b', 'textures/empty/': '' });
+  const { tree, start, args, root } = await send({ file: 'shot/a.blend', assets: 'shot/../textures/' });
+  expect(tree).toEqual({ 'shot/': '', 'shot/a.blend': 'a', 'textures/': '', 'textures/b': 'b', 'textures/empty/': '' });
+  expect([start, args]).toEqual(['shot', { file: `${root}/shot/a.blend`, assets: `${root}/textures` }]);
+});
+
+test.each([
+  [{ file: 'p' }, 'p'],
+  [{ file: '.' }, 'work'],
+  [{ file: ['p/a', 'b'] }, 'p'],
+  [{ assets: '["p/a", "b"]' }, ''],
+  [{}, ''],
+])('with %j the program starts in %j', async (args, start) => {
+  expect(await laptop({ 'p/a': 'a', b: 'b' }, ['file', 'assets']).send(args)).toMatchObject({ start });
+});
+
+test('the executable bit and the times arrive', async () => {
+  const { at, send } = laptop({ 'p/run': '#!', 'p/old': '' });
+  fs.chmodSync(at('p/run'), 0o4755);
+  fs.utimesSync(at('p/old'), 5, 1_000_000_000.5);
+  const { root } = await send({ assets: 'p' });
+  const [run, old] = ['run', 'old'].map((name) => fs.statSync(`${root}/p/${name}`));
+  expect([run.mode & 0o7777, old.mode & 0o7777, old.mtimeMs]).toEqual([0o700, 0o600, 1_000_000_000_500]);
+});
+
+test('a named link keeps its place, and links between inputs arrive as copies', async () => {
+  const far = { '../far/t': 't', '../far/d/u': 'u', tex: '->../far', '../way': '->work' };
+  const { at, send } = laptop({ ...far, 'p/a': 'a', 'p/b': '->a', 'p/c': '->../tex/d' });
+  const { tree } = await send({ assets: [at('../way/p'), 'tex'] });
+  const files = Object.entries(tree).filter(([name]) => !name.endsWith('/'));
+  expect(Object.fromEntries(files)).toEqual({ 'p/a': 'a', 'p/b': 'a', 'p/c/u': 'u', 'tex/t': 't', 'tex/d/u': 'u' });
+});
+
+test.each([
+  ['work/p/key is a link that leads out of the inputs', { secret: 's', 'p/key': '->../secret' }],
+  ['work/p/up is a link that leads out of the inputs', { 'p/up': '->..' }],
+  ['work/p/gone is a link that leads nowhere', { 'p/gone': '->nothing' }],
+  ['work/p/self is a link that leads nowhere (ELOOP)', { 'p/self': '->self' }],
+  ['work/p/d/loop leads back to a folder that holds it', { 'p/d/loop': '->..' }],
+  ['to-b/to-a leads back', { 'p/a/to-b': '->../b', 'p/b/to-a': '->../a' }],
+  ['work/p does not exist', { q: '' }],
+  ['more than 5 files and folders; raise max_input_files', { 'p/a': '', 'p/b': '', 'p/c/d': '', 'p/e': '' }],
+  ['more than 7 bytes; raise max_input_bytes', { 'p/a': '1234', 'p/b': '->a' }],
+])('a job fails before any upload: %s', async (message, tree) => {
+  const limits = message.startsWith('more') ? { maxFiles: 5, maxBytes: 7 } : {};
+  await expect(laptop(tree, ['assets'], limits).find({ assets: 'p' })).rejects.toThrow(message);
+});
+
+test('a FIFO, a name that is not UTF-8, and a folder as a plain file fail clearly', async () => {
+  const { at, find } = laptop({ 'p/': '', 'q/': '', 'r/': '' });
+  execFileSync('mkfifo', [at('p/pipe')]);
+  await expect(find({ assets: 'p' })).rejects.toThrow('p/pipe is neither a regular file nor a folder');
+  await expect(find({ file: 'r' })).rejects.toThrow('r is not a regular file; to send a folder, add "file" to inputs');
+  if (process.platform !== 'linux') return;
+  fs.writeFileSync(Buffer.from(at('q/caf\xe9'), 'latin1'), '');
+  await expect(find({ assets: 'q' })).rejects.toThrow('q/caf\ufffd has a name that is not UTF-8');
+});
+
+test("a watch's job follows no link, and does not get earlier outputs", async () => {
+  const { at, find } = laptop({ 'p/a': 'a', link: '->p/a' });
+  await expect(find({ file: 'link' }, undefined, 'watched')).rejects.toThrow('a watched job follows no link');
+  await expect(find({ assets: 'p' }, at('p/done/a'), 'watched')).rejects.toThrow('the outputs go into the input');
+  await expect(find({ assets: 'p' }, at('done/a'), 'watched')).resolves.toBeDefined();
+  await expect(find({ file: 'link', assets: 'p' }, at('p/done/a'))).resolves.toBeDefined();
+});
+
+test.each([
+  ['inside', (n: number) => ({ file: `shared/${n}`, assets: 'shared' })],
+  ['beside', (n: number) => ({ file: `own/${n}`, assets: 'shared' })],
+  ['in one array with', (n: number) => ({ assets: [`own/${n}`, 'shared'] })],
+])('a batch whose own files lie %s the shared folder reads that once', async (_where, argsOf) => {
+  const own = [1, 2, 3].flatMap((n) => [`own/${n}`, `shared/${n}`].map((name) => [name, `file ${n}`]));
+  const { find, carry, uploadedBytes } = laptop({ 'shared/big': MIB, ...Object.fromEntries(own) });
+  for (const sent of await Promise.all([1, 2].map((n) => find(argsOf(n))))) await carry(sent);
+  await carry(await find(argsOf(3)));
+  expect(uploadedBytes()).toBeLessThan(MIB.length + 100);
+});
+
+test('a file with the same size and a restored time is read again', async () => {
+  const { at, send } = laptop({ 'p/a': 'old' });
+  fs.utimesSync(at('p/a'), 5, 5);
+  await send({ assets: 'p' });
+  fs.writeFileSync(at('p/a'), 'new');
+  fs.utimesSync(at('p/a'), 5, 5);
+  expect((await send({ assets: 'p' })).tree['p/a']).toBe('new');
+});
+
+test.each([
+  ['grows', (path: string) => fs.appendFileSync(path, '+')],
+  ['goes', (path: string) => fs.rmSync(path)],
+  ['is overwritten where it has been read', (path: string) => fs.writeFileSync(path, 'y', { flag: 'r+' })],
+])('a pack never ends if a file %s meanwhile', async (_how, change) => {
+  const { at, find } = laptop({ 'p/a': MIB });
+  let bytes = 0;
+  const stage = async ({ content }) => {
+    for await (const chunk of content?.open() ?? []) {
+      if (bytes === 0) change(at('p/a'));
+      bytes += chunk.length;
+    }
+  };
+  await expect((await find({ assets: 'p' })).stage({ stage })).rejects.toMatchObject({ code: 'input_changed' });
+  expect(bytes).toBeLessThan(MIB.length);
+});
+
+test('a pack leaves the store when it has been unused for a while, or when the process ends', async () => {
+  const { find, shelf, store } = laptop({ a: 'a', b: 'b' });
+  const [first, second, other] = await Promise.all(['a', 'a', 'b'].map((file) => find({ file })));
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const removedAfter = async (sent: SentInputs, ms: number) => {
+    sent.release();
+    await vi.advanceTimersByTimeAsync(ms);
+    return store.removed.length;
+  };
+  expect([await removedAfter(first, 600_000), await removedAfter(second, 600_000)]).toEqual([0, 1]);
+  expect(await removedAfter(other, 1_000)).toBe(1);
+  await shelf.close();
+  expect(store.removed.length).toBe(2);
+});
+
+test.each([1, 2, 3])('random jobs over a changing tree get exactly their own files, seed %i', async (seed) => {
+  let state = seed * 7_919;
+  const below = (limit: number) => {
+    state = (state * 48_271) % 2_147_483_647;
+    return state % limit;
+  };
+  const names = ['a b', '.é', '-x', 'e\u0301', '日本\n', '$(x)\\', '..."'];
+  const pick = () => names[below(names.length)];
+  const content = () => [`${below(1e6)}`, '', `${below(1e6)}`.repeat(60_000)][below(3)];
+  const tree = Object.fromEntries(Array.from({ length: 25 }, () => [`d${below(4)}/${pick()}/${pick()}`, content()]));
+  const paths = Object.keys(tree);
+  const { at, send } = laptop({ ...tree, top: '' });
+  for (let job = 0; job < 8; job += 1) {
+    const changed = paths[below(paths.length)];
+    tree[changed] = content();
+    fs.writeFileSync(at(changed), tree[changed]);
+    const assets = [1, 2, 3].map(() => paths[below(paths.length)].split('/', 1 + below(3)).join('/'));
+    const own = Object.entries(tree).filter(([path]) => assets.some((named) => `${path}/`.startsWith(`${named}/`)));
+    const copy = await send({ file: 'top', assets });
+    const files = Object.entries(copy.tree).filter(([name]) => !name.endsWith('/'));
+    expect(Object.fromEntries(files)).toEqual({ ...Object.fromEntries(own), top: '' });
+    expect(copy.stagedBytes).toBe(own.reduce((sum, [, text]) => sum + text.length, 0));
+  }
+});

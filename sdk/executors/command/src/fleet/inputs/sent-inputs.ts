@@ -1,0 +1,108 @@
+/** The inputs of one job on the sending host. Order of events: `find` → `stage` in each session → `release`. */
+import type { Stats } from 'node:fs';
+import type { InputLimits } from '@reelhost/daemon/internal';
+import type { MediaSession } from '@reelhost/engine';
+import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { inputPathsOf } from '../../input-paths.js';
+import { pathOf } from '../../job-paths.js';
+import { isFromWatch } from '../../sandbox/job-origin.js';
+import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
+import { type FoundInputs, scanInputs } from './input-scan.js';
+import { versionOf } from './pack-content.js';
+import type { Pack, PackShelf } from './pack-shelf.js';
+import { checkWatched } from './watched-inputs.js';
+
+export interface InputTask {
+  /** The arguments whose files and folders travel. */
+  readonly inputs: readonly string[];
+  readonly inputLimits: InputLimits;
+  readonly shelf: PackShelf;
+  /** Of the broker. */
+  readonly socket: string | undefined;
+}
+
+export class SentInputs {
+  /** The name of `file`. */
+  readonly name: string | undefined;
+  readonly #packs: readonly Pack[];
+  readonly #list: Buffer;
+  /** Each file's real path, and its device and inode. */
+  readonly #files: ReadonlySet<string>;
+
+  private constructor(
+    found: FoundInputs,
+    private readonly shelf: PackShelf,
+  ) {
+    this.name = [found.args['file'] ?? []].flat()[0]?.split('/').at(-1);
+    this.#packs = shelf.take(found.files);
+    this.#list = Buffer.from(JSON.stringify(listOf(found, this.#packs)));
+    this.#files = new Set(
+      found.files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]),
+    );
+  }
+
+  /** Checks everything before any upload. @param args a job's `file`, and those that `inputs` names @throws TaskError */
+  static async find(
+    task: InputTask,
+    args: Readonly<Record<string, unknown>>,
+    out: string | undefined,
+    job: Pick<TaskContext, 'cwd' | 'signal' | 'jobId'>,
+  ): Promise<SentInputs> {
+    const { cwd = process.cwd(), signal } = job;
+    const given = Object.entries(args).map(([name, value]) => [
+      name,
+      task.inputs.includes(name)
+        ? inputPathsOf(name, value, cwd)
+        : { paths: [pathOf(name, value, cwd)], isArray: false },
+    ]);
+    const found = await scanInputs(Object.fromEntries(given), { cwd, limits: task.inputLimits, signal });
+    const file = task.inputs.includes('file') ? undefined : found.named.find(({ argument }) => argument === 'file');
+    if (file !== undefined && found.folders.includes(String(found.args['file'])))
+      throw new TaskError('invalid_args', `${file.path} is not a regular file; to send a folder, add "file" to inputs`);
+    await checkWatched(found.named, out, () => isFromWatch(task.socket, job));
+    const inputs = new SentInputs(found, task.shelf);
+    if (inputs.#list.length <= MAX_LIST_BYTES) return inputs;
+    inputs.release();
+    throw new TaskError(
+      'invalid_args',
+      `the list of the inputs has more than ${MAX_LIST_BYTES} bytes; send an archive`,
+    );
+  }
+
+  get request(): { readonly inputs: { readonly packs: number } } {
+    return { inputs: { packs: this.#packs.length } };
+  }
+
+  /** The uploads run side by side. The longest has the first op, so that no runner is taken before it is over. */
+  async stage(session: Pick<MediaSession, 'stage'>): Promise<void> {
+    const named = this.#packs.map(({ input }, index) => ({ input, name: packName(index) }));
+    named.sort((a, b) => b.input.missingBytes - a.input.missingBytes);
+    const options = { label: 'stage the inputs' };
+    const packs = named.map(({ input, name }) => session.stage(input, name, options));
+    await Promise.all([...packs, session.stage(this.#list, LIST_NAME, options)]);
+  }
+
+  /** Whether the file at a real path is one of them. */
+  readonly guard = (path: string, { dev, ino }: Stats): boolean =>
+    this.#files.has(path) || this.#files.has(`${dev} ${ino}`);
+
+  release(): void {
+    this.shelf.release(this.#packs);
+  }
+}
+
+function listOf({ args, folders, files }: FoundInputs, packs: readonly Pack[]): InputList {
+  const places = new Map(
+    packs.flatMap(({ versions, offsets }, pack) =>
+      versions.map((version, at) => [version, { pack, offset: offsets[at] ?? 0 }] as const),
+    ),
+  );
+  const listed = files.map((file) => ({
+    path: file.path,
+    bytes: Number(file.stats.size),
+    ...(places.get(versionOf(file)) ?? { pack: 0, offset: 0 }),
+    mtimeMs: Math.min(Math.max(0, Number(file.stats.mtimeMs)), MAX_MTIME_MS),
+    executable: (file.stats.mode & 0o111n) !== 0n,
+  }));
+  return { args, folders, files: listed };
+}

@@ -1,0 +1,43 @@
+/** What a job takes along to the host that runs it: at most one file, or with the key `inputs`, files and folders. */
+import { basename } from 'node:path';
+import type { MediaSession } from '@reelhost/engine';
+import type { JsonObject, TaskContext } from '@reelhost/sdk';
+import { pathOf } from '../job-paths.js';
+import type { InputGuard } from './delivery.js';
+import { requireFile } from './input-file.js';
+import { type InputTask, SentInputs } from './inputs/sent-inputs.js';
+import { inputName, type TaskRequest } from './task-op.js';
+
+export interface SentFiles {
+  /** The name of `file`, for the gateway's lists. */
+  readonly name: string | undefined;
+  readonly request: Pick<TaskRequest, 'file' | 'inputs'>;
+  readonly guard: InputGuard;
+  stage(session: Pick<MediaSession, 'stage'>): Promise<void>;
+  /** Call it when the job has ended. */
+  release(): void;
+}
+
+/** Checks the files before any upload. @returns also the arguments that name no files @throws TaskError */
+export async function findFiles(
+  task: InputTask,
+  args: JsonObject,
+  out: string | undefined,
+  job: TaskContext,
+): Promise<{ files: SentFiles; values: JsonObject }> {
+  const isPath = ([name]: readonly [string, unknown]): boolean => name === 'file' || task.inputs.includes(name);
+  const paths = Object.fromEntries(Object.entries(args).filter(isPath));
+  const values = Object.fromEntries(Object.entries(args).filter((entry) => !isPath(entry)));
+  const files = task.inputs.length > 0 ? SentInputs.find(task, paths, out, job) : singleFile(paths['file'], job.cwd);
+  return { files: await files, values };
+}
+
+async function singleFile(value: unknown, cwd: string | undefined): Promise<SentFiles> {
+  const release = (): void => undefined;
+  if (value === undefined) return { name: undefined, request: {}, guard: '', stage: async () => undefined, release };
+  const path = pathOf('file', value, cwd);
+  await requireFile(path);
+  const name = basename(path);
+  const file = inputName(name);
+  return { name, request: { file }, guard: path, stage: (session) => session.stage(path, file), release };
+}
