@@ -9,7 +9,6 @@ import {
 import { nearest } from '@reelhost/daemon/nearest';
 import { parse } from 'smol-toml';
 import { z } from 'zod';
-import { fieldsOf, listOf } from '../client/json-fields.js';
 
 /** In characters of up to four bytes. Linux takes 128 KiB in one argument. */
 const MAX_TEXT_LENGTH = 16_384;
@@ -80,9 +79,7 @@ export const OfferArgs = z.record(z.string(), Entry, 'must be a table, such as {
  */
 export function markWholeBounds(json: Record<string, unknown>, toml: string): void {
   const entriesOf = (file: Record<string, unknown>): unknown[] =>
-    [...listOf(file['task']), ...listOf(file['executor'])].flatMap((block) =>
-      Object.values(fieldsOf(fieldsOf(block)['offer_args'])),
-    );
+    [file['task'], file['executor']].flat().flatMap((block) => Object.values(fieldsOf(fieldsOf(block)['offer_args'])));
   const entries = entriesOf(json);
   if (entries.every(Array.isArray)) return;
   for (const [at, exact] of entriesOf(parse(toml, { integersAsBigInt: true })).entries())
@@ -101,4 +98,8 @@ export function offeredArgsOf(table: Readonly<Record<string, OfferedArg>> = {}):
     ...(ranges.length > 0 && { ranges: Object.fromEntries(ranges) }),
     ...(texts.length > 0 && { texts: Object.fromEntries(texts) }),
   };
+}
+
+function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 }

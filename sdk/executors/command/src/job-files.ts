@@ -2,6 +2,7 @@
 import { basename, dirname } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
 import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
 import { PathList, type Values } from './arguments.js';
 import { type InputPaths, inputPathsOf } from './input-paths.js';
 import { pathOf } from './job-paths.js';
@@ -69,10 +70,13 @@ export async function jobPaths(
   const [file] = named['file']?.paths ?? [];
   const out = plain('out');
   const inputs = entries.flatMap(([, { paths }]) => paths).filter((path) => !copy || !isWithin(path, copy));
+  const isInFile = file !== undefined && (await isFolder(file, signal));
+  if (isInFile && !task.inputs.includes('file'))
+    throw new TaskError('invalid_args', `${file} is not a regular file; for a folder, add "file" to inputs`);
   return {
     values: { ...values, ...(out && { out: `${OUT_FOLDER}/${basename(out)}` }) },
     files: { inputs, out, named, outFolder: OUT_FOLDER, copy },
-    start: file && (task.inputs.includes('file') && (await isFolder(file, signal)) ? file : dirname(file)),
+    start: file && (isInFile ? file : dirname(file)),
   };
 }
 

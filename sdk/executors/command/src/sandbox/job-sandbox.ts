@@ -18,7 +18,7 @@ import { isFromWatch } from './job-origin.js';
 import { isAt, JobView, type StandIn } from './job-view.js';
 import { Layout } from './layout.js';
 import { brokenSandbox, findMechanism, type Mechanism } from './mechanism.js';
-import { namesWritten, showNamedInputs, TRY_OVERLAY } from './named-inputs.js';
+import { checkInputs, namesWritten, showNamedInputs, TRY_OVERLAY } from './named-inputs.js';
 import { sandboxVariables, taskFilter } from './profile.js';
 import { routeOf } from './route.js';
 import { INFO_WORDS, PRELUDE, SandboxStart } from './sandbox-start.js';
@@ -81,8 +81,10 @@ export class JobSandbox {
       else
         for (const input of inputs)
           this.#listed.set(dirname(await view.addInput(input, mayFollowLinks)), 'beside file: ');
+      // An offered job's inputs were checked before they travelled.
+      const guard = named !== undefined && copy === undefined ? await checkInputs(named, cwd, job.signal) : inputs[0];
       if (out !== undefined) {
-        this.#delivery = new Delivery(out, inputs[0] ?? '', job);
+        this.#delivery = new Delivery(out, guard ?? '', job);
         await this.#delivery.prepare();
         this.#standIn = await view.addStandIn(out, await this.#delivery.open(), mayFollowLinks, outFolder);
       }

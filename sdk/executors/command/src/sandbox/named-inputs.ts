@@ -5,6 +5,9 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
+import type { InputGuard } from '../fleet/delivery.js';
+import { guardOf, scanInputs } from '../fleet/inputs/input-scan.js';
+import type { InputPaths } from '../input-paths.js';
 import type { JobView } from './job-view.js';
 import { type Route, routeOf, routesOf } from './route.js';
 import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './task-view.js';
@@ -51,6 +54,20 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
     else await view.show(real, !isFolder);
   }
   maskAll(view.layout, hidden, inputs.inMemory);
+}
+
+/**
+ * Checks the inputs as a fleet does, because the program would miss the file behind a link that leads out. Nothing
+ * travels, so no limit applies.
+ * @throws TaskError `invalid_args`, `input_changed`
+ */
+export async function checkInputs(
+  named: Readonly<Record<string, InputPaths>>,
+  cwd: string,
+  signal: AbortSignal,
+): Promise<InputGuard> {
+  const limits = { maxFiles: Number.POSITIVE_INFINITY, maxBytes: Number.POSITIVE_INFINITY };
+  return guardOf(await scanInputs(named, { cwd, limits, signal }));
 }
 
 /** The names that the program has made or changed in an overlay. `seen` leads to its view of `folder`. */

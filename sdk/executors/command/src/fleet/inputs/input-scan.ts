@@ -9,6 +9,7 @@ import { dirname, join, relative } from 'node:path';
 import type { InputLimits } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { InputPaths } from '../../input-paths.js';
+import type { InputGuard } from '../delivery.js';
 import { excessOf, type InputList, parentOf, pathProblem } from './input-list.js';
 import { commonFolder, placeOf } from './input-place.js';
 
@@ -64,6 +65,12 @@ export async function scanInputs(
     return [name, isArray ? paths : paths[0]];
   });
   return { args: Object.fromEntries(args), folders: [...scan.folders], files: [...scan.files.values()], named };
+}
+
+/** Knows each file by its real path, and by its device and inode. */
+export function guardOf({ files }: FoundInputs): InputGuard {
+  const known = new Set(files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]));
+  return (path, { dev, ino }) => known.has(path) || known.has(`${dev} ${ino}`);
 }
 
 export function inputChanged(path: string): TaskError {

@@ -1,13 +1,13 @@
 /** The inputs of one job on the sending host. Order of events: `find` → `stage` in each session → `release`. */
-import type { Stats } from 'node:fs';
 import type { InputLimits } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { inputPathsOf } from '../../input-paths.js';
 import { pathOf } from '../../job-paths.js';
 import { isFromWatch } from '../../sandbox/job-origin.js';
+import type { InputGuard } from '../delivery.js';
 import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
-import { type FoundInputs, scanInputs } from './input-scan.js';
+import { type FoundInputs, guardOf, scanInputs } from './input-scan.js';
 import { versionOf } from './pack-content.js';
 import type { Pack, PackShelf } from './pack-shelf.js';
 import { checkWatched } from './watched-inputs.js';
@@ -26,8 +26,7 @@ export class SentInputs {
   readonly name: string | undefined;
   readonly #packs: readonly Pack[];
   readonly #list: Buffer;
-  /** Each file's real path, and its device and inode. */
-  readonly #files: ReadonlySet<string>;
+  readonly guard: InputGuard;
 
   private constructor(
     found: FoundInputs,
@@ -36,9 +35,7 @@ export class SentInputs {
     this.name = [found.args['file'] ?? []].flat()[0]?.split('/').at(-1);
     this.#packs = shelf.take(found.files);
     this.#list = Buffer.from(JSON.stringify(listOf(found, this.#packs)));
-    this.#files = new Set(
-      found.files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]),
-    );
+    this.guard = guardOf(found);
   }
 
   /** Checks everything before any upload. @param args a job's `file`, and those that `inputs` names @throws TaskError */
@@ -81,10 +78,6 @@ export class SentInputs {
     const packs = named.map(({ input, name }) => session.stage(input, name, options));
     await Promise.all([...packs, session.stage(this.#list, LIST_NAME, options)]);
   }
-
-  /** Whether the file at a real path is one of them. */
-  readonly guard = (path: string, { dev, ino }: Stats): boolean =>
-    this.#files.has(path) || this.#files.has(`${dev} ${ino}`);
 
   release(): void {
     this.shelf.release(this.#packs);
