@@ -1,5 +1,5 @@
 /**
- * What happens while the database is away (docs/guides/gateway.md). Work that must not be lost waits here and is tried again.
+ * What happens while the database is away (docs/reference/gateway.md). Work that must not be lost waits here and is tried again.
  * One question a second finds out when the database is back, however many wait. Meanwhile runners work on: the gateway
  * vouches for their leases. Before anybody else goes on, it writes these leases down.
  *
