@@ -47,7 +47,7 @@ export interface ScanOptions {
   readonly signal: AbortSignal;
 }
 
-/** @throws TaskError `invalid_args`, `input_changed` */
+/** @throws TaskError `invalid_args`, `input_too_large`, `input_changed` */
 export async function scanInputs(
   given: Readonly<Record<string, InputPaths>>,
   options: ScanOptions,
@@ -165,7 +165,8 @@ class Scan {
 
 function requireWithin(entries: number, bytes: number, limits: InputLimits): void {
   const excess = excessOf(entries, bytes, limits);
-  if (excess !== undefined) throw invalid(`${excess} here and on the hosts that offer the task`);
+  if (excess !== undefined)
+    throw new TaskError('input_too_large', `${excess} here and on the hosts that offer the task`, { final: true });
 }
 
 function statsOf(real: string): Promise<BigIntStats> {

@@ -61,7 +61,7 @@ export class SentInputs {
     if (inputs.#list.length <= MAX_LIST_BYTES) return inputs;
     inputs.release();
     throw new TaskError(
-      'invalid_args',
+      'input_too_large',
       `the list of the inputs has more than ${MAX_LIST_BYTES} bytes; send an archive`,
     );
   }
