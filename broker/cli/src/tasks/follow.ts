@@ -4,7 +4,7 @@
  */
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/job-ids.js';
-import { INTERRUPTED } from '../client/job-progress.js';
+import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { awaitJobs } from '../client/job-wait.js';
 import type { WaitLimit } from '../client/next-broker.js';
 import { readStepWarnings } from '../client/step-warnings.js';
@@ -65,6 +65,7 @@ export async function follow(
     }),
   );
   if (canRedraw(process.stderr)) bar.show(undefined, 'in progress');
+  if (only === undefined && jobs[0] !== undefined) void showFirstWait(jobs[0].handle, bar, () => ended === 0);
   await awaitJobs(client, {
     jobs: jobs.map(({ handle }) => handle),
     ended: all,
@@ -87,4 +88,15 @@ export async function follow(
   if (left > 0) remark(rest);
   if (tally.done === jobs.length) return ExitCode.done;
   return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;
+}
+
+/** A job that waits for a host of a fleet counts as running here. Without this, a batch that no host matches is silent. */
+function showFirstWait(first: JobHandle, bar: ProgressLine, hasNoEnd: () => boolean): Promise<void> {
+  let isWaiting = false;
+  return followProgress(first, ({ stage, detail }) => {
+    if (!hasNoEnd()) return;
+    if (stage === 'waiting') bar.show(undefined, detail, stage);
+    else if (isWaiting) bar.note('running', 'running');
+    isWaiting = stage === 'waiting';
+  });
 }

@@ -56,15 +56,15 @@ it('puts any line of a batch into the values, where it stays text', () => {
   const argsFor = readBatchOperands('t', ['{}', 'out=a/{}-{}.png', 'n:=1']);
   const lines = fc.string({ unit: fc.constantFrom('a', '=', ':=', '{}', '"', '\\', '$&', '-', '[', ' ', '😀') });
   const property = fc.property(lines, (line) => {
-    expect(argsFor({ required: ['file'] }, line).value()).toEqual({ file: line, out: `a/${line}-${line}.png`, n: 1 });
+    expect(argsFor({ required: ['file'] })(line).value()).toEqual({ file: line, out: `a/${line}-${line}.png`, n: 1 });
   });
   fc.assert(property);
 });
 
 it('takes a line as one JSON value after :=, and refuses a batch without {}', () => {
   const argsFor = readBatchOperands('t', ['frame:={}']);
-  expect(argsFor({ required: [] }, '17').text).toBe('{"frame":17}');
-  expect(() => argsFor({ required: [] }, '1,"out":"x"')).toThrow('needs JSON');
+  expect(argsFor({ required: [] })('17').text).toBe('{"frame":17}');
+  expect(() => argsFor({ required: [] })('1,"out":"x"')).toThrow('needs JSON');
   expect(() => readBatchOperands('t', ['frame=1'])).toThrow('put {} where each line goes');
   expect(() => readBatchOperands('t', ['{"frame":{}}'])).toThrow('use --jsonl');
 });

@@ -7,11 +7,11 @@ import { parseArguments, readArguments } from './arguments.js';
 import { LINE_PLACEHOLDER } from './command-list.js';
 import type { TaskFacts } from './task-host.js';
 
-/**
- * Only the host knows the placeholder that a bare value fills. `line` replaces each `{}` in the values.
- * @throws CommandError usage
- */
-export type Operands = (facts: TaskFacts, line?: string) => RawJson;
+/** Only the host knows the placeholder that a bare value fills. @throws CommandError usage */
+export type Operands = (facts: TaskFacts) => RawJson;
+
+/** The same for a batch, whose `line` replaces each `{}` in the values. */
+export type BatchOperands = (facts: TaskFacts) => (line?: string) => RawJson;
 
 const PAIR = /^([\p{L}_][\p{L}\p{N}_.-]{0,255})(:?=)/u;
 const JSON_START = /^\s*[{[]|^-?$/;
@@ -24,11 +24,12 @@ export async function readOperands(task: string, words: readonly string[]): Prom
   }
   if (words.some((word) => /^\s*\{|^-$/.test(word)))
     throw usage('give the arguments as one JSON object in single quotes, or all as key=value');
-  return readPairs(task, words, false);
+  const argsFor = readPairs(task, words, false);
+  return (facts) => argsFor(facts)();
 }
 
 /** The words of a task with `--batch`. @throws CommandError usage */
-export function readBatchOperands(task: string, words: readonly string[]): Operands {
+export function readBatchOperands(task: string, words: readonly string[]): BatchOperands {
   if (!words.some((word) => word.includes(LINE_PLACEHOLDER)))
     throw usage(`with --batch, put {} where each line goes, as in: ${task} frame={}; a command goes after "--"`);
   if (words.some((word) => /^\s*\{\s*"/.test(word)))
@@ -37,7 +38,7 @@ export function readBatchOperands(task: string, words: readonly string[]): Opera
 }
 
 /** The words are split before a line goes in, so a line never adds an argument. */
-function readPairs(task: string, words: readonly string[], hasLines: boolean): Operands {
+function readPairs(task: string, words: readonly string[], hasLines: boolean): BatchOperands {
   const members = new Map<string, (line: string | undefined) => string>();
   const bare: string[] = [];
   for (const word of words) {
@@ -46,19 +47,19 @@ function readPairs(task: string, words: readonly string[], hasLines: boolean): O
     else if (members.has(key)) throw usage(`${key} is given twice; for a list write ${key}:='["a","b"]'`);
     else members.set(key, memberOf(key, operator === ':=', word.slice(head.length), hasLines));
   }
-  let hasWarned = false;
-  return (facts, line) => {
-    if (!hasWarned) warnOfUnused(task, [...members.keys()], facts);
-    hasWarned = true;
+  return (facts) => {
+    warnOfUnused(task, [...members.keys()], facts);
     // A task on a fleet requires nothing, because only its hosts know whether it needs a file.
     const open = (facts.isSent === true ? ['file'] : facts.required).filter((name) => !members.has(name));
     if (bare.length > 1 || (bare.length === 1 && open.length !== 1))
       throw usage(facts.warning ?? askForNames(task, open));
-    const all = [
-      ...[...members].map(([key, json]) => [key, json(line)]),
-      ...bare.map((value) => [open[0], JSON.stringify(filled(value, line))]),
-    ];
-    return parseArguments(`{${all.map(([key, json]) => `${JSON.stringify(key)}:${json}`).join(',')}}`);
+    return (line) => {
+      const all = [
+        ...[...members].map(([key, json]) => [key, json(line)]),
+        ...bare.map((value) => [open[0], JSON.stringify(filled(value, line))]),
+      ];
+      return parseArguments(`{${all.map(([key, json]) => `${JSON.stringify(key)}:${json}`).join(',')}}`);
+    };
   };
 }
 

@@ -88,19 +88,14 @@ export async function readSubmission(
   if (isBatch && operands.length > 0) throw usage('give the arguments after the task or with --jsonl, not both');
   const batch = flags.jsonl === undefined ? undefined : parseArgumentLines(await readBatch(flags.jsonl, openHost));
   if (batch?.length === 0) return undefined;
-  const argsFor = flags.batch === undefined ? await readOperands(task, operands) : readBatchOperands(task, operands);
-  const lines = flags.batch === undefined ? undefined : await readBatch(flags.batch, openHost);
-  if (lines !== undefined && countJobs(lines) === 0) return undefined;
+  const jobsFor = await readJobs(task, operands, flags.batch, openHost);
+  if (jobsFor === undefined) return undefined;
   const client = await openHost();
   const found = await lookUpTask(client, task, !isStep);
   const facts = found.isNamed
     ? found
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
-  const inputs: readonly Input[] =
-    batch ??
-    (lines === undefined
-      ? [{ args: argsFor(facts) }]
-      : mapLines(lines, (lineText, line) => ({ args: argsFor(facts, lineText), line, lineText })));
+  const inputs: readonly Input[] = batch ?? jobsFor(facts);
   for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));
@@ -113,6 +108,26 @@ export async function readSubmission(
     warning: isStep && !facts.isUnknown ? undefined : facts.warning,
     demands: facts.demands,
     isSent: facts.isSent,
+  };
+}
+
+/** The jobs of a task's words: one, or one for each line of `batch`. Undefined if that has no lines. */
+async function readJobs(
+  task: string,
+  operands: readonly string[],
+  batch: string | undefined,
+  openHost: OpenHost,
+): Promise<((facts: TaskFacts) => Input[]) | undefined> {
+  if (batch === undefined) {
+    const argsFor = await readOperands(task, operands);
+    return (facts) => [{ args: argsFor(facts) }];
+  }
+  const fillerFor = readBatchOperands(task, operands);
+  const lines = await readBatch(batch, openHost);
+  if (countJobs(lines) === 0) return undefined;
+  return (facts) => {
+    const fill = fillerFor(facts);
+    return mapLines(lines, (lineText, line) => ({ args: fill(lineText), line, lineText }));
   };
 }
 
