@@ -2,15 +2,17 @@
  * Makes one job's own copy of its inputs on the offering host, from the staged list and packs. It writes nothing before
  * the whole list is checked, and creates only folders and regular files.
  */
-import { type FileHandle, mkdir, open, readFile, stat } from 'node:fs/promises';
+import { closeSync, futimesSync, mkdirSync, openSync, readSync, writeSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { hostDiskFull, hostRoom, type SessionBounds } from '@reelhost/session-ops/session/disk-usage';
 import { type InputList, type ListedFile, type ListRules, MAX_LIST_BYTES, parentOf, readList } from './input-list.js';
 import { bytesOf } from './pack-plan.js';
 
-const FILES_AT_ONCE = 4;
+const SLICE_MS = 10;
 const BUFFER_BYTES = 512 * 1024;
 /** The most disk space that a file or folder takes beyond its length. */
 const BLOCK_BYTES = 64 * 1024;
@@ -74,48 +76,54 @@ function startOf({ args, folders }: InputList): string {
   return folders.includes(file) ? file : parentOf(file);
 }
 
+/**
+ * The system calls are synchronous, because a trip through the thread pool costs more than most of them. They only
+ * reach this host's own state, and other work gets its turn between two slices.
+ */
 async function unpack(list: InputList, paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
-  for (const folder of list.folders) await mkdir(join(root, folder), 0o700);
-  const packs: FileHandle[] = [];
-  const files = list.files.values();
-  let hasFailed = false;
-  const copySome = async (): Promise<void> => {
-    const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
-    for (const file of files) {
-      if (hasFailed) return;
-      await copyOne(file, packs[file.pack], join(root, file.path), buffer, signal).catch((error: unknown) => {
-        hasFailed = true;
-        throw error;
-      });
-    }
+  let sliceEndsAt = 0;
+  const pauseIfDue = async (): Promise<void> => {
+    if (performance.now() < sliceEndsAt) return;
+    await nextTurn();
+    signal.throwIfAborted();
+    sliceEndsAt = performance.now() + SLICE_MS;
   };
+  for (const folder of list.folders) {
+    await pauseIfDue();
+    mkdirSync(join(root, folder), 0o700);
+  }
+  const packs: number[] = [];
+  const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
   try {
-    for (const path of paths) packs.push(await open(path));
-    const results = await Promise.allSettled(Array.from({ length: FILES_AT_ONCE }, copySome));
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    for (const path of paths) packs.push(openSync(path, 'r'));
+    for (const file of list.files) {
+      await pauseIfDue();
+      await copyOne(file, packs[file.pack], join(root, file.path), buffer, pauseIfDue);
+    }
   } finally {
-    await Promise.all(packs.map((pack) => pack.close()));
+    for (const pack of packs) closeSync(pack);
   }
 }
 
 async function copyOne(
   file: ListedFile,
-  pack: FileHandle | undefined,
+  pack: number | undefined,
   to: string,
   buffer: Buffer,
-  signal: AbortSignal,
+  pauseIfDue: () => Promise<void>,
 ): Promise<void> {
-  const copy = await open(to, 'wx', file.executable ? 0o700 : 0o600);
+  const copy = openSync(to, 'wx', file.executable ? 0o700 : 0o600);
   try {
     for (let at = 0; at < file.bytes; ) {
-      signal.throwIfAborted();
-      const read = await pack?.read(buffer, 0, Math.min(buffer.length, file.bytes - at), file.offset + at);
-      if (!read?.bytesRead) throw new Error('a pack has become shorter');
-      at += (await copy.write(buffer, 0, read.bytesRead, at)).bytesWritten;
+      await pauseIfDue();
+      const wanted = Math.min(buffer.length, file.bytes - at);
+      const read = pack === undefined ? 0 : readSync(pack, buffer, 0, wanted, file.offset + at);
+      if (read === 0) throw new Error('a pack has become shorter');
+      at += writeSync(copy, buffer, 0, read, at);
     }
     // Programs such as make compare the times.
-    await copy.utimes(new Date(), new Date(file.mtimeMs));
+    futimesSync(copy, new Date(), new Date(file.mtimeMs));
   } finally {
-    await copy.close();
+    closeSync(copy);
   }
 }
