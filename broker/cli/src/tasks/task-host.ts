@@ -39,7 +39,7 @@ export interface TaskFacts {
   readonly demands?: JobDemands | undefined;
   /** Its jobs read their dependencies on standard input. */
   readonly hasStdin?: boolean;
-  /** Undefined unless it is a command task that is served now. */
+  /** With the names of its inputs. Undefined unless it is a command task that is served now. */
   readonly placeholders?: readonly string[];
   /** It is served, or declared in the configuration in force. */
   readonly isNamed: boolean;
@@ -121,7 +121,8 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const own = all.filter(({ name }) => name === `task ${task}`);
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
     if (servers.length > 0) {
-      const { required, placeholders, demands, hasStdin, sentTo } = servers.at(-1)?.tasks[task]?.attributes ?? {};
+      const { required, placeholders, inputs, demands, hasStdin, sentTo } =
+        servers.at(-1)?.tasks[task]?.attributes ?? {};
       const facts = {
         ...{ up, isUnknown: false, isNamed: true, isForeign: servers.some(({ foreign }) => foreign) },
         parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
@@ -134,7 +135,7 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
         demands: readDemands(demands),
         hasStdin: hasStdin === true,
         required: listOf(required).map(String),
-        placeholders: listOf(placeholders).map(String),
+        placeholders: [...listOf(placeholders), ...listOf(inputs)].map(String),
       };
     }
     const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);

@@ -48,6 +48,8 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
   const placeholders = placeholdersOf(task.templates);
   const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
   const demands = (ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) };
+  // A program finds these files by itself, so they need no placeholder.
+  const inputs = task.inputs.length === 0 ? [] : ['file', ...task.inputs];
   const scripts = new ScriptPool();
   return {
     idempotent: task.idempotent,
@@ -55,6 +57,7 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
     attributes: {
       placeholders,
       required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)),
+      ...(inputs.length > 0 && { inputs }),
       ...demands,
       ...(task.stdin !== undefined && { hasStdin: true }),
     },
@@ -63,7 +66,7 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
       if (job.sessionId !== undefined) {
         throw new TaskError('unsupported_op', 'a command task does not run in a session', { final: true });
       }
-      const unused = Object.keys(args).filter((name) => !placeholders.includes(name));
+      const unused = Object.keys(args).filter((name) => !placeholders.includes(name) && !inputs.includes(name));
       if (unused.length > 0) job.log.info(`the command has no placeholder for: ${unused.join(', ')}`);
       return runJob(task, host, scripts, job);
     },
