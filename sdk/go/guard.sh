@@ -1,5 +1,5 @@
 #!/bin/sh
-# Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/guides/write-an-executor.md.
+# Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/reference/executor-sdks.md.
 trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE TSTP TTIN TTOU
 echo
 # With a session, daemons are kept: the marker counts only for the steps that the group still runs.

@@ -51,13 +51,6 @@ class Readme(BrokerCase):
         self.assertEqual(job.outcome(30).result, {"lines": 2})
 
 
-class Guide(BrokerCase):
-    def test_its_first_executor_runs_a_job(self) -> None:
-        self.start(sys.executable, "-c", blocks(need(CHECKOUT / "docs/guides/write-an-executor.md"))["~/text/text.py"])
-        job = self.client().enqueue("upper", {"text": "hello"}, timeout=30)
-        self.assertEqual(job.outcome(30).result, {"text": "HELLO"})
-
-
 class WithoutAnSdk(BrokerCase):
     def test_it_runs_a_job_and_comes_back_to_a_new_broker(self) -> None:
         code = WITHOUT_SDK.read_text()
