@@ -166,21 +166,26 @@ function Since({ at, now }: { at: string | null; now: number }): JSX.Element | n
 }
 
 function Problems({ machine, now }: { machine: Machine; now: number }): JSX.Element {
-  const { key, name, kind, quarantine, offersNothing, sharedKeyAt } = machine;
+  const { key, name, kind, tasks, offersNothing, sharedKeyAt } = machine;
+  const quarantines = [{ name: undefined, quarantine: machine.quarantine }, ...tasks];
   return (
     <>
-      {quarantine !== null && (
-        <>
-          <p class="bad">
-            {count(quarantine.failures, 'job')} failed in a row. <b>{quarantine.code}</b> {quarantine.message}
-          </p>
-          <span class="soft">
-            {Date.parse(quarantine.until) > now
-              ? `Gets a test job in ${timeLeft(quarantine.until, now)}.`
-              : 'Gets one job at a time until one succeeds.'}
-          </span>{' '}
-          <Act call={['DELETE', `api/runners/${encodeURIComponent(key)}/quarantine`]} name="Release" about={name} />
-        </>
+      {quarantines.map(
+        ({ name: task, quarantine }) =>
+          quarantine !== null && (
+            <>
+              <p class="bad">
+                {count(quarantine.failures, 'job')}
+                {task === undefined ? '' : ` of ${task}`} failed in a row. <b>{quarantine.code}</b> {quarantine.message}
+              </p>
+              <span class="soft">
+                {Date.parse(quarantine.until) > now
+                  ? `Gets a test job in ${timeLeft(quarantine.until, now)}.`
+                  : 'Gets one job at a time until one succeeds.'}
+              </span>{' '}
+              <Act call={['DELETE', `api/runners/${encodeURIComponent(key)}/quarantine`]} name="Release" about={name} />
+            </>
+          ),
       )}
       {offersNothing && (
         <p class="bad">

@@ -51,11 +51,11 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
 
   // Three events go to a component that is created later: the database is back, a job is claimed, a session is closed.
   const renewAll: Renewals['renewAll'] = (since) => renewals.renewAll(since);
-  const offer: JobsInHand['offer'] = (connection, job, link) => jobsInHand.offer(connection, job, link);
+  const offer: JobsInHand['offer'] = (...offered) => jobsInHand.offer(...offered);
   const completeIsDue: JobsInHand['completeIsDue'] = (at) => jobsInHand.completeIsDue(at);
 
   const availability = new Availability(database, clock, log, limits, renewAll);
-  const assigner = new Assigner({ ...context, runners, availability, jobsInHand: { offer } });
+  const assigner = new Assigner({ ...context, runners, availability, health, jobsInHand: { offer } });
   const ops = new Ops({ ...context, runners, availability, failedOps, health, jobsInHand: { completeIsDue } });
   const jobsInHand = new JobsInHand({ ...context, runners, availability, assigner, ops, watch, tokens, tally, health });
   const renewals = new Renewals({ ...context, runners, availability, jobsInHand });

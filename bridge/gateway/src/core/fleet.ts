@@ -35,6 +35,12 @@ export interface Doing {
   readonly percent: number | null;
 }
 
+export interface OfferedTask {
+  readonly name: string;
+  /** It holds only for this task. */
+  readonly quarantine: Quarantine<string> | null;
+}
+
 export interface Machine {
   /** `device:<id>` or `pool:<name>`. */
   readonly key: string;
@@ -55,6 +61,8 @@ export interface Machine {
   readonly isOutdated: boolean;
   /** Also during the trial that follows it. */
   readonly quarantine: Quarantine<string> | null;
+  /** The tasks that it offers, or offered when it was last connected. */
+  readonly tasks: readonly OfferedTask[];
   /** It is connected, but advertises no job type. */
   readonly offersNothing: boolean;
   /** When it last reported that another host uses its identity, if that was within a day. */

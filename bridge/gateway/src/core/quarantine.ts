@@ -1,6 +1,8 @@
 /**
  * When a runner that keeps failing gets no work. A quarantine is never stored: it follows from the runner's strikes, so
  * all replicas agree on it, also after a restart. A strike is a failure of the host since its last successful job.
+ *
+ * The strikes of an offered task are counted by themselves, and their quarantine holds only for that task.
  */
 import type { GatewayLimits } from './limits.js';
 
@@ -10,6 +12,10 @@ export interface Strike {
   readonly failedAt: number;
   readonly code: string;
   readonly message: string;
+  /** The input may be the cause. Such a strike begins no quarantine, but it is a failed trial. */
+  readonly isExcused?: boolean;
+  /** When its job began. */
+  readonly startedAt?: number | null;
 }
 
 /** The runner gets no job before `until`, then one at a time until one succeeds. The reason is the latest strike's. */
@@ -22,6 +28,9 @@ export interface Quarantine<Time = number> {
   readonly message: string;
 }
 
+/** The code of a task whose executor has died. */
+export const CRASH = 'executor_lost';
+
 type Rules = Pick<GatewayLimits, 'quarantineAfter' | 'quarantineMs' | 'longestQuarantineMs'>;
 
 /** `strikes` are those of one runner, oldest first. */
@@ -30,8 +39,12 @@ export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quaranti
   let quarantine: Quarantine | undefined;
   let nextMs = rules.quarantineMs;
   let until = 0;
-  for (const { workId, failedAt, code, message } of strikes) {
-    works.add(workId);
+  let crashedAt = Number.NEGATIVE_INFINITY;
+  for (const { workId, failedAt, code, message, isExcused, startedAt } of strikes) {
+    // A crash of an executor ends all jobs that it runs, whichever of them has caused it.
+    const isSameCrash = code === CRASH && (startedAt ?? failedAt) < crashedAt;
+    if (code === CRASH && !isSameCrash) crashedAt = failedAt;
+    if (isExcused !== true && !isSameCrash) works.add(workId);
     if (works.size < rules.quarantineAfter) continue;
     // Jobs that were running already fail too. Only a failed trial extends the quarantine.
     if (failedAt >= until) {

@@ -8,6 +8,7 @@
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { isKeptForTasks, type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
+import { taskOpOf } from './task-ops.js';
 
 /** Where a job may run. Only the engine moves a job to another target, and only while it is queued. */
 export type Target = 'CloudPool' | 'OrgRunner';
@@ -49,6 +50,8 @@ export interface Taker {
   readonly freeSlots: number;
   /** Whether this runner has just rejected the job. */
   readonly hasRejected: (jobId: string) => boolean;
+  /** How many more jobs of this task it may get. Default: as many as it has slots. */
+  readonly roomFor?: (taskOp: string) => number;
 }
 
 interface Demand {
@@ -103,8 +106,8 @@ export function queueOrder(a: Pick<WaitingJob, 'priority' | 'seq'>, b: Pick<Wait
 }
 
 /**
- * Gives waiting jobs to runners, the one with the most free slots first. `room` has the pool slots that each
- * organisation still may use.
+ * Gives waiting jobs to runners, the one with the most free slots first. A task has its own limits on each host, so its
+ * job goes to the runner with the fewest jobs. `room` has the pool slots that each organisation still may use.
  */
 export function shareOut<T extends Taker>(
   waiting: readonly WaitingJob[],
@@ -115,16 +118,27 @@ export function shareOut<T extends Taker>(
   const free = new Map(takers.map((taker) => [taker, taker.freeSlots]));
   const left = new Map(room);
   const shares: { job: WaitingJob; taker: T }[] = [];
+  const hasRoom = (taker: T, op: string): boolean => {
+    const room = taker.roomFor?.(op) ?? Number.POSITIVE_INFINITY;
+    if (room >= taker.freeSlots) return true;
+    const isGiven = (share: (typeof shares)[number]): boolean =>
+      share.taker === taker && taskOpOf(lanes.get(share.job.lane) ?? {}) === op;
+    return shares.filter(isGiven).length < room;
+  };
   for (const job of [...waiting].sort(queueOrder)) {
     const lane = lanes.get(job.lane);
     if (lane === undefined) continue;
     const roomOfOrg = lane.target === 'CloudPool' ? (left.get(lane.orgId) ?? 0) : Number.POSITIVE_INFINITY;
     if (roomOfOrg <= 0) continue;
+    const op = taskOpOf(lane);
     let best: T | undefined;
+    let bestRank = Number.NEGATIVE_INFINITY;
     for (const [taker, slots] of free) {
-      if (slots <= (best === undefined ? 0 : (free.get(best) ?? 0))) continue;
+      const rank = op === undefined ? slots : slots - taker.capabilities.slots;
+      if (slots <= 0 || rank <= bestRank) continue;
       if (taker.capabilities.maxOutputBytes < job.maxOutputBytes || taker.hasRejected(job.id)) continue;
-      if (fitsLane(lane, taker)) best = taker;
+      if (!fitsLane(lane, taker) || (op !== undefined && !hasRoom(taker, op))) continue;
+      [best, bestRank] = [taker, rank];
     }
     if (best === undefined) continue;
     free.set(best, (free.get(best) ?? 0) - 1);

@@ -10,6 +10,7 @@ import {
   requiresOf,
   servesJobType,
 } from './routing.js';
+import { taskOpOf } from './task-ops.js';
 
 /** A runner that is connected to any replica. */
 export interface Candidate {
@@ -18,6 +19,10 @@ export interface Candidate {
   /** Why it gets no work now, for example `paused`. */
   readonly obstacle: string | undefined;
   readonly freeSlots: number;
+  /** Why it gets no job of a task, by the task's op. */
+  readonly taskObstacles?: ReadonlyMap<string, string>;
+  /** The tasks that could not start on it now. Undefined if it does not report them. */
+  readonly blockedOps?: readonly string[] | undefined;
   /** The start of the newest job that it holds. */
   readonly startedAt: string | null;
 }
@@ -30,6 +35,8 @@ export interface Waiting {
   /** Runners that could take the job. */
   readonly runners: number;
   readonly freeSlots: number;
+  /** Only for a task that some runner could take: those with a free slot that report no obstacle to its start. */
+  readonly readyRunners?: number;
   /** The latest start of a job that those runners hold. */
   readonly movedAt: string | null;
 }
@@ -53,12 +60,14 @@ export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: reado
   const allowed = matching.filter(({ identity }) => !isAvoided(lane, identity));
   if (allowed.length === 0) return blocked('avoided', 'every matching runner has already failed this work');
 
-  const ready = allowed.filter(({ obstacle }) => obstacle === undefined);
+  const ready = allowed.filter((one) => obstacleFor(lane, one) === undefined);
   if (ready.length === 0) {
-    const obstacles = [...new Set(allowed.map(({ obstacle }) => obstacle))].slice(0, 4);
+    const obstacles = [...new Set(allowed.map((one) => obstacleFor(lane, one)))].slice(0, 4);
     return blocked('unavailable', `every matching runner is ${obstacles.join(' or ')}`);
   }
-  const freeSlots = ready.reduce((sum, one) => sum + one.freeSlots, 0);
+  const op = taskOpOf(lane);
+  const free = ready.filter((one) => one.freeSlots > 0 && !(op !== undefined && one.blockedOps?.includes(op)));
+  const freeSlots = free.reduce((sum, one) => sum + one.freeSlots, 0);
   const busy = ready.length === 1 ? 'the matching runner is busy' : `${ready.length} matching runners are busy`;
   return {
     reason: 'busy',
@@ -66,12 +75,18 @@ export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: reado
     unmet: null,
     runners: ready.length,
     freeSlots,
+    ...(op !== undefined && { readyRunners: free.filter(({ blockedOps }) => blockedOps !== undefined).length }),
     movedAt:
       ready
         .flatMap(({ startedAt }) => startedAt ?? [])
         .sort()
         .at(-1) ?? null,
   };
+}
+
+/** Why a runner gets no job of this lane now. */
+export function obstacleFor(lane: Lane, { obstacle, taskObstacles }: Candidate): string | undefined {
+  return obstacle ?? taskObstacles?.get(taskOpOf(lane) ?? '');
 }
 
 /** Names no other organisation, because an engine may show the message to its customer. */

@@ -13,10 +13,12 @@ import {
 } from '../core/fleet.js';
 import { type Quarantine, slotLimitOf } from '../core/quarantine.js';
 import { fitsLane, runnerIdOf as idOf } from '../core/routing.js';
-import { type Candidate, whyWaiting } from '../core/waiting.js';
+import { isTaskOp, TASK_OP_PREFIX } from '../core/task-ops.js';
+import { type Candidate, obstacleFor, whyWaiting } from '../core/waiting.js';
 import type { FailedRow, FleetTable, HeldRow, LaneRow, MachineRow, NamedRow } from '../store/fleet.js';
 import type { FailedOp } from './failed-ops.js';
 import { classOf } from './failure-text.js';
+import type { TaskQuarantines } from './health.js';
 import { type JobNow, quarantineView, type RunnerView, time } from './views.js';
 
 /** A gateway that is silent for this long has lost its runners. */
@@ -25,6 +27,7 @@ export const GATEWAY_SILENT_MS = 30_000;
 const NAME_LENGTH = 80;
 const TEXT_LENGTH = 300;
 const MOST_LABELS = 16;
+const MOST_TASKS = 64;
 /** Lanes that are compared with the machines. */
 const MOST_LANES = 500;
 
@@ -34,6 +37,7 @@ export interface Sources {
   readonly live: readonly RunnerView[];
   readonly failedOps: readonly (FailedOp & { readonly fault?: Fault })[];
   readonly quarantines?: ReadonlyMap<string, Quarantine>;
+  readonly taskQuarantines?: TaskQuarantines;
   readonly minAgentVersion: string | undefined;
   readonly now: number;
 }
@@ -87,7 +91,7 @@ function machineOf(
   live: RunnerView | undefined,
   work: readonly Work[],
   here: ReadonlySet<string>,
-  { minAgentVersion, quarantines, now }: Sources,
+  { minAgentVersion, quarantines, taskQuarantines, now }: Sources,
 ): Known {
   const { runnerKey: key, orgId, connectedAt, seenAt, pausedAt } = row;
   const capabilities =
@@ -100,6 +104,8 @@ function machineOf(
   const version = capabilities?.agentVersion;
   const [first] = work;
   const causes = causesOf(time(pausedAt), live?.drain ?? null);
+  const ofTasks = taskQuarantines?.get(key);
+  const taskOps = (capabilities?.ops ?? []).filter(isTaskOp).slice(0, MOST_TASKS);
   const machine: Machine = {
     key,
     name: short(row.name ?? idOf(key), NAME_LENGTH),
@@ -113,6 +119,10 @@ function machineOf(
     version: version === undefined ? null : short(version, NAME_LENGTH),
     isOutdated: version !== undefined && minAgentVersion !== undefined && compareVersions(version, minAgentVersion) < 0,
     quarantine: quarantineView(quarantine),
+    tasks: taskOps.map((op) => ({
+      name: short(op.slice(TASK_OP_PREFIX.length), NAME_LENGTH),
+      quarantine: quarantineView(ofTasks?.get(op)),
+    })),
     offersNothing: isHere && capabilities?.jobTypes.length === 0,
     sharedKeyAt: time(row.sharedKeyAt ?? null),
     ffmpegVersion: capabilities === undefined ? null : short(capabilities.ffmpegVersion, NAME_LENGTH),
@@ -126,7 +136,9 @@ function machineOf(
     identity: { key, runnerId: idOf(key), kind, orgId },
     capabilities,
     obstacle: obstacleOf(machine),
+    ...(ofTasks && { taskObstacles: taskObstaclesOf(ofTasks, now) }),
     freeSlots: live?.freeSlots ?? 0,
+    blockedOps: live?.blockedOps,
     startedAt:
       work
         .flatMap(({ startedAt }) => startedAt ?? [])
@@ -144,6 +156,11 @@ function obstacleOf({ state, causes: [cause], quarantine, isOutdated, slots }: M
   return slots === 0 ? 'without slots' : undefined;
 }
 
+function taskObstaclesOf(quarantines: ReadonlyMap<string, Quarantine>, now: number): Map<string, string> {
+  const holding = [...quarantines].filter(([, quarantine]) => slotLimitOf(quarantine, now) === 0);
+  return new Map(holding.map(([op, { code }]) => [op, `quarantined for this task (${code})`]));
+}
+
 function queueOf(rows: readonly LaneRow[], candidates: readonly Candidate[]): QueueRow[] {
   const ready = candidates.filter(({ obstacle }) => obstacle === undefined);
   const queue = new Map<string, QueueRow>();
@@ -151,7 +168,10 @@ function queueOf(rows: readonly LaneRow[], candidates: readonly Candidate[]): Qu
     const { jobType, target, orgId } = row;
     const id = `${target} ${jobType}`;
     const before = queue.get(id);
-    const isServed = at >= MOST_LANES || row.waiting === 0 || ready.some((one) => fitsLane(row, one));
+    const isServed =
+      at >= MOST_LANES ||
+      row.waiting === 0 ||
+      ready.some((one) => fitsLane(row, one) && obstacleFor(row, one) === undefined);
     const oldestAt = time(row.oldest);
     queue.set(id, {
       jobType,

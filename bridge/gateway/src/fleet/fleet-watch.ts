@@ -74,8 +74,16 @@ export class FleetWatch {
     live.sort((a, b) => Date.parse(a.connectedAt ?? '') - Date.parse(b.connectedAt ?? ''));
     const jobs = failedOps.map(({ jobId }) => jobId);
     const rows = await store.fleet.read(now, jobs);
-    const { quarantines } = health;
-    return snapshotOf({ rows, live, failedOps, quarantines, minAgentVersion: limits.minAgentVersion, now });
+    const { quarantines, taskQuarantines } = health;
+    return snapshotOf({
+      rows,
+      live,
+      failedOps,
+      quarantines,
+      taskQuarantines,
+      minAgentVersion: limits.minAgentVersion,
+      now,
+    });
   }
 
   async #ask(peer: Peer): Promise<RunnerView[]> {

@@ -3,14 +3,19 @@
  * strikes, so that a healthy fleet pays no statement per job.
  */
 import type { Context } from '../context.js';
-import { type Quarantine, quarantineOf, slotLimitOf } from '../core/quarantine.js';
+import { type Quarantine, quarantineOf, type Strike, slotLimitOf } from '../core/quarantine.js';
+import { isTaskOp, taskOpOf } from '../core/task-ops.js';
 import type { Runners } from '../runners/runners.js';
 import { type NewFailure, STRIKE, type StrikeRow } from '../store/failures.js';
 import type { Hold, Moved } from '../store/rows.js';
 
+/** By runner key, and then by the task's op. */
+export type TaskQuarantines = ReadonlyMap<string, ReadonlyMap<string, Quarantine>>;
+
 export class Health {
   #strikes: readonly StrikeRow[] = [];
   #quarantines: ReadonlyMap<string, Quarantine> = new Map();
+  #ofTasks: TaskQuarantines = new Map();
   #checksum = '';
   #reads = 0;
   #appliedRead = 0;
@@ -20,6 +25,10 @@ export class Health {
   /** By runner key. */
   get quarantines(): ReadonlyMap<string, Quarantine> {
     return this.#quarantines;
+  }
+
+  get taskQuarantines(): TaskQuarantines {
+    return this.#ofTasks;
   }
 
   /** A resulting quarantine holds when this resolves, so call it before the job's slot is free. */
@@ -35,16 +44,21 @@ export class Health {
   }
 
   /** Whether the success of this job could change a strike. */
-  isAffectedBy({ runnerKey, executionId }: Moved): boolean {
-    return this.#strikes.some((strike) => strike.runnerKey === runnerKey || strike.executionId === executionId);
+  isAffectedBy({ runnerKey, executionId, lane: id }: Moved): boolean {
+    const lane = this.parts.store.queue.lanes.get(id);
+    const mayClear = ({ op }: StrikeRow): boolean => !isTaskOp(op) || lane === undefined || op === taskOpOf(lane);
+    return this.#strikes.some(
+      (one) => one.executionId === executionId || (one.runnerKey === runnerKey && mayClear(one)),
+    );
   }
 
-  async jobSucceeded({ id, runnerKey }: Moved): Promise<void> {
-    await this.parts.store.failures.succeeded(id, runnerKey ?? '');
+  async jobSucceeded({ id, runnerKey, lane }: Moved): Promise<void> {
+    const { failures, queue } = this.parts.store;
+    await failures.succeeded(id, runnerKey ?? '', taskOpOf((await queue.lane(lane)) ?? {}));
     await this.#reload();
   }
 
-  /** Ends a quarantine. Returns false if the runner is unknown. */
+  /** Ends a runner's quarantines. Returns false if the runner is unknown. */
   async release(runnerKey: string): Promise<boolean> {
     const isKnown = await this.parts.store.failures.pardon(runnerKey);
     await this.#reload();
@@ -65,20 +79,23 @@ export class Health {
     const strikes = await store.failures.strikes();
     // Reads use several connections and can overtake each other.
     if (read < this.#appliedRead) return;
-    const byRunner = new Map<string, StrikeRow[]>();
-    for (const row of strikes) {
-      if (row.strike === STRIKE.counts) byRunner.set(row.runnerKey, [...(byRunner.get(row.runnerKey) ?? []), row]);
-    }
     const quarantines = new Map<string, Quarantine>();
-    for (const [runner, own] of byRunner) {
+    const ofTasks = new Map<string, Map<string, Quarantine>>();
+    for (const { runner, op, own } of grouped(strikes)) {
       const quarantine = quarantineOf(own, limits);
       if (quarantine === undefined) continue;
-      quarantines.set(runner, quarantine);
-      if (!this.#quarantines.has(runner)) log('warn', 'runner.quarantined', { runner, code: quarantine.code });
+      const isKnown = op === undefined ? this.#quarantines.has(runner) : this.#ofTasks.get(runner)?.has(op);
+      if (isKnown !== true) log('warn', 'runner.quarantined', { runner, code: quarantine.code, ...(op && { op }) });
+      if (op === undefined) quarantines.set(runner, quarantine);
+      else ofTasks.set(runner, (ofTasks.get(runner) ?? new Map()).set(op, quarantine));
     }
     for (const runner of this.#quarantines.keys()) {
       if (!quarantines.has(runner)) log('info', 'runner.released', { runner });
     }
+    for (const [runner, before] of this.#ofTasks) {
+      for (const op of before.keys()) if (!ofTasks.get(runner)?.has(op)) log('info', 'runner.released', { runner, op });
+    }
+    this.#ofTasks = ofTasks;
     this.#appliedRead = read;
     this.#checksum = checksum;
     this.#strikes = strikes;
@@ -90,4 +107,25 @@ export class Health {
     const { runners, clock } = this.parts;
     runners.limitSlots(new Map([...this.#quarantines].map(([key, one]) => [key, slotLimitOf(one, clock.now())])));
   }
+}
+
+interface Group {
+  readonly runner: string;
+  /** Undefined for the strikes of the whole host. */
+  readonly op: string | undefined;
+  readonly own: Strike[];
+}
+
+function grouped(strikes: readonly StrikeRow[]): Iterable<Group> {
+  const groups = new Map<string, Group>();
+  for (const row of strikes) {
+    const op = isTaskOp(row.op) ? row.op : undefined;
+    const isExcused = row.strike === STRIKE.excused;
+    if (isExcused && op === undefined) continue;
+    const key = JSON.stringify([row.runnerKey, op]);
+    const group = groups.get(key) ?? { runner: row.runnerKey, op, own: [] };
+    groups.set(key, group);
+    group.own.push(op === undefined ? { ...row, startedAt: null } : { ...row, isExcused });
+  }
+  return groups.values();
 }

@@ -91,6 +91,8 @@ export interface RunnerView {
   readonly drain?: Drain;
   readonly paused: boolean;
   readonly quarantined: boolean;
+  /** The tasks that could not start now. Absent if the runner does not report them. */
+  readonly blockedOps?: readonly string[];
   readonly connectedAt: string | null;
   readonly capabilities: Capabilities;
   readonly jobs: readonly JobNow[];
@@ -128,7 +130,7 @@ export function runnersView(
   caps: readonly string[],
 ): (RunnerView & RunnerPresence)[] {
   return runners.all.flatMap((connection) => {
-    const { welcomed, freeSlots, isDraining, drain, isPaused, held } = connection;
+    const { welcomed, freeSlots, isDraining, drain, isPaused, held, blockedOps } = connection;
     if (welcomed === undefined) return [];
     const { identity, capabilities, since } = welcomed;
     if (org !== undefined && identity.kind === 'Desktop' && identity.orgId !== org) return [];
@@ -144,6 +146,7 @@ export function runnersView(
       {
         ...{ runnerId, kind, orgId, slots, freeSlots, draining: isDraining, paused: isPaused },
         ...(drain !== undefined && { drain }),
+        ...(blockedOps !== undefined && { blockedOps }),
         ...{ quarantined, connectedAt: time(since), capabilities, jobs },
         ...{ name: runnerId, running: jobs.length, jobTypes, container, agentVersion },
       },

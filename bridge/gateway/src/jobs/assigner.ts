@@ -6,7 +6,10 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import type { Context } from '../context.js';
+import { slotLimitOf } from '../core/quarantine.js';
 import { fitsLane, type Lane, shareOut, type Taker } from '../core/routing.js';
+import { taskOpOf } from '../core/task-ops.js';
+import type { Health } from '../fleet/health.js';
 import type { Connection, Held } from '../runners/connection.js';
 import type { Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
@@ -29,9 +32,10 @@ interface Free extends Taker {
 interface AssignerParts extends Context {
   readonly runners: Runners;
   readonly availability: Availability;
+  readonly health: Pick<Health, 'taskQuarantines'>;
   readonly jobsInHand: {
     tokenFor?(job: Offered): Promise<Held['token']>;
-    offer(connection: Connection, job: Offered, link: number, token?: Held['token']): void;
+    offer(connection: Connection, job: Offered, link: number, token?: Held['token'], taskOp?: string): void;
   };
 }
 
@@ -131,7 +135,13 @@ export class Assigner {
       for (const { job, taker } of shares) {
         const mine = claimed.get(job.id);
         if (mine === undefined) continue;
-        jobsInHand.offer(taker.connection, mine.job, taker.link, mine.token);
+        jobsInHand.offer(
+          taker.connection,
+          mine.job,
+          taker.link,
+          mine.token,
+          taskOpOf(store.queue.lanes.get(job.lane) ?? {}),
+        );
         // The next job goes to somebody who has waited longer.
         if (this.parts.runners.free.delete(taker.connection)) this.parts.runners.free.add(taker.connection);
       }
@@ -155,7 +165,9 @@ export class Assigner {
       }
       const open = lanes.filter((lane) => (found.get(lane) ?? 0) < MOST_AT_ONCE);
       if (open.length === 0) break;
-      const own = welcomed.isOutdated ? [] : open.filter((lane) => fitsLane(lane, welcomed));
+      const roomFor = (op: string): number => this.#roomFor(connection, op, now);
+      const isOpen = (op: string | undefined): boolean => op === undefined || roomFor(op) > 0;
+      const own = welcomed.isOutdated ? [] : open.filter((lane) => fitsLane(lane, welcomed) && isOpen(taskOpOf(lane)));
       if (own.length === 0) continue;
       for (const lane of own) {
         fitting.add(lane);
@@ -165,8 +177,15 @@ export class Assigner {
       const { rejections } = connection;
       const { identity, capabilities, link } = welcomed;
       const hasRejected = (jobId: string): boolean => rejections.has(jobId);
-      free.set(connection, { connection, identity, capabilities, link, freeSlots, hasRejected });
+      free.set(connection, { connection, identity, capabilities, link, freeSlots, hasRejected, roomFor });
     }
     return { free: [...free.values()], fitting: [...fitting] };
+  }
+
+  #roomFor({ welcomed, blockedOps, held }: Connection, op: string, now: number): number {
+    if (blockedOps?.includes(op)) return 0;
+    const quarantine = this.parts.health.taskQuarantines.get(welcomed?.identity.key ?? '')?.get(op);
+    if (quarantine === undefined) return Number.POSITIVE_INFINITY;
+    return slotLimitOf(quarantine, now) - [...held.values()].filter(({ taskOp }) => taskOp === op).length;
   }
 }

@@ -58,7 +58,13 @@ export class JobsInHand {
   }
 
   /** Sends the assign of a claimed job. If it cannot be sent, the job returns to the queue when its time is over. */
-  offer(connection: Connection, job: Offered, link: number, token: OfferToken = this.#blockingTokenFor(job)): void {
+  offer(
+    connection: Connection,
+    job: Offered,
+    link: number,
+    token: OfferToken = this.#blockingTokenFor(job),
+    taskOp?: string,
+  ): void {
     const { clock, runners, tally, log } = this.parts;
     const { id: jobId, leaseEpoch: epoch, timeoutSec } = job;
     const sessionId = job.sessionId ?? undefined;
@@ -70,6 +76,7 @@ export class JobsInHand {
       sessionId,
       timeoutSec,
       token,
+      taskOp,
       state: 'offered',
       leaseEndsAt: job.leaseExpiresAt ?? clock.now(),
       isCancelled: false,

@@ -8,6 +8,7 @@
 import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
 import type { Context } from '../context.js';
 import { routeOf } from '../core/op-route.js';
+import { isTaskOp } from '../core/task-ops.js';
 import type { FailedOps } from '../fleet/failed-ops.js';
 import { failureOfOp } from '../fleet/failure-text.js';
 import type { Health } from '../fleet/health.js';
@@ -107,7 +108,9 @@ export class Ops {
     if (pending === undefined || !isAwaited) return true;
     const failure = failureOfOp(pending.op, payload);
     if (failure !== undefined) await health.failed(held.hold, failure);
-    if (payload.ok) await health.opSucceeded(held.hold.jobId, pending.op);
+    // The exit code of a task is a failure of the op, although the op has an answer.
+    if (payload.ok && !(failure !== undefined && isTaskOp(pending.op)))
+      await health.opSucceeded(held.hold.jobId, pending.op);
     const runnerKey = runners.ofSession(sessionId)?.connection.welcomed?.identity.key ?? '';
     failedOps.note({ jobId: held.hold.jobId, runnerKey, op: pending.op }, payload, now);
     if (pending.op === 'close' && payload.ok) {

@@ -4,7 +4,7 @@
  */
 
 import type { Context } from '../context.js';
-import type { Cause } from '../core/causes.js';
+import type { Machine } from '../core/fleet.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Health } from '../fleet/health.js';
 import { quarantineView, time } from '../fleet/views.js';
@@ -20,9 +20,16 @@ interface DevicesParts extends Context {
 /** `GET /devices` */
 export async function listDevices(parts: DevicesParts & { readonly fleet: FleetWatch }): Promise<HttpAnswer> {
   const { store, clock, health, fleet } = parts;
-  const causes = new Map((await fleet.now()).machines.map((machine) => [machine.key, machine.causes]));
+  const { machines } = await fleet.now();
+  const byKey = new Map(machines.map((machine) => [machine.key, machine]));
   const devices = await store.devices.list(clock.now());
-  return json(200, { devices: devices.map((one) => deviceView(one, health, causes.get(`device:${one.deviceId}`))) });
+  const workers = machines.filter(
+    ({ kind, state, tasks }) => kind === 'CloudPool' && state !== 'away' && tasks.length > 0,
+  );
+  return json(200, {
+    devices: devices.map((one) => deviceView(one, health, byKey.get(`device:${one.deviceId}`))),
+    workers: workers.map(({ name, tasks }) => ({ name, tasks })),
+  });
 }
 
 /** `DELETE /devices/{id}`. The device stays in the list, and its key opens nothing any more. */
@@ -40,7 +47,8 @@ export async function revoke({ store, clock, jobsInHand }: DevicesParts, id: str
   return isKnown;
 }
 
-function deviceView(device: PairedDevice, { quarantines }: Health, causes: readonly Cause[] = []): object {
+function deviceView(device: PairedDevice, { quarantines }: Health, machine?: Machine): object {
+  const { causes = [], tasks = [] } = (device.revokedAt === null && machine) || {};
   const { deviceId, name, orgId, pairedAt, revokedAt, isConnected, lastSeenAt, sharedKeyAt } = device;
   return {
     deviceId,
@@ -49,7 +57,8 @@ function deviceView(device: PairedDevice, { quarantines }: Health, causes: reado
     pairedAt: time(pairedAt),
     revokedAt: time(revokedAt),
     connected: isConnected && revokedAt === null,
-    causes: revokedAt === null ? causes : [],
+    causes,
+    tasks,
     lastSeenAt: time(lastSeenAt),
     sharedKeyAt: time(sharedKeyAt),
     quarantine: quarantineView(quarantines.get(`device:${deviceId}`)),

@@ -82,6 +82,8 @@ export interface Held {
   isCancelled: boolean;
   /** The latest progress as JSON text. The next renewal takes it along. */
   progress: string | undefined;
+  /** The task that it runs. Unknown for a job that was resumed from an earlier connection. */
+  readonly taskOp?: string | undefined;
   /** The op that ended last, and the progress at that moment. */
   answered?: { readonly opId: string; readonly progress: string | undefined };
 }
@@ -119,6 +121,8 @@ export class Connection implements ChannelListener, Speaker {
   #isPauseAnnounced = false;
   /** 0 in quarantine, 1 on trial. */
   slotLimit: number | undefined;
+  /** The tasks that could not start now. Undefined if the runner does not report them. */
+  blockedOps: readonly string[] | undefined;
   saidBye = false;
   /** Ends when all heartbeats so far have their answer. */
   answers = NOTHING;

@@ -71,9 +71,14 @@ export class Conversation {
         return undefined;
       case 'heartbeat':
         return this.#heartbeat(connection, message.payload);
-      case 'ready':
-        this.#declare(connection, message.payload.freeSlots);
+      case 'ready': {
+        const { freeSlots, blockedOps } = message.payload;
+        const isUnblocked = connection.blockedOps?.some((op) => !blockedOps?.includes(op));
+        connection.blockedOps = blockedOps;
+        this.#declare(connection, freeSlots);
+        if (isUnblocked === true) void this.parts.assigner.assign();
         return undefined;
+      }
       case 'drain':
         connection.isDraining = true;
         connection.drain = drainOf(message.payload, this.parts.clock.now());

@@ -1,6 +1,7 @@
 /** Stored failures, and which of them count against their runner. A job keeps the latest failure of each op and code. */
 import type { Fault } from '@reelhost/reelbolt-protocol/faults';
-import type { Strike } from '../core/quarantine.js';
+import { CRASH, type Strike } from '../core/quarantine.js';
+import { isTaskOp, TASK_OP_PREFIX } from '../core/task-ops.js';
 import type { Database, Statement } from './database.js';
 import { fromRow, GUARD, type Hold } from './rows.js';
 
@@ -27,14 +28,24 @@ export interface StrikeRow extends Strike {
   readonly strike: number;
 }
 
-/** Values of the column `strike`. `excused`: another runner failed the same work alike, which points to the input. */
+/**
+ * Values of the column `strike`. `excused`: the input may be the cause, until the same work succeeds on another runner.
+ * That holds for a task's exit code or crash, and for a failure that the work has had on another runner too.
+ */
 export const STRIKE = { none: 0, counts: 1, excused: 2 } as const;
 
+/** Each task has as many again. */
 const MAX_STRIKES_PER_RUNNER = 32;
 const MAX_LISTED = 50;
 const WORK = "execution_id || '|' || step_id";
 const WORK_OF_JOB = `(SELECT ${WORK} FROM runner_jobs WHERE id = :job)`;
 const CLEAR = `UPDATE job_failures SET strike = ${STRIKE.none} WHERE strike > 0`;
+const OF_THE_HOST = `substr(op, 1, ${TASK_OP_PREFIX.length}) <> '${TASK_OP_PREFIX}'`;
+
+function strikeOf({ op, code, fault }: NewFailure): number {
+  if (isTaskOp(op) && (code === CRASH || code.startsWith('exit_'))) return STRIKE.excused;
+  return fault === 'host' || fault === 'suspect' ? STRIKE.counts : STRIKE.none;
+}
 
 function insertText(where: string, onConflict: string): string {
   return `INSERT INTO job_failures (job_id, execution_id, work_id, runner_key, op, code, fault, message, log, failed_at, strike)
@@ -56,15 +67,16 @@ export class FailureTable {
 
   /** Stores a failure, if this runner still holds the job. Returns whether such a failure is a strike. */
   async add({ jobId, epoch, link }: Hold, failure: NewFailure, now: number): Promise<boolean> {
-    const isStrike = failure.fault === 'host' || failure.fault === 'suspect';
-    const strike = isStrike ? STRIKE.counts : STRIKE.none;
+    const strike = strikeOf(failure);
+    const isStrike = strike !== STRIKE.none;
     const values = { ...failure, job: jobId, epoch, link, instance: this.instance, now, strike };
     const replace = ['runner_key', 'fault', 'message', 'log', 'failed_at', 'strike'];
     const insert = insertText(GUARD, replace.map((column) => `${column} = excluded.${column}`).join(', '));
     const alike = `work_id = ${WORK_OF_JOB} AND code = :code AND fault = 'suspect'`;
     const excuse = `UPDATE job_failures SET strike = ${STRIKE.excused} WHERE strike = ${STRIKE.counts} AND ${alike}
       AND (SELECT count(DISTINCT runner_key) FROM job_failures WHERE ${alike}) > 1`;
-    const ofRunner = 'runner_key = (SELECT runner_key FROM runner_jobs WHERE id = :job)';
+    const ofRunner = `runner_key = (SELECT runner_key FROM runner_jobs WHERE id = :job)
+      AND ${isTaskOp(failure.op) ? 'op = :op' : OF_THE_HOST}`;
     const trim = `${CLEAR} AND ${ofRunner} AND failed_at < (SELECT failed_at FROM job_failures
       WHERE strike > 0 AND ${ofRunner} ORDER BY failed_at DESC LIMIT 1 OFFSET ${MAX_STRIKES_PER_RUNNER - 1})`;
     await this.database.run(...(isStrike ? [insert, excuse, trim] : [insert]).map((text): Statement => [text, values]));
@@ -77,16 +89,16 @@ export class FailureTable {
   }
 
   /**
-   * A success clears the runner's strikes from before the job began. It also shows that the input was good, so others
-   * lose their excuse. A session that was closed normally after a strike proves neither.
+   * A success clears the runner's strikes from before the job began, except those of other tasks. It also shows that the
+   * input was good, so others lose their excuse. A session that was closed normally after a strike proves neither.
    */
-  async succeeded(job: string, runner: string): Promise<void> {
+  async succeeded(job: string, runner: string, taskOp = ''): Promise<void> {
     const isClean = 'NOT EXISTS (SELECT 1 FROM job_failures WHERE job_id = :job AND strike > 0)';
     await this.database.run(
       [
-        `${CLEAR} AND runner_key = :runner AND ${isClean}
+        `${CLEAR} AND runner_key = :runner AND (${OF_THE_HOST} OR op = :taskOp) AND ${isClean}
            AND failed_at <= (SELECT started_at FROM runner_jobs WHERE id = :job)`,
-        { job, runner },
+        { job, runner, taskOp },
       ],
       [
         `UPDATE job_failures SET strike = ${STRIKE.counts}
@@ -112,7 +124,8 @@ export class FailureTable {
   /** All strikes, oldest first. */
   async strikes(): Promise<StrikeRow[]> {
     const [rows = []] = await this.database.run([
-      `SELECT job_id, execution_id, work_id, runner_key, op, code, message, failed_at, strike
+      `SELECT job_id, execution_id, work_id, runner_key, op, code, message, failed_at, strike,
+         (SELECT started_at FROM runner_jobs WHERE id = job_id) AS started_at
        FROM job_failures WHERE strike > 0`,
     ]);
     return rows.map((row) => fromRow<StrikeRow>(row)).sort((a, b) => a.failedAt - b.failedAt);

@@ -28,6 +28,9 @@ const heldJob = z.object({ jobId: idText, leaseEpoch: count });
 export const heldJobs = z.array(heldJob).max(4_096);
 export const heldJobsOut = z.array(heldJob.strict()).max(4_096);
 
+/** An extension for our own gateway: the offered tasks that could not start now. */
+const blockedOps = z.array(name).max(64).optional();
+
 const capabilityFields = {
   protocolVersion: protocolVersionText,
   agentVersion: name,
@@ -142,7 +145,10 @@ export const fromRunner = {
      */
     write: z.strictObject({ freeSlots: count, running: heldJobsOut, ended: heldJobsOut.optional() }),
   },
-  ready: { read: z.object({ freeSlots: count }), write: z.strictObject({ freeSlots: count }) },
+  ready: {
+    read: z.object({ freeSlots: count, blockedOps: blockedOps.catch(undefined) }),
+    write: z.strictObject({ freeSlots: count, blockedOps }),
+  },
   accept: { read: z.object(fence), write: z.strictObject(fence) },
   reject: {
     read: z.object({ ...fence, reason: name, message: absent(prose) }),

@@ -21,6 +21,23 @@ interface Cause {
   readonly note: string | null;
 }
 
+interface OfferedTask {
+  readonly name: string;
+  /** The failure for which the host gets no job of this task before `until`, and then one at a time. */
+  readonly quarantine: {
+    readonly code: string;
+    readonly message: string;
+    readonly failures: number;
+    readonly until: string;
+  } | null;
+}
+
+/** A connected pool worker that offers tasks. */
+interface Worker {
+  readonly name: string;
+  readonly tasks: readonly OfferedTask[];
+}
+
 interface Device extends Readonly<Record<string, unknown>> {
   readonly deviceId: string;
   readonly name: string | null;
@@ -37,6 +54,8 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly sharedKeyAt?: string | null;
   /** The failure for which the host is quarantined. Null if it is not. */
   readonly quarantine?: { readonly code: string; readonly message: string } | null;
+  /** What it offers, or offered when it was last connected. Absent at gateways before 0.7.0. */
+  readonly tasks?: readonly OfferedTask[];
 }
 
 async function readDevices(options: GatewayPlace): Promise<readonly Device[]> {
@@ -45,13 +64,16 @@ async function readDevices(options: GatewayPlace): Promise<readonly Device[]> {
 
 /** Lists them. */
 export async function devices(options: GatewayPlace & { json?: boolean; color: ColorFlag }): Promise<number> {
-  const found = await readDevices(options);
+  const { devices: found, workers = [] } = await askGateway<{
+    devices: readonly Device[];
+    workers?: readonly Worker[];
+  }>(options, 'GET', '/devices');
   const senders = (await readSenders(options)) ?? [];
   if (options.json === true) {
-    printJson({ schema: 'reelhost.devices/1', devices: found, senders });
+    printJson({ schema: 'reelhost.devices/1', devices: found, senders, workers });
     return ExitCode.done;
   }
-  if (found.length + senders.length === 0) {
+  if (found.length + senders.length + workers.length === 0) {
     print('no host has joined yet; invite one: reelhost gateway invite');
     return ExitCode.done;
   }
@@ -63,9 +85,28 @@ export async function devices(options: GatewayPlace & { json?: boolean; color: C
   const [head = '', ...lines] = table(['name', 'organisation', 'joined', 'state', 'device'], rows, MAX_STATE_WIDTH);
   if (found.length > 0)
     print(colors.dim(head), ...lines, ...found.flatMap(detailsOf), ...found.flatMap(warningsOf).map(colors.red));
+  const offering = [
+    ...found.map(({ name, deviceId, tasks = [] }) => ({ name: name ?? deviceId, tasks })),
+    ...workers.map(({ name, tasks }) => ({ name: `${name} (pool)`, tasks })),
+  ].filter(({ tasks }) => tasks.length > 0);
+  if (offering.length > 0) print(...offering.map(offersOf), ...offering.flatMap(taskWarningsOf).map(colors.red));
   const [senderHead = '', ...senderLines] = senderTable(senders);
-  if (senders.length > 0) print(...(found.length > 0 ? [''] : []), colors.dim(senderHead), ...senderLines);
+  if (senders.length > 0)
+    print(...(found.length + workers.length > 0 ? [''] : []), colors.dim(senderHead), ...senderLines);
   return ExitCode.done;
+}
+
+function offersOf({ name, tasks }: Worker): string {
+  return `${name} offers ${tasks.map((task) => task.name).join(', ')}`;
+}
+
+function taskWarningsOf({ name, tasks }: Worker): string[] {
+  return tasks.flatMap(({ name: task, quarantine }) => {
+    if (quarantine === null) return [];
+    const { failures, until, code, message } = quarantine;
+    const state = Date.parse(until) > Date.now() ? `until ${when(until)}` : 'until a trial job succeeds';
+    return `! ${name} is quarantined for ${task} ${state}, after ${failures} failed jobs: ${code}: ${message}`;
+  });
 }
 
 function when(time: string | null): string {

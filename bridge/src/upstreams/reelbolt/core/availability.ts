@@ -128,14 +128,16 @@ function isRelaying(state: BridgeState): boolean {
   return state.relay !== null && !isOwnGateway(state);
 }
 
-/** Tells the gateway when it has a wrong number of free slots. */
+/** Tells the gateway when it has a wrong number of free slots. Our own gateway also learns which tasks are blocked. */
 export function announceSlots(turn: Turn): void {
   const link = openLink(turn.state);
   const free = freeSlots(turn.state);
-  if (link === null || link.announced === free) return;
+  const blockedOps = isOwnGateway(turn.state) ? turn.state.blockedOps : undefined;
+  if (link === null || (link.announced === free && link.announcedBlocked === blockedOps?.join())) return;
   // ReelBolt's gateway subtracts from `ready` each job accepted since the last heartbeat, even a closed one.
   if (free > 0 && link.hasAcceptedSinceBeat && !isOwnGateway(turn.state)) return beat(turn);
-  send(turn, { type: 'ready', id: nextId(turn), payload: { freeSlots: free } });
+  send(turn, { type: 'ready', id: nextId(turn), payload: { freeSlots: free, ...(blockedOps && { blockedOps }) } });
+  link.announcedBlocked = blockedOps?.join();
   link.announced = free;
   link.announcedSeq = link.seq;
 }

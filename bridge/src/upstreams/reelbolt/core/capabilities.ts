@@ -35,6 +35,7 @@ const NAME = /^[\w.:-]{1,64}$/;
 const MAX_HARDWARE_ENCODERS = 64;
 /** Of each list as JSON. With the labels they stay within the 32 KiB of capabilities that a gateway stores. */
 const LIST_BYTES = { encoders: 6_000, filters: 10_000, ops: 3_000, hardwareEncoders: 2_000 } as const;
+const MAX_BLOCKED_OPS = 64;
 const MAX_LIST_ENTRIES = 2_048;
 
 /**
@@ -94,6 +95,18 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
     ...listField('filters', commonNames(withFfmpeg, 'filters')),
     ...listField('ops', [...onlyTasks, ...ops.sort()]),
   };
+}
+
+/** The ops that their executors report as unable to start. An executor on standby watches nothing, so it blocks nothing. */
+export function blockedOpsOf(runtimes: readonly RegisteredRuntime[]): string[] | undefined {
+  const reports = runtimes.flatMap(({ tasks, standby }) =>
+    Object.values(tasks).flatMap(({ ops, attributes: { blockedOps } = {} }) =>
+      ops === undefined || !Array.isArray(blockedOps)
+        ? []
+        : [ops.filter((op) => standby === undefined && NAME.test(op) && blockedOps.includes(op))],
+    ),
+  );
+  return reports.length === 0 ? undefined : reports.flat().slice(0, MAX_BLOCKED_OPS);
 }
 
 /** The names that every one of these tasks lists in an attribute. */

@@ -40,6 +40,8 @@ export class OpenLink {
   announced: number | null = null;
   /** Number of the message that declared them. */
   announcedSeq = 0;
+  /** The blocked tasks in the latest `ready`, joined by commas. */
+  announcedBlocked: string | undefined;
   hasAcceptedSinceBeat = false;
   drainSent = false;
   /** Identifies the cause in the latest `drain`, so that our own gateway learns of a new one. */

@@ -276,6 +276,8 @@ export class BridgeState {
   /** Held jobs that nothing serves now. See unserved.ts. */
   readonly unserved = new WeakMap<Assignment, { readonly since: number; readonly hasBroker: boolean }>();
   notOffered: StatusView['notOffered'] = [];
+  /** The offered tasks that could not start now. Undefined on a host that offers none. */
+  blockedOps: string[] | undefined;
   drain: Drain | null = null;
   ended = false;
   readonly jobs = new Map<string, Assignment>();

@@ -9,7 +9,7 @@ import { trackHost } from '../../../core/turn.js';
 import type { UpstreamInput, UpstreamStep } from '../../../core/upstream.js';
 import type { RegisteredRuntime } from '../../../core/work.js';
 import { announceSlots } from './availability.js';
-import { capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js';
+import { blockedOpsOf, capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js';
 import * as connection from './connection.js';
 import * as draining from './draining.js';
 import * as endings from './endings.js';
@@ -135,6 +135,7 @@ function apply(turn: Turn, input: Input): void {
 function runtimesChanged({ state, now }: Turn, runtimes: readonly RegisteredRuntime[]): void {
   const capabilities = capabilitiesOf(runtimes, state.settings.jobTypes);
   state.notOffered = unofferedOf(runtimes, capabilities);
+  state.blockedOps = blockedOpsOf(runtimes);
   state.sleepers = sleepersOf(runtimes, state.sleepers);
   if (!sameCapabilities(state.capabilities, capabilities)) {
     state.capabilities = capabilities;

@@ -1,0 +1,13 @@
+/** Offered tasks, which a gateway knows as the ops `task.NAME`. docs/reference/remote-protocol.md, Offered tasks. */
+import type { Requirements } from '@reelhost/reelbolt-protocol/requirements';
+
+export const TASK_OP_PREFIX = 'task.';
+
+export function isTaskOp(op: string): boolean {
+  return op.startsWith(TASK_OP_PREFIX);
+}
+
+/** The op of the task that the jobs of this lane run, if they run one. */
+export function taskOpOf(lane: { readonly needs?: { readonly requires: Requirements } }): string | undefined {
+  return lane.needs?.requires.ops?.find(isTaskOp);
+}
