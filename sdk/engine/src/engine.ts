@@ -23,6 +23,7 @@ import { LogStore } from './restart/log-store.js';
 import { OpLog } from './restart/op-log.js';
 import type { SessionContext } from './session/context.js';
 import { CANCEL_WITHIN_MS, type Session } from './session/session.js';
+import { TASK_JOB, type TaskJob } from './session/task-job.js';
 import type { WorkOptions } from './work-options.js';
 import { Journal } from './workspace/journal.js';
 import { WorkspaceSession } from './workspace/workspace-session.js';
@@ -82,9 +83,10 @@ export class Engine {
     isResumable: boolean,
   ): Promise<T> {
     const { jobType = 'video.compile' } = options;
-    return this.#inTurn(options, async (ids) => {
+    const task = (options as { readonly [TASK_JOB]?: TaskJob })[TASK_JOB];
+    return this.#inTurn({ ...options, ...(task && { executionId: task.executionId }) }, async (ids) => {
       const spec = { ...ids, ...(jobType === 'video.compile' && { mode: 'Reencode' }) };
-      const context = this.#context(options, { ...ids, jobType, spec });
+      const context = { ...this.#context(options, { ...ids, jobType, spec }), task };
       const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
       const log = isResumable ? this.#storedLog(options, context) : new OpLog();
       return await finished(new MediaSession(context, log, places), work).finally(() => this.#clean(log, places));

@@ -16,10 +16,10 @@ import {
 } from '@reelhost/chunked';
 import type { ChunkSource } from '@reelhost/chunked/internal';
 import { expectSuccess, type LoggedChunk, type PipelineRunner } from '@reelhost/chunked/pipeline';
+import { MAX_AVOIDED } from '../core/next-place.js';
 import { GatewayAway, ProgramFailed } from '../errors.js';
 import type { MediaSession } from '../media/media-session.js';
 import type { SessionEvent } from '../session/context.js';
-import { MAX_AVOIDED } from '../session/placement.js';
 import type { WorkOptions } from '../work-options.js';
 import { type Fleet, type GroupOptions, JobGroup } from './job-group.js';
 import type { LocalTools } from './local-tools.js';

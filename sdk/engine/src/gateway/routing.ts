@@ -15,6 +15,8 @@ export interface Prospect {
   /** How many runners could take the job now. */
   readonly runners: number;
   readonly freeSlots: number;
+  /** Those with a free slot that report which tasks can start. Absent at gateways before 0.7.0. */
+  readonly readyRunners?: number;
 }
 
 export interface Route extends Prospect {

@@ -3,6 +3,7 @@ import type { GatewayApi, Json } from '../gateway/gateway-api.js';
 import type { JobOrder } from '../gateway/job.js';
 import type { Keepalive } from '../gateway/keepalive.js';
 import type { Lookahead } from '../gateway/lookahead.js';
+import type { TaskJob } from './task-job.js';
 
 /** What happens meanwhile. `label` names the op. */
 export type SessionEvent =
@@ -47,6 +48,8 @@ export interface SessionContext {
   readonly order: JobOrder;
   readonly mayMove: boolean;
   readonly purpose: string;
+  /** Set if the work is a job of an offered task. */
+  readonly task?: TaskJob | undefined;
   readonly startWithinMs: number | undefined;
   readonly stalledAfterMs: number;
   readonly keepalive: Keepalive;

@@ -1,5 +1,6 @@
-/** Reads from a failed op what its runner lacks, so that the work can require it of the next one. */
+/** Reads from a failed op what has gone wrong, and what its runner lacks, so that the work can require it of the next one. */
 import { failureReason } from '@reelhost/media';
+import type { PlaceEvent } from '../core/next-place.js';
 import type { Json } from '../gateway/gateway-api.js';
 
 /** Entries for a list in `requires`. */
@@ -42,4 +43,26 @@ export function withNeed(requires: Json, { list, names }: Need): Json | undefine
   const known = Array.isArray(requires[list]) ? (requires[list] as unknown[]) : [];
   const added = names.filter((name) => !known.includes(name));
   return added.length === 0 ? undefined : { ...requires, [list]: [...known, ...added] };
+}
+
+/** Undefined if the op has succeeded. Only a task fails by its exit code: that of another program is the caller's matter. */
+export function setbackOf(
+  op: string,
+  answer: Json,
+  tries: number,
+  isTheTask: boolean,
+): { readonly event: PlaceEvent; readonly code: string; readonly message: string } | undefined {
+  if (answer['ok'] === true) {
+    const { exitCode, stderrTail = 'its program has failed' } = (answer['result'] ?? {}) as Json;
+    if (!isTheTask || typeof exitCode !== 'number' || exitCode === 0) return undefined;
+    return { event: { type: 'taskFailed', exitCode }, code: `exit_${exitCode}`, message: String(stderrTail) };
+  }
+  const error = (answer['error'] ?? {}) as Json;
+  const [code, retryable, notStarted] = [
+    String(error['code']),
+    error['retryable'] === true,
+    error['notStarted'] === true,
+  ];
+  const event = { type: 'opFailed', op, code, retryable, notStarted, tries, isTheTask } as const;
+  return { event, code, message: String(error['message']) };
 }

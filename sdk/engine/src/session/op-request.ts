@@ -13,6 +13,9 @@ export interface OpRequest {
   readonly label: string;
 }
 
+/** Called about once a second while the runner reports that the op waits, from the second such report on. */
+type OnBlocked = (why: string) => Promise<void>;
+
 export const RETRY_MS = 500;
 export const PROGRESS_MS = 1_000;
 
@@ -22,9 +25,10 @@ export async function requestOp(
   { jobId, sessionId }: OpenJob,
   { label, ...body }: OpRequest,
   patience: Patience,
+  onBlocked?: OnBlocked,
 ): Promise<Json> {
   const { api, signal } = context;
-  const progress = watch(context, jobId, body.opId, label);
+  const progress = watch(context, jobId, body.opId, label, onBlocked);
   try {
     for (;;) {
       const answer = await api.call('POST', `/sessions/${sessionId}/ops`, body, patience);
@@ -47,16 +51,21 @@ function watch(
   jobId: string,
   opId: string,
   label: string,
+  onBlocked: OnBlocked | undefined,
 ): NodeJS.Timeout | undefined {
-  if (onEvent === undefined) return undefined;
+  if (onEvent === undefined && onBlocked === undefined) return undefined;
   let last = '';
+  let wasWaiting = false;
   const look = async (): Promise<void> => {
     const { progress } = await readJob(api, jobId, { until: 0, signal });
     const { stage, percent, detail, opId: of } = (progress ?? {}) as Json;
     const now = JSON.stringify(progress);
-    if (typeof stage !== 'string' || now === last || (of !== undefined && of !== opId)) return;
+    if (typeof stage !== 'string' || (of !== undefined && of !== opId)) return;
+    if (stage === 'waiting' && wasWaiting) onBlocked?.(String(detail ?? stage)).catch(() => undefined);
+    wasWaiting = stage === 'waiting';
+    if (now === last) return;
     last = now;
-    onEvent({
+    onEvent?.({
       type: 'progress',
       label,
       stage,

@@ -1,9 +1,16 @@
 /**
- * Where one piece of work runs. It holds one job of the gateway at a time, and orders the next when a runner is lost, sick
- * or unsuited. It leaves a runner only if another could take the work: otherwise the error goes to the caller, whose
- * session stays usable.
+ * Where one piece of work runs. It holds one job of the gateway at a time, and orders the next one as core/next-place.ts
+ * decides. If the work cannot move, the error goes to the caller, whose session stays usable.
  */
-import type { Fault } from '@reelhost/reelbolt-protocol/faults';
+import {
+  type Choice,
+  countOf,
+  type Decision,
+  newRecord,
+  nextPlace,
+  type PlaceEvent,
+  type PlaceRecord,
+} from '../core/next-place.js';
 import { NoRunner, SessionLost } from '../errors.js';
 import { type Patience, sleep } from '../gateway/gateway-api.js';
 import {
@@ -20,23 +27,13 @@ import {
 } from '../gateway/job.js';
 import { ABANDON_AFTER_SEC } from '../gateway/keepalive.js';
 import type { Lookahead } from '../gateway/lookahead.js';
-import { expectsRunners, findRoute, runnersOf } from '../gateway/routing.js';
+import { findRoute, runnersOf } from '../gateway/routing.js';
 import type { OpLog } from '../restart/op-log.js';
+import { avoiding, findChoice } from './choice.js';
 import type { SessionContext } from './context.js';
 import { type Need, withNeed } from './needs.js';
 import { QueueWait } from './queue.js';
 
-/** Runners that one piece of work may lose. */
-const MAX_LOST = 4;
-/** Hand-backs and evictions say nothing about the work, so they have a limit of their own. Further ones count as lost runners. */
-const MAX_HANDED_BACK = 32;
-/** The likelier it is that the input causes a fault, the fewer runners it is tried on. */
-const MAX_MOVES: Readonly<Record<Fault, number>> = { host: 32, suspect: 8, unsuited: 3, input: 0 };
-/** The gateway's limit. */
-export const MAX_AVOIDED = 32;
-/** How long work on a sick runner waits for others that are expected back. */
-const EXPECT_WITHIN_MS = 300_000;
-const EXPECT_EVERY_MS = 2_000;
 /** The gateway keeps a job a little longer than its time limit. */
 const AFTER_THE_END_MS = 60_000;
 /** Longer than a gateway waits for a runner to confirm a cancel. */
@@ -53,18 +50,18 @@ export class Placement {
   #job: { readonly id: string; readonly release: () => void } | undefined;
   /** The purpose of a job that the gateway may have created, although nobody has heard its id. */
   #asked: string | undefined;
-  #jobCount = 0;
+  #hasOrdered = false;
   #endsAt = 0;
   #waitsFor = '';
-  readonly #lostOn: (string | undefined)[] = [];
-  #handedBack = 0;
-  readonly #moves: Fault[] = [];
+  /** It outlasts this placement if the work is a task's job. */
+  readonly #history: { record: PlaceRecord; orders: number };
 
   constructor(context: SessionContext, log: OpLog) {
     const { order, mayMove, startWithinMs, stalledAfterMs } = context;
     this.#context = context;
     this.#log = log;
     this.#order = order;
+    this.#history = context.task ?? { record: newRecord(false), orders: 0 };
     this.#line = JSON.stringify([
       order.jobType,
       order.target,
@@ -88,7 +85,7 @@ export class Placement {
 
   /** Runs an upload. Before the first job it waits for its turn in the batch. */
   async ahead(bytes: number, upload: () => Promise<void>): Promise<void> {
-    if (this.#jobCount === 0 && this.#ticket === undefined) {
+    if (!this.#hasOrdered && this.#ticket === undefined) {
       this.#ticket = this.#context.lookahead.join(this.#line, bytes, this.#context.signal);
       if (!this.#ticket.isNext) this.tellWaiting('the runners are busy with earlier work of this program', true);
     }
@@ -103,11 +100,20 @@ export class Placement {
 
   /** Orders a job and waits until it runs. @throws NoRunner, JobLost, Cancelled, Refused, GatewayAway */
   async begin(): Promise<void> {
-    const { api, mayMove, lookahead, onEvent } = this.#context;
-    const wait = new QueueWait(this.#context, ({ message, reason }) => this.tellWaiting(message, reason === 'busy'));
+    const { api, mayMove, lookahead, onEvent, task } = this.#context;
+    const wait: QueueWait = new QueueWait(
+      this.#context,
+      ({ message, reason }) => this.tellWaiting(message, reason === 'busy'),
+      async ({ reason }, unreachableMs) => {
+        const decision = this.#decide({ type: 'queued', unreachableMs, isWorking: reason === 'busy' });
+        const choice = await findChoice(this.#context, decision, this.#order, wait.patience);
+        return choice && avoiding(this.#order, choice);
+      },
+    );
     try {
+      const isFirst = !this.#hasOrdered;
+      if (isFirst && task !== undefined) await this.#follow(this.#decide({ type: 'attemptBegan' }), wait.patience);
       const { target, unchecked } = await findRoute(api, this.#order, mayMove, wait.patience);
-      const isFirst = this.#jobCount === 0;
       let next: OpenJob | JobOrder = { ...this.#order, target };
       while (!('jobId' in next)) {
         await this.end(wait.patience);
@@ -141,56 +147,66 @@ export class Placement {
   async lose(why: string, cause?: Error): Promise<void> {
     const isEviction = cause instanceof JobAbandoned && this.#order.abandonAfterSec === undefined;
     const isBlameless = cause instanceof JobHandedBack || isEviction;
-    if (isBlameless && this.#handedBack < MAX_HANDED_BACK) this.#handedBack += 1;
-    else await this.#countLoss();
+    const decision = this.#decide({ type: 'runnerLost', isBlameless });
+    const choice = await this.#follow(decision, this.patience);
+    this.#history.record = decision.record;
     await this.end(this.patience);
     this.#context.onEvent?.({ type: 'lost', why });
     this.#log.lost(why, isEviction);
-    if (this.#lostOn.length <= MAX_LOST) return;
-    throw new SessionLost(`${this.#lostOn.length} runners were lost during this work, the last because ${why}`, {
-      cause,
-    });
+    if (choice !== undefined) return;
+    const lost = countOf(decision.record, 'lost');
+    throw new SessionLost(`${lost} runners were lost during this work, the last because ${why}`, { cause });
   }
 
   /** Ends a job of an earlier run that this run cannot use. That is no fault of its runner. */
   async startOver(why: string, patience: Patience = this.patience): Promise<void> {
-    const jobId = this.#job?.id;
-    await this.end(patience);
-    // Only then may the same execution open another session.
-    if (jobId !== undefined) await readJob(this.#context.api, jobId, patience, CANCELLED_WITHIN_SEC);
+    await this.#cancel(patience);
     this.#context.onEvent?.({ type: 'lost', why });
     this.#log.gaveUp(why);
   }
 
-  /** Leaves a runner that failed, if there is another. Before the work would fail, `isLastChance` waits for absent ones. */
-  async moveOff(fault: Fault, failure: Failure, isLastChance: boolean): Promise<boolean> {
-    const { api, signal, startWithinMs = EXPECT_WITHIN_MS } = this.#context;
-    if (this.#moves.filter((each) => each === fault).length >= MAX_MOVES[fault]) return false;
-    const order = this.#elsewhere();
-    const until = isLastChance && fault !== 'unsuited' ? Date.now() + Math.min(startWithinMs, EXPECT_WITHIN_MS) : 0;
-    for (;;) {
-      // Asked first, so that a runner that connects between the two questions is not missed.
-      const isExpected = Date.now() < until && (await expectsRunners(api, order, this.patience));
-      const isServed = await this.#isServed(order);
-      if (isServed) break;
-      if (isServed === undefined || !isExpected) return false;
-      this.tellWaiting(`${failure.code} on this runner, and the others are not connected`, false);
-      await sleep(EXPECT_EVERY_MS, signal);
+  /** An op or a task has failed. Leaves its runner if the decision has another place for the work. */
+  async afterFailure(
+    event: PlaceEvent,
+    failure: Failure,
+    order: JobOrder = this.#order,
+  ): Promise<'moved' | Decision['otherwise']> {
+    const { task, signal, onEvent } = this.#context;
+    const decision = this.#decide(event);
+    const choice = await findChoice(this.#context, decision, order, this.patience, () =>
+      this.tellWaiting(`${failure.code} on this runner, and the others are not connected`, false),
+    );
+    if (choice === undefined) {
+      if (task !== undefined && decision.otherwise === 'end') task.record = decision.record;
+      return decision.otherwise;
     }
-    this.#moves.push(fault);
-    await this.#move(order, failure);
-    return true;
+    await this.end(this.patience, failure);
+    this.#take(decision, choice, order);
+    onEvent?.({ type: 'lost', why: `${failure.op}: ${failure.code}: ${failure.message}` });
+    if (choice.needs === 'nothing' && decision.delayMs !== undefined) await sleep(decision.delayMs, signal);
+    if (decision.runsAlone === true) await task?.takeTurn();
+    return 'moved';
   }
 
   /** Leaves a runner that lacks something, if another has it. */
   async moveFor(need: Need, op: string): Promise<boolean> {
     const requires = withNeed(this.#order.requires, need);
     if (requires === undefined) return false;
-    const order = { ...this.#elsewhere(), requires };
-    if (!(await this.#isServed(order))) return false;
     const message = `this runner lacks ${need.list}: ${need.names.join(', ')}`;
-    await this.#move(order, { class: 'runner', code: 'capability_mismatch', message, op });
-    return true;
+    const failure = { class: 'runner', code: 'capability_mismatch', message, op } as const;
+    return (await this.afterFailure({ type: 'runnerLacks' }, failure, { ...this.#order, requires })) === 'moved';
+  }
+
+  /** The task cannot start on its runner. If another could start it, this returns the function that moves it there. */
+  async findIdle(why: string): Promise<(() => Promise<void>) | undefined> {
+    const decision = this.#decide({ type: 'taskBlocked' });
+    const choice = await findChoice(this.#context, decision, this.#order, { until: 0, signal: this.#context.signal });
+    if (choice === undefined) return undefined;
+    return async () => {
+      await this.#cancel(this.patience);
+      this.#take(decision, choice);
+      this.#context.onEvent?.({ type: 'lost', why: `another host is free, and here the task was ${why}` });
+    };
   }
 
   /** Cancels the job, or ends it as failed. Never throws. */
@@ -238,8 +254,9 @@ export class Placement {
     const { api, purpose, keepalive } = this.#context;
     const { abandonAfterSec = ABANDON_AFTER_SEC } = this.#order;
     for (;;) {
-      this.#jobCount += 1;
-      this.#asked = this.#jobCount === 1 ? purpose : `${purpose}#${this.#jobCount}`;
+      this.#hasOrdered = true;
+      this.#history.orders += 1;
+      this.#asked = this.#history.orders === 1 ? purpose : `${purpose}#${this.#history.orders}`;
       const job = await createJob(api, this.#order, this.#asked, patience);
       this.#asked = undefined;
       if (job === undefined) continue;
@@ -253,30 +270,27 @@ export class Placement {
     }
   }
 
-  async #countLoss(): Promise<void> {
-    const runnerId = this.open?.runnerId;
-    // A runner that loses the same work twice may share its key with another host.
-    if (runnerId !== undefined && this.#lostOn.includes(runnerId) && (await this.#isServed(this.#elsewhere()))) {
-      this.#order = this.#elsewhere();
-    }
-    this.#lostOn.push(runnerId);
+  #decide(event: PlaceEvent): Decision {
+    const at = { runnerId: this.open?.runnerId, avoided: this.#order.avoidRunners ?? [] };
+    return nextPlace(this.#history.record, event, at);
   }
 
-  #elsewhere(): JobOrder {
-    const avoided = [...(this.#order.avoidRunners ?? []), this.open?.runnerId].filter((id) => id !== undefined);
-    return { ...this.#order, avoidRunners: avoided.slice(-MAX_AVOIDED) };
+  async #follow(decision: Decision, patience: Patience): Promise<Choice | undefined> {
+    const choice = await findChoice(this.#context, decision, this.#order, patience);
+    if (choice !== undefined) this.#take(decision, choice);
+    return choice;
   }
 
-  /** Whether a connected runner matches. Undefined if this gateway cannot tell. */
-  async #isServed(order: JobOrder): Promise<boolean | undefined> {
-    const { reason, canSteer } = await findRoute(this.#context.api, order, this.#context.mayMove, this.patience);
-    return canSteer ? reason === 'busy' || reason === 'unavailable' : undefined;
+  #take({ record }: Decision, choice: Choice, order: JobOrder = this.#order): void {
+    this.#history.record = record;
+    this.#order = avoiding(order, choice);
   }
 
-  async #move(order: JobOrder, failure: Failure): Promise<void> {
-    await this.end(this.patience, failure);
-    this.#order = order;
-    this.#context.onEvent?.({ type: 'lost', why: `${failure.op}: ${failure.code}: ${failure.message}` });
+  /** Waits for the job's end, because only then may the same execution open another session. */
+  async #cancel(patience: Patience): Promise<void> {
+    const jobId = this.#job?.id;
+    await this.end(patience);
+    if (jobId !== undefined) await readJob(this.#context.api, jobId, patience, CANCELLED_WITHIN_SEC);
   }
 
   /** Lets the next work of the batch upload. */

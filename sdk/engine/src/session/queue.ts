@@ -11,8 +11,6 @@ const LAST_LOOK_MS = 1_000;
 /** A job that starts sooner is not reported as waiting. */
 const FIRST_ROUTE_MS = 700;
 const ROUTE_EVERY_MS = 10_000;
-/** If only runners that failed the job are left for this long, they get another chance. */
-const AVOIDED_MS = 60_000;
 /** A running job without a session for this long gets none: its execution has another open session. */
 const SESSION_WITHIN_MS = 15_000;
 
@@ -24,6 +22,8 @@ export class QueueWait {
   constructor(
     private readonly context: SessionContext,
     private readonly onWaiting: (route: Route) => void,
+    /** An order that avoids fewer runners, if it is time for one. */
+    private readonly reconsider: (route: Route, unreachableMs: number) => Promise<JobOrder | undefined>,
   ) {
     this.limitMs = context.startWithinMs ?? context.stalledAfterMs;
   }
@@ -39,7 +39,7 @@ export class QueueWait {
   async start(jobId: string, order: JobOrder): Promise<OpenJob | JobOrder> {
     const { api, signal } = this.context;
     let routeAt = Date.now() + FIRST_ROUTE_MS;
-    let avoidUntil = Date.now() + AVOIDED_MS;
+    let reachableAt = Date.now();
     let runningSince: number | undefined;
     let waitSec = 0;
     for (let look = 0; ; look += 1) {
@@ -61,9 +61,10 @@ export class QueueWait {
         }
       } else if (Date.now() >= Math.min(routeAt, this.patience.until)) {
         const route = await this.#review(order);
-        if (route.reason !== 'avoided') avoidUntil = Date.now() + AVOIDED_MS;
+        if (route.reason !== 'avoided') reachableAt = Date.now();
         if (state === 'Queued' && route.target !== order.target) return { ...order, target: route.target };
-        if (state === 'Queued' && Date.now() > avoidUntil) return { ...order, avoidRunners: [] };
+        const looser = state === 'Queued' && (await this.reconsider(route, Date.now() - reachableAt));
+        if (looser) return looser;
         routeAt = Date.now() + ROUTE_EVERY_MS;
       }
       // A gateway that knows only the specification would hold the request until the job has ended.

@@ -19,8 +19,8 @@ import { type Failure, JobLost, type OpenJob, readJob } from '../gateway/job.js'
 import { hashOf } from '../restart/hash.js';
 import { Diverged, type OpLog } from '../restart/op-log.js';
 import type { SessionContext } from './context.js';
-import { needOf } from './needs.js';
-import { PROGRESS_MS, RETRY_MS, requestOp } from './op-request.js';
+import { needOf, setbackOf } from './needs.js';
+import { type OpRequest, PROGRESS_MS, RETRY_MS, requestOp } from './op-request.js';
 import { Placement } from './placement.js';
 
 /** One op. `args` is called for each try, because URLs are made when they are needed. */
@@ -44,10 +44,6 @@ export interface Step {
   readonly isUnlogged?: boolean;
 }
 
-/** Tries of an op whose error may pass. */
-const MAX_TRIES = 4;
-/** A new URL helps against these, even if the runner calls them final. */
-const WITH_A_NEW_URL = new Set(['stage_failed', 'publish_failed']);
 const READ_ONLY_OPS = new Set(['publish', 'stat', 'read', 'list', 'ffprobe', 'readFile', 'listFiles']);
 const END_WITHIN_MS = 30_000;
 /** How long failed work tries to end its job. */
@@ -231,34 +227,49 @@ export abstract class Session {
     const { op, label, timeoutSec = this.#context.order.timeoutSec, isUnlogged = false } = step;
     this.#lastOp = op;
     for (let tries = 1; ; tries += 1) {
-      const { open, patience } = this.placement;
+      const { open } = this.placement;
       if (open === undefined) throw new Cancelled('the work has ended');
       const args = await step.args(open.jobId);
       const digest = hashOf([op, (await step.identity?.(args)) ?? args]);
       const next = isUnlogged ? randomUUID() : await this.log.next(digest);
       if (typeof next !== 'string') return next;
-      const answer = await requestOp(this.#context, open, { opId: next, op, args, timeoutSec, label }, patience);
+      const answer = await this.#request(open, { opId: next, op, args, timeoutSec, label });
       const need = needOf(op, args, answer);
       if (need !== undefined && (await this.placement.moveFor(need, op))) throw new Relocated();
+      if (await this.#mayRetry(step, answer, tries)) continue;
       if (answer['ok'] === true) await step.done?.();
-      else if (await this.#mayRetry(step, (answer['error'] ?? {}) as Json, tries)) continue;
       return { jobId: open.jobId, digest, answer };
     }
   }
 
-  /** Whether the same runner should try again. @throws JobLost, Relocated */
-  async #mayRetry({ op, label }: Step, error: Json, tries: number): Promise<boolean> {
-    const [code, message, retryable] = [String(error['code']), String(error['message']), error['retryable'] === true];
-    if (code === 'op_expired') throw new JobLost(message);
-    const fault = faultOf({ code, retryable, notStarted: error['notStarted'] === true });
-    const isLast = tries >= MAX_TRIES || !(retryable || WITH_A_NEW_URL.has(code));
-    // A move repeats all earlier steps, so a fault that may pass gets its retries first.
-    const isLasting = isLast || fault === 'host' || code === 'disk_full';
-    // `moveFor` has looked for a runner with a missing op already.
-    const mayMove = isLasting && op !== 'close' && code !== 'unsupported_op';
-    if (mayMove && (await this.placement.moveOff(fault, { class: 'runner', code, message, op }, isLast)))
+  /** A task that cannot start on its runner gives up the request as soon as another runner is free. @throws Relocated */
+  async #request(open: OpenJob, request: OpRequest): Promise<Json> {
+    const { patience } = this.placement;
+    if (request.op !== this.#context.task?.op) return await requestOp(this.#context, open, request, patience);
+    const leaving = new AbortController();
+    const signal = AbortSignal.any([leaving.signal, ...(patience.signal ? [patience.signal] : [])]);
+    let move: (() => Promise<void>) | undefined;
+    try {
+      return await requestOp(this.#context, open, request, { ...patience, signal }, async (why) => {
+        move ??= await this.placement.findIdle(why);
+        if (move !== undefined) leaving.abort();
+      });
+    } catch (error) {
+      if (move === undefined || patience.signal?.aborted === true) throw error;
+      await move();
       throw new Relocated();
-    if (isLast) return false;
+    }
+  }
+
+  /** Whether the same runner should try again. @throws JobLost, Relocated */
+  async #mayRetry({ op, label }: Step, answer: Json, tries: number): Promise<boolean> {
+    const setback = setbackOf(op, answer, tries, op === this.#context.task?.op);
+    if (setback === undefined) return false;
+    const { event, code, message } = setback;
+    if (code === 'op_expired') throw new JobLost(message);
+    const next = await this.placement.afterFailure(event, { class: 'runner', code, message, op });
+    if (next === 'moved') throw new Relocated();
+    if (next !== 'retry') return false;
     this.#context.onEvent?.({ type: 'retried', label, reason: code });
     await sleep(RETRY_MS * tries, this.#context.signal);
     return true;

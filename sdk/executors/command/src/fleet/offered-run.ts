@@ -15,6 +15,7 @@ import {
   refusesWrites,
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
+import type { BlockedTasks } from './blocked-tasks.js';
 import { markInputs } from './input-changes.js';
 import { COPY_FOLDER } from './inputs/copy-folder.js';
 import { prepareInputs } from './inputs/offered-inputs.js';
@@ -28,6 +29,7 @@ import { TaskRequest } from './task-op.js';
 export async function runOffered(
   offers: readonly Offer[],
   client: BrokerClient,
+  blocked: BlockedTasks,
   args: JsonObject,
   job: TaskContext,
 ): Promise<JsonObject> {
@@ -70,7 +72,7 @@ export async function runOffered(
     });
     // A program that starts among its inputs also writes there.
     const watched = inputs.cwd === undefined ? written : join(sessionDir, home);
-    const outcome = await awaitStep(client, step, job, watched, inputs.widen(bounds));
+    const outcome = await awaitStep(client, step, job, watched, inputs.widen(bounds), blocked.watch(offer.task));
     const end = endOf(outcome);
     if (end.exitCode !== 0) await requireRoom(sessionDir, bounds);
     const breach = await findBreach(written, bounds, new Map());

@@ -1,15 +1,15 @@
-/** Takes one job of a task with `gateway` to a host that runs it to its end. */
-import { setTimeout as wait } from 'node:timers/promises';
+/** Takes the jobs of a task with `gateway` to hosts that run them. The engine decides where a job goes, from its record. */
+import { once } from 'node:events';
 import { type Engine, type MediaSession, OpFailed, type WorkOptions } from '@reelhost/engine';
-import type { TaskContext } from '@reelhost/sdk';
+import { TASK_JOB, TaskJob } from '@reelhost/engine/internal';
+import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { SentOutput } from './sent-output.js';
 import type { TaskReply } from './task-op.js';
 
 /** A job waits for a host as it would for a local executor: until its own timeout. */
 const WAIT_FOR_HOST_SEC = 10 * 365 * 86_400;
-/** With these the only runner has given the work up, so the job waits for the next one. */
-const WITHDRAWN = ['unsupported_op', 'handed_back'];
-const ASK_AGAIN_MS = 5_000;
+/** Failed jobs whose records are kept for a retry. The oldest is forgotten first. */
+const MAX_REMEMBERED = 10_000;
 
 /** What a job does on whichever host has it. */
 export interface RemoteRun {
@@ -33,29 +33,59 @@ class TaskFailed extends OpFailed {
   }
 }
 
-export async function send(remote: RemoteRun, { signal, priority }: TaskContext): Promise<TaskReply> {
-  const { options, output } = remote;
-  for (;;) {
+export class Sender {
+  /** By the id of the local job. */
+  readonly #failed = new Map<string, TaskJob>();
+  /** Ends when the last of the jobs that must run alone has ended. */
+  #alone: Promise<unknown> = Promise.resolve();
+
+  /** Makes one attempt. */
+  async send(remote: RemoteRun, job: TaskContext): Promise<TaskReply> {
+    const { op, options, output } = remote;
+    const task = this.#failed.get(job.jobId) ?? new TaskJob(op);
+    this.#failed.delete(job.jobId);
+    const ended = new AbortController();
+    task.takeTurn = () => this.#takeTurn(job.signal, ended.signal);
+    let runnerId: string | undefined;
+    const onEvent: WorkOptions['onEvent'] = (event) => {
+      if (event.type === 'opened' || event.type === 'lost')
+        runnerId = event.type === 'opened' ? event.runnerId : undefined;
+      output.tell(event);
+    };
+    const { priority, signal } = job;
+    const own = { priority, stalledAfterSec: WAIT_FOR_HOST_SEC, onEvent, signal, [TASK_JOB]: task };
     try {
-      return await remote.engine().media((session) => runInSession(session, remote), {
-        ...options,
-        priority,
-        stalledAfterSec: WAIT_FOR_HOST_SEC,
-        onEvent: (event) => output.tell(event),
-        signal,
-      });
+      return await remote.engine().media((session) => runInSession(session, remote), { ...options, ...own });
     } catch (error) {
+      if (!(error instanceof OpFailed)) task.stopped(job.reason === 'timeout' ? runnerId : undefined);
+      this.#remember(job.jobId, task);
       if (error instanceof TaskFailed) return error.reply;
-      if (!(error instanceof OpFailed && WITHDRAWN.includes(error.reason))) throw error;
-      output.tell({ type: 'lost', why: error.message });
-      await wait(ASK_AGAIN_MS, undefined, { signal });
+      if (!(error instanceof OpFailed && error.op === op && error.reason === 'executor_lost')) throw error;
+      const message = `its executor was lost in each of several runs, the last on ${output.host}; its input may crash it`;
+      throw new TaskError('interrupted_too_often', message, { final: true, cause: error });
+    } finally {
+      ended.abort();
     }
+  }
+
+  #remember(jobId: string, task: TaskJob): void {
+    this.#failed.set(jobId, task);
+    const [oldest = jobId] = this.#failed.keys();
+    if (this.#failed.size > MAX_REMEMBERED) this.#failed.delete(oldest);
+  }
+
+  /** The turn lasts until the attempt has ended. */
+  async #takeTurn(stopped: AbortSignal, ended: AbortSignal): Promise<void> {
+    const before = this.#alone;
+    this.#alone = once(ended, 'abort').then(() => before);
+    if (!stopped.aborted) await Promise.race([before, once(stopped, 'abort')]);
   }
 }
 
 async function runInSession(session: MediaSession, remote: RemoteRun): Promise<TaskReply> {
   const { op, output } = remote;
   await remote.stage(session);
+  // Each round needs a move of the session, and the job's record limits those.
   for (;;) {
     const reply = await remote.run(session);
     const { sessions } = output;

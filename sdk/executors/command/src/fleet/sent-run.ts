@@ -9,7 +9,7 @@ import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from 
 import { pathOf } from '../job-paths.js';
 import { Delivery } from './delivery.js';
 import type { InputTask } from './inputs/sent-inputs.js';
-import { type RemoteRun, send } from './send.js';
+import type { RemoteRun, Sender } from './send.js';
 import { findFiles, type SentFiles } from './sent-files.js';
 import { SentOutput } from './sent-output.js';
 import { fieldsOf, plainName, TaskReply, type TaskRequest } from './task-op.js';
@@ -26,6 +26,7 @@ export interface SentTask extends InputTask {
   /** Only a host with all of these gets a job. */
   readonly labels: readonly string[];
   readonly maxOutputBytes: number;
+  readonly sender: Sender;
   /** @throws TaskError `token_missing` */
   engine(): Engine;
 }
@@ -70,7 +71,7 @@ async function sendAndDeliver(
   const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job);
   try {
     await delivery?.prepare();
-    const reply = await send(remoteRunOf({ task, files, request, delivery, output }), job);
+    const reply = await task.sender.send(remoteRunOf({ task, files, request, delivery, output }), job);
     output.write(reply);
     job.signal.throwIfAborted();
     if (reply.exitCode !== 0 || reply.error !== undefined) return reply;

@@ -8,6 +8,7 @@ import { list } from '@reelhost/session-ops/ops/file-ops';
 import { describeOptions, type OptionValues, readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import { type Opened, serveSessions } from '@reelhost/session-ops/serve';
 import { eventsTo } from '../task-process.js';
+import { BlockedTasks } from './blocked-tasks.js';
 import { runOffered } from './offered-run.js';
 import { JOB_TYPE } from './task-op.js';
 import { untilStopped } from './until-stopped.js';
@@ -64,19 +65,29 @@ async function serve({ offer: offers, socket: socketPath }: Options, log: Logger
 async function followExecutors(offers: readonly Offer[], executor: Executor, client: BrokerClient): Promise<void> {
   const key = sessionTaskKey(JOB_TYPE);
   let declared = '';
-  for await (const runtimes of client.watchRegistry()) {
-    const states = offerStates(offers, runtimes);
-    if (JSON.stringify(states) === declared || executor.state === 'stopping') continue;
-    declared = JSON.stringify(states);
-    const served = offers.filter((_, at) => states[at]?.problem === null);
+  let served: readonly Offer[] = [];
+  let announced = '';
+  const blocked: BlockedTasks = new BlockedTasks(client, () => announced === blocked.names.join() || declareOps());
+  const declareOps = (): void => {
+    const { names } = blocked;
+    announced = names.join();
+    if (executor.state === 'stopping') return;
     const ops = served.map(({ task }) => TASK_OP_PREFIX + task);
+    const attributes = { knowsPins: true, blockedOps: names.map((task) => TASK_OP_PREFIX + task) };
     if (ops.length === 0) executor.removeTask(key);
     else
       executor.setTask(key, {
         ops,
-        attributes: { knowsPins: true },
-        handler: (order, job) => runOffered(served, client, order, job),
+        attributes,
+        handler: (order, job) => runOffered(served, client, blocked, order, job),
       });
+  };
+  for await (const runtimes of client.watchRegistry()) {
+    const states = offerStates(offers, runtimes);
+    if (JSON.stringify(states) === declared || executor.state === 'stopping') continue;
+    declared = JSON.stringify(states);
+    served = offers.filter((_, at) => states[at]?.problem === null);
+    declareOps();
     executor.setTask(OFFERS_TASK, { attributes: { offers: JSON.parse(declared) }, handler: () => null });
   }
 }

@@ -19,6 +19,7 @@ import {
 } from '@reelhost/session-ops/options';
 import { eventsTo } from '../task-process.js';
 import { PackShelf } from './inputs/pack-shelf.js';
+import { Sender } from './send.js';
 import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
 
@@ -113,6 +114,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     shelf: new PackShelf(() => task.engine().files),
     socket: options.socket,
     maxOutputBytes: options['max-output-bytes'],
+    sender: new Sender(),
     // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
     engine() {
       const token = readToken(options['token-file']);

@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { awakeClock } from '@reelhost/daemon/internal';
 import { type BrokerClient, type JobHandle, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { checkRunning, type SessionBounds, WATCH_MS } from '@reelhost/session-ops/session/disk-usage';
+import type { Block } from './blocked-tasks.js';
 import { fieldsOf } from './task-op.js';
 
 /** Long enough for an executor to restart. */
@@ -17,11 +18,13 @@ export async function awaitStep(
   job: TaskContext,
   folder: string,
   bounds: SessionBounds,
+  block: Block,
 ): Promise<JobOutcome> {
   const ended = new AbortController();
   relayProgress(step, job).catch(() => undefined);
   try {
     const outcome = await Promise.race([step.outcome, watch(AbortSignal.any([ended.signal, job.signal]))]);
+    if (outcome.state !== 'cancelled') await block.update({});
     requireUninterrupted((await client.inspect('job', { id: step.jobId })).data);
     return outcome;
   } catch (error) {
@@ -30,6 +33,7 @@ export async function awaitStep(
     throw error;
   } finally {
     ended.abort();
+    block.end();
   }
 
   async function watch(signal: AbortSignal): Promise<never> {
@@ -42,7 +46,9 @@ export async function awaitStep(
       // The task goes on while the broker is away.
       const view = client.isConnected && (await client.inspect('job', { id: step.jobId }).catch(() => undefined));
       if (view) requireUninterrupted(view.data);
-      const { waiting, suspended_since: suspendedSince } = fieldsOf(view ? view.data : {});
+      const { state, waiting, suspended_since: suspendedSince } = fieldsOf(view ? view.data : {});
+      // A job that leaves must not end its task's block.
+      if (state === 'cancelled') continue;
       const { reason, message } = fieldsOf(waiting);
       const now = awakeClock.now();
       if (reason !== 'executor') servedAt = now;
@@ -54,7 +60,9 @@ export async function awaitStep(
       // The gateway's clock runs on while the task stands still.
       if ((reason ?? suspendedSince) !== undefined && now > startedAt + job.timeoutMs / 2)
         throw new TaskError('handed_back', 'the task is waiting or suspended, and half of its time has passed');
-      if (reason !== undefined) job.progress({ stage: 'waiting', detail: `waiting for ${message}` });
+      // The stage `waiting` lets the sender look for another host.
+      const stage = (await block.update(fieldsOf(waiting))) ? 'waiting' : 'starting';
+      if (reason !== undefined) job.progress({ stage, detail: `waiting for ${message}` });
       else if (hasWaited) job.progress({ stage: 'running' });
       hasWaited = reason !== undefined;
     }
@@ -68,6 +76,11 @@ function requireUninterrupted(view: unknown): void {
 }
 
 async function relayProgress(step: JobHandle, job: TaskContext): Promise<void> {
+  // A task that runs must not look like one that cannot start.
   for await (const { stage, percent, detail } of step.progress())
-    job.progress({ stage, ...(percent !== undefined && { percent }), ...(detail !== undefined && { detail }) });
+    job.progress({
+      stage: stage === 'waiting' ? 'running' : stage,
+      ...(percent !== undefined && { percent }),
+      ...(detail !== undefined && { detail }),
+    });
 }

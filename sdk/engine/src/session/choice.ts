@@ -1,0 +1,39 @@
+/** Asks the gateway which choice of a decision has a runner. */
+import { type Choice, type Decision, isMet } from '../core/next-place.js';
+import { type Patience, sleep } from '../gateway/gateway-api.js';
+import type { JobOrder } from '../gateway/job.js';
+import { expectsRunners, findRoute } from '../gateway/routing.js';
+import type { SessionContext } from './context.js';
+
+/** How long work on a sick runner waits for others that are expected back. */
+const EXPECT_WITHIN_MS = 300_000;
+const EXPECT_EVERY_MS = 2_000;
+
+/** @param onWaiting is called while the work waits for runners that are not connected */
+export async function findChoice(
+  { api, mayMove, signal, startWithinMs = EXPECT_WITHIN_MS }: SessionContext,
+  { choices, awaitsAbsent }: Decision,
+  order: JobOrder,
+  patience: Patience,
+  onWaiting?: () => void,
+): Promise<Choice | undefined> {
+  if (choices.length === 0) return undefined;
+  const until = awaitsAbsent === true ? Date.now() + Math.min(startWithinMs, EXPECT_WITHIN_MS) : 0;
+  for (;;) {
+    // Asked first, so that a runner that connects between the two questions is not missed.
+    let isExpected = Date.now() < until && (await expectsRunners(api, order, patience));
+    for (const choice of choices) {
+      if (choice.needs === 'nothing') return choice;
+      const route = await findRoute(api, avoiding(order, choice), mayMove, patience);
+      if (route.canSteer && isMet(choice, route)) return choice;
+      isExpected &&= route.canSteer;
+    }
+    if (!isExpected) return undefined;
+    onWaiting?.();
+    await sleep(EXPECT_EVERY_MS, signal);
+  }
+}
+
+export function avoiding(order: JobOrder, { avoid }: Choice): JobOrder {
+  return avoid.length === 0 && order.avoidRunners === undefined ? order : { ...order, avoidRunners: avoid };
+}

@@ -1,0 +1,29 @@
+/** What the engine knows of a job of an offered task. Its sender keeps it from one attempt to the next. */
+import { randomUUID } from 'node:crypto';
+import { newRecord, nextPlace, type PlaceRecord } from '../core/next-place.js';
+
+/** The key of a {@link TaskJob} in the options of `Engine.media`. */
+export const TASK_JOB: unique symbol = Symbol.for('reelhost.engine.taskJob');
+
+export class TaskJob {
+  record: PlaceRecord = newRecord(true);
+  /** All attempts share it, so the gateway sees that a failure has succeeded elsewhere. */
+  executionId: string = randomUUID();
+  /** How many jobs it has ordered at the gateway. */
+  orders = 0;
+  /** Resolves when this job may run alone. The sender sets it for each attempt. */
+  takeTurn: () => Promise<void> = async () => undefined;
+
+  constructor(readonly op: string) {}
+
+  /**
+   * The attempt was stopped from outside. Its session may stay open for a while, and an execution has only one.
+   * @param timedOutOn the runner on which its time ran out
+   */
+  stopped(timedOutOn: string | undefined): void {
+    this.executionId = randomUUID();
+    if (timedOutOn === undefined) return;
+    const at = { runnerId: timedOutOn, avoided: [] };
+    this.record = nextPlace(this.record, { type: 'taskFailed', exitCode: 1 }, at).record;
+  }
+}

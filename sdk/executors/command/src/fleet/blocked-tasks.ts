@@ -1,0 +1,98 @@
+/**
+ * Knows which offered tasks could not start now, so that the gateway sends their jobs to other hosts. A task is blocked
+ * while one of its jobs waits. If that job leaves, the task stays blocked until something changes that it has waited for.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import type { BrokerClient } from '@reelhost/sdk';
+import { fieldsOf } from './task-op.js';
+
+const LOOK_EVERY_MS = 1_000;
+/** After this time a task gets another job, even if nothing has changed. */
+const LONGEST_BLOCK_MS = 600_000;
+/** The same for an obstacle that cannot be watched, such as a full queue. */
+const UNWATCHED_BLOCK_MS = 30_000;
+/** With the other reasons, such as a pause or a missing executor, the gateway stops sending jobs anyway. */
+const LASTING = ['slot', 'resource', 'queue'];
+
+/** The field `waiting` of a job, as the broker shows it. */
+export type Waiting = Readonly<Record<string, unknown>>;
+
+/** The wait of one job. */
+export interface Block {
+  /** Returns whether the job is blocked. One that only waits for its executor to start is not. */
+  update(waiting: Waiting): Promise<boolean>;
+  /** The job has ended, or has left. */
+  end(): void;
+}
+
+export class BlockedTasks {
+  /** The task of each block. */
+  readonly #blocks = new Map<object, string>();
+  readonly #lingering = new Set<string>();
+
+  constructor(
+    private readonly client: BrokerClient,
+    private readonly onChange: () => void,
+  ) {}
+
+  get names(): string[] {
+    return [...new Set([...this.#blocks.values(), ...this.#lingering])].sort();
+  }
+
+  watch(task: string): Block {
+    let latest: Waiting | undefined;
+    let isOver = false;
+    const block: Block = {
+      update: async (waiting) => {
+        const isBlocked = waiting['reason'] !== undefined && (await this.#obstacleOf(task, waiting)) !== undefined;
+        if (isOver) return false;
+        latest = isBlocked ? waiting : undefined;
+        if (isBlocked) this.#blocks.set(block, task);
+        else this.#blocks.delete(block);
+        this.onChange();
+        return isBlocked;
+      },
+      end: () => {
+        isOver = true;
+        const isLasting = LASTING.includes(String(latest?.['reason']));
+        if (latest !== undefined && isLasting && !this.#lingering.has(task)) void this.#linger(task, latest);
+        if (this.#blocks.delete(block)) this.onChange();
+      },
+    };
+    return block;
+  }
+
+  async #linger(task: string, waiting: Waiting): Promise<void> {
+    this.#lingering.add(task);
+    const obstacle = await this.#obstacleOf(task, waiting);
+    const looks =
+      obstacle === undefined ? 0 : (obstacle === '' ? UNWATCHED_BLOCK_MS : LONGEST_BLOCK_MS) / LOOK_EVERY_MS;
+    for (let look = 0; look < looks; look += 1) {
+      await wait(LOOK_EVERY_MS, undefined, { ref: false });
+      if ((await this.#obstacleOf(task, waiting)) !== obstacle) break;
+    }
+    this.#lingering.delete(task);
+    this.onChange();
+  }
+
+  /** A text that changes when the obstacle does. It is empty if that cannot be watched, and undefined without an obstacle. */
+  async #obstacleOf(task: string, { reason, resources: names }: Waiting): Promise<string | undefined> {
+    const ask = async (what: 'runtimes' | 'resources'): Promise<unknown> =>
+      this.client.isConnected ? (await this.client.inspect(what).catch(() => undefined))?.data : undefined;
+    const listOf = (value: unknown): Waiting[] => (Array.isArray(value) ? value.map(fieldsOf) : []);
+    const idsOf = (jobs: unknown): unknown[] => listOf(jobs).map((job) => job['job_id']);
+    if (reason === 'slot') {
+      const servers = listOf(await ask('runtimes')).filter(({ tasks }) => Object.hasOwn(fieldsOf(tasks), task));
+      const isFull = (one: Waiting): boolean => Number(one['in_flight']) >= Number(one['max_concurrency']);
+      const isBlocked = servers.length > 0 && servers.every(isFull);
+      return isBlocked ? JSON.stringify(servers.map(({ jobs }) => idsOf(jobs))) : undefined;
+    }
+    if (reason !== 'resource' || !Array.isArray(names)) return '';
+    const held = listOf(fieldsOf(await ask('resources'))['resources']).filter(
+      ({ name, used }) => names.includes(name) && Number(used) > 0,
+    );
+    return held.length === 0
+      ? undefined
+      : JSON.stringify(held.map(({ capacity, holders }) => [capacity, idsOf(holders)]));
+  }
+}
