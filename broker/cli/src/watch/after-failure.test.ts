@@ -24,6 +24,8 @@ it.each([
   ['gateway_away', true, false, ['hold', 'hold', 'hold']],
   ['gateway_away', true, true, ['hold', 'hold', 'failed']],
   ['disk_full', true, false, ['hold', 'hold', 'rest']],
+  ['refused', true, false, ['hold', 'hold', 'rest']],
+  ['refused', true, true, ['failed', 'failed', 'failed']],
   ['executor_lost', true, false, ['failed', 'failed', 'failed']],
   ['gateway_away', false, false, ['failed', 'failed', 'failed']],
 ])('a task that fails with %s (sent: %s, must end: %s)', (type, isSent, mustEnd, steps) => {

@@ -22,6 +22,8 @@ const MAX_ATTEMPTS = 3;
 const NOT_THE_FILM = new Set(['disk_full', 'output_folder', 'ffmpeg_unavailable', 'not_local', 'client_closed']);
 /** The same for a task that is sent to a fleet. */
 const NOT_THE_SENT_FILE = new Set(['disk_full', 'gateway_away', 'store_failed']);
+/** Only a person can correct these, and a watch that must end does not wait for one. */
+const BAD_TOKEN = new Set(['refused', 'token_missing']);
 const MOVED_ON = new Set(['input_changed', 'input_missing']);
 
 /** @param attempt how often it was tried before @param mustEnd the watch ends when all films are done */
@@ -39,7 +41,8 @@ export function afterTaskFailure(
   attempt: number,
   mustEnd: boolean,
 ): NextStep {
-  if (!failure.isSent || !NOT_THE_SENT_FILE.has(failure.type)) return 'failed';
+  const mayPass = NOT_THE_SENT_FILE.has(failure.type) || (BAD_TOKEN.has(failure.type) && !mustEnd);
+  if (!failure.isSent || !mayPass) return 'failed';
   const next = afterFailure({ ...failure, retryable: true }, attempt, mustEnd);
   // No other file would fare better meanwhile.
   return next === 'rest' && failure.type === 'gateway_away' ? 'hold' : next;
