@@ -100,7 +100,7 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
       const desk = await makeDesk();
       const program = desk.write(
         'venv/bin/writer',
-        `#!/bin/sh\nchmod 600 ~/${name}; echo changed >~/${name}; :\n`,
+        `#!/bin/sh\nchmod 600 ~/${name}; echo changed >~/${name}; : >"$2"\n`,
         0o755,
       );
       const args = { file: desk.write('input', 'old'), out: desk.path('done/a') };
