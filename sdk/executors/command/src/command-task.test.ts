@@ -124,7 +124,7 @@ test('a task is idempotent only if it says so', () => {
 
 test("a job's arguments cannot replace the units that it holds", async () => {
   const { task } = readInvocation(['--task', 't', '--', 'echo', '{uses.gpu}'], host.env);
-  const job = { jobId: '1'.repeat(32), task: 't', units: { gpu: ['0'] }, rawArgs: '{"uses.gpu":"1"}' };
+  const job = { jobId: '1'.repeat(32), task: 't', terms: {}, units: { gpu: ['0'] }, rawArgs: '{"uses.gpu":"1"}' };
   expect((await launchOf(task, {}, job)).argv).toEqual(['0']);
 });
 
