@@ -38,7 +38,7 @@ export const Inputs = z
   .array(z.string(INPUTS).regex(ARGUMENT_NAME, INPUTS), INPUTS)
   .max(MAX_INPUT_NAMES, `must have at most ${MAX_INPUT_NAMES} names; one argument can list many paths`)
   .refine((names) => !names.includes('out'), 'must not have out, which names the outputs')
-  .transform((names) => (names.length === 0 ? undefined : [...new Set(names)]));
+  .transform((names) => [...new Set(names)]);
 
 export const InputLimitKeys = z.object({
   max_input_files: z.int().min(1).max(HIGHEST_INPUT_LIMITS.maxFiles).optional(),
@@ -176,7 +176,7 @@ export function* executorProblems(block: ExecutorKeys): Generator<Problem> {
 
 function* limitProblems(block: OfferKeys): Generator<Problem> {
   for (const key of InputLimitKeys.keyof().options)
-    if (block[key] !== undefined && block.inputs === undefined) yield [key, 'needs inputs'];
+    if (block[key] !== undefined && !block.inputs?.length) yield [key, 'needs inputs'];
 }
 
 function* nameProblems(key: string, name: string): Generator<Problem> {

@@ -49,7 +49,7 @@ function readPairs(task: string, words: readonly string[], hasLines: boolean): B
   }
   return (facts) => {
     warnOfUnused(task, [...members.keys()], facts);
-    // A task on a fleet requires nothing, because only its hosts know whether it needs a file.
+    // On a fleet a bare value is the file, also for a task that can do without one.
     const open = (facts.isSent === true ? ['file'] : facts.required).filter((name) => !members.has(name));
     if (bare.length > 1 || (bare.length === 1 && open.length !== 1))
       throw usage(facts.warning ?? askForNames(task, open));

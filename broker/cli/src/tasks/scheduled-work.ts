@@ -51,7 +51,7 @@ export async function readScheduledWork(
     const client = await openHost();
     const facts = await lookUpTask(client, task);
     const args = argsFor(facts);
-    requireArguments(task, facts.required, args);
+    requireArguments(task, facts, args);
     refuseDescriptorsIn(args.text);
     const request = { ...declaration, ...submitter(client), task, args };
     await requireDemands(client, request, facts.demands);

@@ -96,7 +96,7 @@ export async function readSubmission(
     ? found
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
   const inputs: readonly Input[] = batch ?? jobsFor(facts);
-  for (const { args, line } of inputs) requireArguments(task, facts.required, args, line ? `line ${line}: ` : '');
+  for (const { args, line } of inputs) requireArguments(task, facts, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));
   const takesInput = facts.takesOrders && facts.hasStdin !== true && operands[0] !== '-';

@@ -191,9 +191,10 @@ export function adviceFor(task: string, names: readonly string[]): string {
 }
 
 /** `where` begins the message. @throws CommandError usage if the job could only fail */
-export function requireArguments(task: string, required: readonly string[], args: RawJson, where = ''): void {
+export function requireArguments(task: string, { required, isSent }: TaskFacts, args: RawJson, where = ''): void {
   const given = required.length === 0 ? [] : Object.keys(fieldsOf(args.value()));
   const missing = required.filter((name) => !given.includes(name)).map((name) => `"${name}"`);
-  if (missing.length > 0)
-    throw new CommandError(ExitCode.usage, `${where}${task} needs ${missing.join(', ')} in its arguments`);
+  if (missing.length === 0) return;
+  const advice = isSent === true ? '; for jobs without a file, add inputs = [] to its [[task]]' : '';
+  throw new CommandError(ExitCode.usage, `${where}${task} needs ${missing.join(', ')} in its arguments${advice}`);
 }

@@ -114,10 +114,10 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       if (!isFirst) return client;
       try {
         const facts = await lookUpTask(client, task);
-        const { warning, isUnknown, required } = facts;
+        const { warning, isUnknown } = facts;
         if (isUnknown && flags.attached !== true) throw usage(warning ?? '');
         if (warning !== undefined) remark(`warning: ${warning}`);
-        requireArguments(task, required, args, '--args: ');
+        requireArguments(task, facts, args, '--args: ');
         await requireDemands(client, { task, uses: flags.uses }, facts.demands);
         warnOfOtherValues(facts);
         isFirst = false;

@@ -17,12 +17,15 @@ import { fieldsOf, plainName, TaskReply, type TaskRequest } from './task-op.js';
 /** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
 const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
 const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
+const NO_FILE = 'args.file is missing; for jobs without a file, add inputs = [] to the [[task]]';
 
 export interface SentTask extends InputTask {
   readonly name: string;
   readonly gateway: string;
   readonly tokenFile: string;
   readonly defaults: JsonObject;
+  /** Its configuration lacks the key `inputs`. */
+  readonly needsFile: boolean;
   /** Only a host with all of these gets a job. */
   readonly labels: readonly string[];
   readonly maxOutputBytes: number;
@@ -66,6 +69,7 @@ async function sendAndDeliver(
     throw new TaskError('owner_only', "only the host's owner can send its files to a gateway", { final: true });
   const { out: givenOut, ...given } = { ...task.defaults, ...args };
   const out = givenOut === undefined ? undefined : pathOf('out', givenOut, job.cwd);
+  if (task.needsFile && given['file'] === undefined) throw new TaskError('invalid_args', NO_FILE, { final: true });
   const { files, values } = await findFiles(task, given, out, job);
   const request = { ...files.request, out: out && plainName(basename(out)), values };
   const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job);

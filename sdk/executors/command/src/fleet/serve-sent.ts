@@ -55,7 +55,11 @@ const OPTIONS = {
     initial: '{}',
     read: (json: string): JsonObject => JSON.parse(json),
   },
-  inputs: { value: 'NAMES', help: 'arguments whose files and folders travel', read: anyText },
+  inputs: {
+    value: 'JSON',
+    help: 'array of the arguments whose files and folders travel; with it, a job needs no file',
+    read: (json: string): string[] => JSON.parse(json),
+  },
   'max-input-files': {
     value: 'N',
     help: 'all files and folders of a job together',
@@ -109,7 +113,8 @@ function serve(options: Options, log: Logger): Promise<void> {
     tokenFile: options['token-file'],
     defaults,
     labels: options.labels,
-    inputs: options.inputs?.split(',') ?? [],
+    inputs: options.inputs ?? [],
+    needsFile: options.inputs === undefined,
     inputLimits: { maxFiles: options['max-input-files'], maxBytes: options['max-input-bytes'] },
     shelf: new PackShelf(() => task.engine().files),
     socket: options.socket,
@@ -127,7 +132,7 @@ function serve(options: Options, log: Logger): Promise<void> {
   const definition: TaskDefinition = {
     idempotent: true,
     maxTimeoutMs: timeoutSec && timeoutSec * 1_000,
-    attributes: { sentTo: gateway, required: [] },
+    attributes: { sentTo: gateway, required: task.needsFile && !Object.hasOwn(defaults, 'file') ? ['file'] : [] },
     handler: (args, job) => trusting(() => runSent(task, args, job)),
   };
   const executor = createExecutor({
