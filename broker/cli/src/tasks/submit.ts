@@ -4,18 +4,18 @@ import { isCommandTask } from '@reelhost/daemon/internal';
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
-import { jobName, jobOptions, submitter } from '../client/job-options.js';
+import { jobName, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { stepOf } from '../client/step-request.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
+import { defaultJobName } from './default-job-name.js';
 import { type FollowedJob, follow } from './follow.js';
 import { followSubmitted, requireOutput } from './follow-output.js';
 import { requireDemands } from './job-demands.js';
 import { type Input, withOrder } from './order-writer.js';
-import { sentJobName } from './sent-job-name.js';
 import { readSubmission, type SubmissionFlags } from './submission.js';
 import { awaitStep, enqueueStep } from './submit-step.js';
 import { withTaskHostOnDemand } from './task-host.js';
@@ -67,13 +67,14 @@ export function submitTask(
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
       if (options.follow === true) requireOutput(client);
       const interrupt = interruptSignal();
-      const nameOf = (args: Input['args']): string | undefined =>
-        request.name ?? (isSent === true ? jobName(sentJobName(task, args.value())) : undefined);
-      const enqueue = ({ args, own }: Input): Promise<JobHandle> =>
+      const nameOf = (input: Input): string | undefined =>
+        request.name ?? nameIfSupported(client, jobName(defaultJobName(task, input, isSent === true)));
+      const enqueue = (input: Input): Promise<JobHandle> =>
         submit(
-          (id) => client.enqueue({ ...request, args, name: nameOf(args), ...(id !== undefined && { id }) }),
+          (id) =>
+            client.enqueue({ ...request, args: input.args, name: nameOf(input), ...(id !== undefined && { id }) }),
           undefined,
-          own,
+          input.own,
         );
       return { ...(await enqueueAll(enqueue, inputs, interrupt)), interrupt };
     });

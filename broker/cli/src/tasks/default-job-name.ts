@@ -1,8 +1,17 @@
-/** The default name of a job that runs on a fleet, which tells the jobs of a batch apart in lists. */
+/** The default name of a task's job, which tells the jobs of a batch apart in lists. */
+import { basename } from 'node:path';
 import { fieldsOf, textOf } from '../client/json-fields.js';
+import type { Input } from './order-writer.js';
+
+/** Only a job that runs on a fleet, or comes from a line of `--batch`, has one. */
+export function defaultJobName(task: string, { args, lineText }: Input, isSent: boolean): string | undefined {
+  const name = isSent ? sentJobName(task, args.value()) : undefined;
+  if (lineText === undefined || name?.includes(basename(lineText), task.length)) return name;
+  return `${name ?? task} ${lineText}`;
+}
 
 /** For example `render scene.blend frame=17`. Of the other values it has only numbers, because text may be a secret. */
-export function sentJobName(task: string, args: unknown): string {
+function sentJobName(task: string, args: unknown): string {
   const { file, out, ...values } = fieldsOf(args);
   const numbers = Object.entries(values).filter(
     ([, value]) => typeof value === 'number' || (typeof value === 'string' && /^-?[\d.]{1,8}$/.test(value)),
