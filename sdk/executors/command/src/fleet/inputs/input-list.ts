@@ -16,6 +16,9 @@ const MAX_NAME_BYTES = 255;
 /** The years 1970 to 9999. */
 export const MAX_MTIME_MS = 253_402_300_799_000;
 
+/** A file takes seven of JSON's values, and its path in an argument one more. The spare ones are for the arguments' names. */
+const VALUES = { perEntry: 8, spare: 1_000 };
+
 const Count = z.int().min(0);
 const ListedFile = z.strictObject({
   path: z.string(),
@@ -50,11 +53,13 @@ export function packName(index: number): string {
 
 /** Checks everything that a sender says, so that the list can be written below an empty folder. @throws TaskError */
 export function readList(text: string, rules: ListRules): InputList {
+  // Parsed, a value takes many times the memory of its text.
+  const leastEntries = Math.ceil((valuesIn(text) - VALUES.spare) / VALUES.perEntry);
+  requireWithin(leastEntries, 0, rules);
   const list = parseList(text);
   const { args, folders, files } = list;
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-  const excess = excessOf(folders.length + files.length, bytes, rules);
-  if (excess !== undefined) throw refusal(`${excess} on this host`);
+  requireWithin(Math.max(folders.length + files.length, Object.values(args).flat().length), bytes, rules);
   const isFolder = new Map([['', true]]);
   const add = (path: string, asFolder: boolean): void => {
     const problem = pathProblem(path);
@@ -105,9 +110,29 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
 
+function requireWithin(entries: number, bytes: number, limits: InputLimits): void {
+  const excess = excessOf(entries, bytes, limits);
+  if (excess !== undefined) throw refusal(`${excess} on this host`);
+}
+
+/** Counts the characters outside of strings that a value can follow. */
+function valuesIn(json: string): number {
+  let count = 0;
+  let isInString = false;
+  for (let at = 0; at < json.length; at += 1) {
+    const char = json[at];
+    if (char === '"') isInString = !isInString;
+    else if (char === '\\') at += 1;
+    else if (!isInString && (char === ',' || char === '[' || char === '{')) count += 1;
+  }
+  return count;
+}
+
 function parseList(text: string): InputList {
   try {
-    return InputList.parse(JSON.parse(text));
+    const { files, ...names } = InputList.extend({ files: z.array(z.unknown()) }).parse(JSON.parse(text));
+    // One at a time, because zod would collect an error for each field of each bad file.
+    return { ...names, files: files.map((file) => ListedFile.parse(file)) };
   } catch {
     throw refusal('the list of inputs cannot be read; the sender may need the same release of reelhost as this host');
   }
