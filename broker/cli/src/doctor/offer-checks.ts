@@ -17,8 +17,18 @@ export function checkOffers(config: UpConfig | undefined, host: HostStatus): Che
       const [trouble] = offerWarnings(host.offers.filter(({ task }) => task === offer.task));
       return trouble ? warn('offer', trouble.message, trouble.fix) : pass('offer', describeOffer(offer));
     }),
+    ...(config === undefined ? [] : checkCache(config)),
     ...stale.map((offer) =>
       warn('offer', `the running host offers ${describeOffer(offer)}`, 'to apply this file: reelhost reload'),
     ),
   ];
+}
+
+/** An owner who has written `max_gib = 0` knows it. A pool worker's default is easy to miss. */
+function checkCache(config: UpConfig): CheckResult[] {
+  const tasks = offersOf(config).flatMap(({ task, inputs = [] }) => (inputs.length > 0 ? [task] : []));
+  if (tasks.length === 0 || config.bridge?.pool_credential_file === undefined || config.cache?.max_gib !== undefined)
+    return [];
+  const problem = `a pool worker has no source cache, so every job of ${tasks.join(', ')} downloads all its inputs again`;
+  return [warn('offer', problem, 'set max_gib under [cache], such as 20; 0 keeps nothing between jobs')];
 }
