@@ -5,11 +5,12 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, mkdirSync, rmdirSync, type Stats } from 'node:fs';
 import { access, chmod, constants, lstat, readdir, realpath, rename, stat } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { recordOutputs } from './earlier-outputs.js';
 import { aliasOf, extensionOf, MAX_OUTPUTS, type Output } from './task-op.js';
 
 /** The runner sends one file while this host fetches the ones before it. */
@@ -23,9 +24,16 @@ export interface Places {
   readonly to: string;
 }
 
-/** What no output may replace: the path of one input, or a test of a real path and its file. */
-export type InputGuard = string | IsInput;
+/** What no output may replace: the path of one input, or the files and folders that `inputs` names. */
+export type InputGuard = string | InputSet;
 type IsInput = (path: string, stats: Stats) => boolean;
+
+/** Both take a real path. */
+interface InputSet {
+  readonly has: IsInput;
+  /** Whether a path that begins with this one can lie inside an input folder. */
+  overlaps(out: string): boolean;
+}
 
 export class Delivery {
   #folder: string;
@@ -98,10 +106,13 @@ export class Delivery {
    * @throws TaskError `output_blocked`
    */
   async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<void> {
-    const input = typeof this.input === 'string' ? await isSameFileAs(this.input) : this.input;
+    const input = typeof this.input === 'string' ? await isSameFileAs(this.input) : this.input.has;
     const names = await this.#moves(places, '', input);
     const inners = new Set(names.map((name) => name.slice(0, name.lastIndexOf('/'))));
     for (const inner of inners) await this.#requireReachable(places, inner);
+    const out = join(this.#folder, this.#name);
+    if (typeof this.input !== 'string' && names.length > 0 && this.input.overlaps(out))
+      await recordOutputs({ task: this.job.task, out }, places.from, places.to);
     const moved: string[] = [];
     for (const name of names) moved.push(...(await this.#move(places, name, input)));
     // Also the folders above, because the job that has made one may not have flushed it yet.

@@ -82,7 +82,7 @@ export class JobSandbox {
         for (const input of inputs)
           this.#listed.set(dirname(await view.addInput(input, mayFollowLinks)), 'beside file: ');
       // An offered job's inputs were checked before they travelled.
-      const guard = named !== undefined && copy === undefined ? await checkInputs(named, cwd, job.signal) : inputs[0];
+      const guard = named !== undefined && copy === undefined ? await checkInputs(named, cwd, out, job) : inputs[0];
       if (out !== undefined) {
         this.#delivery = new Delivery(out, guard ?? '', job);
         await this.#delivery.prepare();

@@ -4,8 +4,9 @@
  */
 import { lstat, readdir } from 'node:fs/promises';
 import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
-import { TaskError } from '@reelhost/sdk';
+import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { InputGuard } from '../fleet/delivery.js';
+import { EarlierOutputs } from '../fleet/earlier-outputs.js';
 import { guardOf, scanInputs } from '../fleet/inputs/input-scan.js';
 import type { InputPaths } from '../input-paths.js';
 import type { JobView } from './job-view.js';
@@ -64,10 +65,12 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
 export async function checkInputs(
   named: Readonly<Record<string, InputPaths>>,
   cwd: string,
-  signal: AbortSignal,
+  out: string | undefined,
+  { task, signal }: Pick<TaskContext, 'task' | 'signal'>,
 ): Promise<InputGuard> {
+  const earlierOutputs = out === undefined ? undefined : new EarlierOutputs({ task, out });
   const limits = { maxFiles: Number.POSITIVE_INFINITY, maxBytes: Number.POSITIVE_INFINITY };
-  return guardOf(await scanInputs(named, { cwd, limits, signal }));
+  return guardOf(await scanInputs(named, { cwd, limits, signal, earlierOutputs }));
 }
 
 /** The names that the program has made or changed in an overlay. `seen` leads to its view of `folder`. */

@@ -6,10 +6,11 @@ import { isUtf8 } from 'node:buffer';
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, realpath } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import type { InputLimits } from '@reelhost/daemon/internal';
+import { type InputLimits, isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { InputPaths } from '../../input-paths.js';
 import type { InputGuard } from '../delivery.js';
+import { type EarlierOutputs, OUTPUT_RECORD } from '../earlier-outputs.js';
 import { excessOf, type InputList, parentOf, pathProblem } from './input-list.js';
 import { commonFolder, placeOf } from './input-place.js';
 
@@ -45,6 +46,8 @@ export interface ScanOptions {
   readonly cwd: string;
   readonly limits: InputLimits;
   readonly signal: AbortSignal;
+  /** Inside a folder they are no inputs, so a job that runs again gets what its first run got. */
+  readonly earlierOutputs: EarlierOutputs | undefined;
 }
 
 /** @throws TaskError `invalid_args`, `input_too_large`, `input_changed` */
@@ -68,9 +71,12 @@ export async function scanInputs(
 }
 
 /** Knows each file by its real path, and by its device and inode. */
-export function guardOf({ files }: FoundInputs): InputGuard {
+export function guardOf({ files, named }: FoundInputs): InputGuard {
   const known = new Set(files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]));
-  return (path, { dev, ino }) => known.has(path) || known.has(`${dev} ${ino}`);
+  return {
+    has: (path, { dev, ino }) => known.has(path) || known.has(`${dev} ${ino}`),
+    overlaps: (out) => named.some(({ real }) => isWithin(out, real) || real.startsWith(out)),
+  };
 }
 
 export function inputChanged(path: string): TaskError {
@@ -135,14 +141,15 @@ class Scan {
     const listed = await readdir(real, 'buffer').catch((error: unknown) => Promise.reject(readError(real, error)));
     const unnamed = listed.find((name) => !isUtf8(name));
     if (unnamed !== undefined) throw this.#invalid(`${path}/${unnamed}`, 'has a name that is not UTF-8; rename it');
-    const names = listed.map(String).filter((name) => !WAITING_OUTPUTS.test(name));
+    const names = listed.map(String).filter((name) => name !== OUTPUT_RECORD && !WAITING_OUTPUTS.test(name));
     this.#requireRoomFor(names.length);
     const entries = await inBatches(names.sort(), async (name) => {
       const inner = `${real}/${name}`;
       return { path: `${path}/${name}`, real: inner, stats: await statsOf(inner), under };
     });
     const within = [...inside, real];
-    for (const entry of entries) await this.#add(entry, within);
+    const inputs = (await this.options.earlierOutputs?.without(entries)) ?? entries;
+    for (const entry of inputs) await this.#add(entry, within);
   }
 
   async #targetOf(link: FoundFile): Promise<FoundFile> {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Delivery } from '../delivery.js';
 import { copyInputs } from './input-copy.js';
 import { LIST_NAME, packName } from './input-list.js';
 import { PackShelf } from './pack-shelf.js';
@@ -37,7 +38,8 @@ function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) 
   const store = { removed: [] };
   const shelf = new PackShelf(() => store);
   const task = { inputs, inputLimits: { ...DEFAULT_INPUT_LIMITS, ...limits }, shelf };
-  const find = (args, out?, jobId = 'job') => SentInputs.find(task, args, out, { cwd: at('.'), signal, jobId });
+  const jobOf = (jobId: string, task = 't') => ({ cwd: at('.'), signal, jobId, task, log: { info() {} } });
+  const find = (args, out?, jobId = 'job') => SentInputs.find(task, args, out, jobOf(jobId));
   const uploads = new Map<object, Buffer>();
   async function carry(sent: SentInputs) {
     const session = fs.mkdtempSync(join(top, 'session-'));
@@ -61,7 +63,24 @@ function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) 
     return { ...copy, root, tree: treeOf(root), start: relative(root, copy.cwd), stagedBytes };
   }
   const uploadedBytes = () => [...uploads.values()].reduce((sum, { length }) => sum + length, 0);
-  return { at, find, carry, shelf, store, uploadedBytes, send: async (args) => carry(await find(args)) };
+  /** @returns the names of the files that the program has got */
+  async function run(args, out: string, outputs: Record<string, string>, name?: string) {
+    const job = jobOf('job', name);
+    const sent = await SentInputs.find(task, args, at(out), job);
+    const delivery = new Delivery(at(out), sent.guard, job);
+    await delivery.prepare();
+    const { tree } = await carry(sent);
+    const waiting = await delivery.open();
+    for (const [name, content] of Object.entries(outputs)) {
+      fs.mkdirSync(dirname(join(waiting, name)), { recursive: true });
+      fs.writeFileSync(join(waiting, name), content);
+    }
+    await delivery.commit().finally(() => delivery.discard());
+    return Object.keys(tree)
+      .filter((name) => !name.endsWith('/'))
+      .sort();
+  }
+  return { at, find, carry, run, shelf, store, uploadedBytes, send: async (args) => carry(await find(args)) };
 }
 
 function treeOf(root: string): Record<string, string> {
@@ -138,6 +157,47 @@ test("a watch's job follows no link, and does not get earlier outputs", async ()
   await expect(find({ assets: 'p' }, at('p/done/a'), 'watched')).rejects.toThrow('the outputs go into the input');
   await expect(find({ assets: 'p' }, at('done/a'), 'watched')).resolves.toBeDefined();
   await expect(find({ file: 'link', assets: 'p' }, at('p/done/a'))).resolves.toBeDefined();
+});
+
+test.each([
+  ['doc/main', 'main.pdf'],
+  ['doc/build', 'build/pages/1.png'],
+  ['doc', 'doc/main.pdf'],
+])('with out=%s inside an input, a second run gets the same files and replaces %s', async (out, output) => {
+  const { at, run } = laptop({ 'doc/main.tex': 'tex', 'doc/main.bib': 'bib' });
+  for (const content of ['first', 'second']) {
+    const got = await run({ file: 'doc/main.tex', assets: 'doc' }, out, { [output]: content });
+    expect(got).toEqual(['doc/main.bib', 'doc/main.tex']);
+    expect(fs.readFileSync(at(join(dirname(out), output)), 'utf8')).toBe(content);
+  }
+});
+
+test("a batch's frames do not travel with its later jobs", async () => {
+  const { run, uploadedBytes } = laptop({ scene: 's', 'frames/shot-plate': 'p' });
+  for (const frame of [1, 2, 3, 1])
+    expect(await run({ assets: '.' }, 'frames/shot-', { [`shot-${frame}`]: MIB })).toEqual([
+      'work/frames/shot-plate',
+      'work/scene',
+    ]);
+  expect(uploadedBytes()).toBe(2);
+});
+
+test('an earlier output is an input of other work, and once it is named or edited', async () => {
+  const { at, run } = laptop({ 'p/': '' });
+  const again = { 'ab.wav': 'again' };
+  await run({ assets: 'p' }, 'p/ab', { 'ab.wav': 'first' });
+  expect(await run({ assets: 'p' }, 'p/ab', {}, 'another task')).toEqual(['p/ab.wav']);
+  expect(await run({ assets: 'p' }, 'p/a', {})).toEqual(['p/ab.wav']);
+  await expect(run({ assets: ['p', 'p/ab.wav'] }, 'p/ab', again)).rejects.toMatchObject({ code: 'output_blocked' });
+  fs.appendFileSync(at('p/ab.wav'), ', edited');
+  await expect(run({ assets: 'p' }, 'p/ab', again)).rejects.toMatchObject({ code: 'output_blocked' });
+  expect(fs.readFileSync(at('p/ab.wav'), 'utf8')).toBe('first, edited');
+});
+
+test('outputs outside the inputs get no record', async () => {
+  const { at, run } = laptop({ 'p/a': 'a' });
+  await run({ assets: 'p' }, 'done/a', { a: 'a' });
+  expect(fs.readdirSync(at('done'))).toEqual(['a']);
 });
 
 test.each([

@@ -6,6 +6,7 @@ import { inputPathsOf } from '../../input-paths.js';
 import { pathOf } from '../../job-paths.js';
 import { isFromWatch } from '../../sandbox/job-origin.js';
 import type { InputGuard } from '../delivery.js';
+import { EarlierOutputs } from '../earlier-outputs.js';
 import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
 import { type FoundInputs, guardOf, scanInputs } from './input-scan.js';
 import { versionOf } from './pack-content.js';
@@ -43,7 +44,7 @@ export class SentInputs {
     task: InputTask,
     args: Readonly<Record<string, unknown>>,
     out: string | undefined,
-    job: Pick<TaskContext, 'cwd' | 'signal' | 'jobId'>,
+    job: Pick<TaskContext, 'cwd' | 'signal' | 'jobId' | 'task' | 'log'>,
   ): Promise<SentInputs> {
     const { cwd = process.cwd(), signal } = job;
     const given = Object.entries(args).map(([name, value]) => [
@@ -52,7 +53,11 @@ export class SentInputs {
         ? inputPathsOf(name, value, cwd)
         : { paths: [pathOf(name, value, cwd)], isArray: false },
     ]);
-    const found = await scanInputs(Object.fromEntries(given), { cwd, limits: task.inputLimits, signal });
+    const earlierOutputs = out === undefined ? undefined : new EarlierOutputs({ task: job.task, out });
+    const options = { cwd, limits: task.inputLimits, signal, earlierOutputs };
+    const found = await scanInputs(Object.fromEntries(given), options);
+    if (earlierOutputs?.count)
+      job.log.info(`not sent as inputs: ${earlierOutputs.count} of this task's earlier outputs for the same out`);
     const file = task.inputs.includes('file') ? undefined : found.named.find(({ argument }) => argument === 'file');
     if (file !== undefined && found.folders.includes(String(found.args['file'])))
       throw new TaskError('invalid_args', `${file.path} is not a regular file; to send a folder, add "file" to inputs`);

@@ -1,0 +1,88 @@
+/**
+ * Tells a task's earlier outputs from the user's own files, where `out` lies inside an input folder. A hidden file beside
+ * `out` has a line for each delivered file. A file without a line, or one that has changed since, is the user's.
+ */
+import { createHash } from 'node:crypto';
+import type { BigIntStats } from 'node:fs';
+import { constants, lstat, open, readdir, readFile, realpath } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+
+export const OUTPUT_RECORD = '.reelhost-outputs';
+/** Anything may lie under the record's name. */
+const PLAIN_FILE = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+
+/** Only a job with the same task and the same `out` counts as the same work. */
+export interface Work {
+  readonly task: string;
+  readonly out: string;
+}
+
+interface Entry {
+  readonly real: string;
+  readonly stats: BigIntStats;
+}
+
+/**
+ * Call it before the files move, so that no crash leaves one without its line. It never throws, because without a line
+ * a later job only refuses to replace the file.
+ * @param from holds the outputs @param to the folder of `out`
+ */
+export async function recordOutputs(work: Work, from: string, to: string): Promise<void> {
+  try {
+    let lines = '\n';
+    for (const name of await readdir(from, { recursive: true })) {
+      const stats = await lstat(`${from}/${name}`, { bigint: true });
+      if (stats.isFile()) lines += `${lineOf(work, name, stats)}\n`;
+    }
+    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | PLAIN_FILE;
+    const record = await open(`${to}/${OUTPUT_RECORD}`, flags, 0o600);
+    await record
+      .write(lines)
+      .then(() => record.sync())
+      .finally(() => record.close());
+  } catch {
+    // See above.
+  }
+}
+
+export class EarlierOutputs {
+  /** How many files `without` has left out. */
+  count = 0;
+  readonly #folder: Promise<string | undefined>;
+  #lines = new Set<string>();
+  #recordBytes = 0;
+
+  constructor(private readonly work: Work) {
+    this.#folder = realpath(dirname(work.out)).then(
+      (real) => (real === '/' ? real : `${real}/`),
+      () => undefined,
+    );
+  }
+
+  /** It looks at the record after the entries were listed, because other jobs deliver meanwhile. */
+  async without<Each extends Entry>(entries: readonly Each[]): Promise<readonly Each[]> {
+    const folder = await this.#folder;
+    if (folder === undefined) return entries;
+    const out = folder + basename(this.work.out);
+    const mayBeOutput = ({ real, stats }: Entry): boolean => stats.isFile() && real.startsWith(out);
+    if (!entries.some(mayBeOutput)) return entries;
+    await this.#read(folder + OUTPUT_RECORD).catch(() => undefined);
+    const kept = entries.filter(
+      (each) => !(mayBeOutput(each) && this.#lines.has(lineOf(this.work, each.real.slice(folder.length), each.stats))),
+    );
+    this.count += entries.length - kept.length;
+    return kept;
+  }
+
+  async #read(record: string): Promise<void> {
+    const { size } = await lstat(record);
+    if (size === this.#recordBytes) return;
+    this.#lines = new Set((await readFile(record, { encoding: 'latin1', flag: PLAIN_FILE })).split('\n'));
+    this.#recordBytes = size;
+  }
+}
+
+function lineOf({ task, out }: Work, name: string, { size, mtimeNs }: BigIntStats): string {
+  const facts = [task, basename(out), name, size, mtimeNs].join('\0');
+  return createHash('sha256').update(facts).digest('hex').slice(0, 32);
+}
