@@ -33,7 +33,7 @@ export function systemdUnit({ command, reload, env, stopWithinSec }: Service): s
   return `# ${WRITTEN_BY}
 # Changes of your own: systemctl edit (with --user for a unit of yours).
 [Unit]
-Description=reelhost, a runner for video work
+Description=reelhost, a job queue for this machine
 After=network.target nss-lookup.target docker.service podman.service podman.socket
 
 [Service]
