@@ -134,7 +134,7 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   const hint = await sandbox?.hintFor([...launch.argv, tails['stdout'], tails['stderr']].join('\n'));
   // Unlike a warning, this reaches neither the job's output nor its sender.
   if (hint !== undefined) job.log.info(hint);
-  const where = sandbox === undefined ? '' : ' (it ran in a sandbox)';
+  const where = sandbox === undefined ? '' : ` (${sandbox.describe()})`;
   throw new TaskError('command_failed', `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}${where}`, {
     details: { exitCode, ...(signal !== null && { signal }), ...tails },
   });

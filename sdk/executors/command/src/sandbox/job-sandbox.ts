@@ -5,7 +5,7 @@
  * after a success, `deliver` moves its outputs from the stand-in to their place → `close`, in every case.
  */
 import { basename, dirname, relative } from 'node:path';
-import { flushTree, MAX_DEPTH, type runScript } from '@reelhost/daemon/internal';
+import { flushTree, isWithin, MAX_DEPTH, type runScript } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { confined, memoryFolder } from '@reelhost/session-ops/internal';
 import type { ChildRequest } from '@reelhost/session-ops/process/child';
@@ -18,7 +18,7 @@ import { isFromWatch } from './job-origin.js';
 import { isAt, JobView, type StandIn } from './job-view.js';
 import { Layout } from './layout.js';
 import { brokenSandbox, findMechanism, type Mechanism } from './mechanism.js';
-import { checkInputs, namesWritten, showNamedInputs, TRY_OVERLAY } from './named-inputs.js';
+import { checkInputs, namesWritten, type StartFolders, showNamedInputs, TRY_OVERLAY } from './named-inputs.js';
 import { sandboxVariables, taskFilter } from './profile.js';
 import { routeOf } from './route.js';
 import { INFO_WORDS, PRELUDE, SandboxStart } from './sandbox-start.js';
@@ -43,6 +43,7 @@ export class JobSandbox {
   #standIn: StandIn | undefined;
   /** The folders in memory where a program is likely to put a result, with the prefix that names them in a warning. */
   readonly #listed = new Map<string, string>();
+  #startFolders: StartFolders = { overlays: [], readOnly: [] };
   #home: string | undefined;
 
   constructor(
@@ -77,7 +78,14 @@ export class JobSandbox {
     try {
       if (copy !== undefined) await view.addCopy(copy);
       if (named !== undefined)
-        await showNamedInputs(view, { task, paths: inputs, cwd, inMemory, mayFollowLinks, canOverlay });
+        this.#startFolders = await showNamedInputs(view, {
+          task,
+          paths: inputs,
+          cwd,
+          inMemory,
+          mayFollowLinks,
+          canOverlay,
+        });
       else
         for (const input of inputs)
           this.#listed.set(dirname(await view.addInput(input, mayFollowLinks)), 'beside file: ');
@@ -94,9 +102,11 @@ export class JobSandbox {
     const workingDir = await view.addWorkingDir(cwd, inMemory);
     if (workingDir === undefined) return false;
     this.#listed.set(workingDir, './');
-    for (const folder of this.#listed.keys()) {
-      const { kind, isOverlay = false } = view.layout.mountOf(folder) ?? {};
-      if (kind !== 'memory' && !isOverlay) this.#listed.delete(folder);
+    for (const folder of this.#listed.keys())
+      if (view.layout.mountOf(folder)?.kind !== 'memory') this.#listed.delete(folder);
+    for (const folder of this.#startFolders.overlays) {
+      const way = relative(workingDir, folder);
+      this.#listed.set(folder, isWithin(folder, workingDir) ? `./${way && `${way}/`}` : `${way}/`);
     }
     this.#start = new SandboxStart(view.layout.memoryFolders, [...this.#listed.keys()]);
     return true;
@@ -149,6 +159,14 @@ export class JobSandbox {
     const hidden = await hiddenPathsIn(text, this.#view.layout, this.run);
     if (hidden.length === 0) return undefined;
     return `the sandbox hides ${hidden.join(', ')}; if the program itself needs that, add it to sandbox = { read = […] }`;
+  }
+
+  /** What the error of a failed program says about its sandbox. */
+  describe(): string {
+    const [folder] = this.#startFolders.readOnly;
+    if (folder === undefined) return 'it ran in a sandbox';
+    const why = 'bubblewrap cannot put an overlay on it, which takes version 0.11 and a file system that allows it';
+    return `it ran in a sandbox, where ${folder} is read-only because ${why}`;
   }
 
   async close(): Promise<void> {

@@ -29,8 +29,15 @@ export interface NamedInputs {
   canOverlay(folder: string): Promise<boolean>;
 }
 
+/** The real paths of the input folders in which a program on a fleet could write where it starts. */
+export interface StartFolders {
+  readonly overlays: string[];
+  /** bubblewrap cannot put an overlay on these. */
+  readonly readOnly: string[];
+}
+
 /** @throws TaskError `invalid_args` */
-export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promise<void> {
+export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promise<StartFolders> {
   const { task, paths, mayFollowLinks } = inputs;
   if (paths.length > MAX_NAMED_PATHS) {
     const problem = `the job names ${paths.length} paths, but a sandbox shows at most ${MAX_NAMED_PATHS}`;
@@ -44,6 +51,7 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
   const routes: Route[] = [];
   for (const path of paths) routes.push(await view.follow(path, mayFollowLinks));
   const shown: string[] = [];
+  const folders: StartFolders = { overlays: [], readOnly: [] };
   for (const { real, stats } of routes.sort((a, b) => a.real.length - b.real.length)) {
     if (shown.some((outer) => isWithin(real, outer))) continue;
     shown.push(real);
@@ -51,10 +59,13 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
     if (isFolder) requireShowable(real, home, hidden);
     const isAtStart = isFolder && start !== undefined && (isWithin(start.real, real) || isWithin(real, start.real));
     // bubblewrap finds an overlay by its path, which a stranger could swap for a link in a watched folder.
-    if (isAtStart && (await mayFollowLinks()) && (await inputs.canOverlay(real))) view.addOverlay(real);
+    if (isAtStart && (await mayFollowLinks()))
+      folders[(await inputs.canOverlay(real)) ? 'overlays' : 'readOnly'].push(real);
+    if (folders.overlays.includes(real)) view.addOverlay(real);
     else await view.show(real, !isFolder);
   }
   maskAll(view.layout, hidden, inputs.inMemory);
+  return folders;
 }
 
 /**
@@ -73,14 +84,21 @@ export async function checkInputs(
   return guardOf(await scanInputs(named, { cwd, limits, signal, earlierOutputs }));
 }
 
-/** The names that the program has made or changed in an overlay. `seen` leads to its view of `folder`. */
+/**
+ * The paths that the program has made or changed in an overlay. Of a new folder it has only the top.
+ * @param seen leads to the program's view of `folder`
+ */
 export async function namesWritten(seen: string, folder: string): Promise<string[]> {
   const written: string[] = [];
   for (const name of await readdir(seen).catch(() => [])) {
+    // The outputs of this job and of others wait in such folders, which come and go.
+    if (name.startsWith('.reelhost-')) continue;
     const [after, before] = await Promise.all(
       [seen, folder].map((at) => lstat(`${at}/${name}`).catch(() => undefined)),
     );
-    if (after !== undefined && (before === undefined || after.mtimeMs > before.mtimeMs)) written.push(name);
+    if (after?.isDirectory() && before?.isDirectory())
+      for (const inner of await namesWritten(`${seen}/${name}`, `${folder}/${name}`)) written.push(`${name}/${inner}`);
+    else if (after !== undefined && (before === undefined || after.mtimeMs > before.mtimeMs)) written.push(name);
   }
   return written;
 }
