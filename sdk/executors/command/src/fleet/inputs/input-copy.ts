@@ -2,7 +2,7 @@
  * Makes one job's own copy of its inputs on the offering host, from the staged list and packs. It writes nothing before
  * the whole list is checked, and creates only folders and regular files.
  */
-import { closeSync, futimesSync, mkdirSync, openSync, readSync, writeSync } from 'node:fs';
+import { chmodSync, closeSync, fchmodSync, futimesSync, mkdirSync, openSync, readSync, writeSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -16,6 +16,9 @@ const SLICE_MS = 10;
 const BUFFER_BYTES = 512 * 1024;
 /** The most disk space that a file or folder takes beyond its length. */
 const BLOCK_BYTES = 64 * 1024;
+/** Programs such as tar and zip pass modes on, so the copies get the usual ones. The folder above them is private. */
+const FILE_MODE = 0o644;
+const EXECUTABLE_MODE = 0o755;
 
 export interface StagedInputs {
   /** Absolute paths. */
@@ -90,7 +93,8 @@ async function unpack(list: InputList, paths: readonly string[], root: string, s
   };
   for (const folder of list.folders) {
     await pauseIfDue();
-    mkdirSync(join(root, folder), 0o700);
+    mkdirSync(join(root, folder));
+    chmodSync(join(root, folder), EXECUTABLE_MODE);
   }
   const packs: number[] = [];
   const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
@@ -112,8 +116,9 @@ async function copyOne(
   buffer: Buffer,
   pauseIfDue: () => Promise<void>,
 ): Promise<void> {
-  const copy = openSync(to, 'wx', file.executable ? 0o700 : 0o600);
+  const copy = openSync(to, 'wx');
   try {
+    fchmodSync(copy, file.executable ? EXECUTABLE_MODE : FILE_MODE);
     for (let at = 0; at < file.bytes; ) {
       await pauseIfDue();
       const wanted = Math.min(buffer.length, file.bytes - at);

@@ -109,13 +109,17 @@ test.each([
   expect(await laptop({ 'p/a': 'a', b: 'b' }, ['file', 'assets']).send(args)).toMatchObject({ start });
 });
 
-test('the executable bit and the times arrive', async () => {
+test('the executable bit and the times arrive, with ordinary modes in a private folder', async () => {
+  // As in the service.
+  const umask = process.umask(0o077);
+  onTestFinished(() => void process.umask(umask));
   const { at, send } = laptop({ 'p/run': '#!', 'p/old': '' });
   fs.chmodSync(at('p/run'), 0o4755);
   fs.utimesSync(at('p/old'), 5, 1_000_000_000.5);
   const { root } = await send({ assets: 'p' });
   const [run, old] = ['run', 'old'].map((name) => fs.statSync(`${root}/p/${name}`));
-  expect([run.mode & 0o7777, old.mode & 0o7777, old.mtimeMs]).toEqual([0o700, 0o600, 1_000_000_000_500]);
+  expect([run.mode & 0o7777, old.mode & 0o7777, old.mtimeMs]).toEqual([0o755, 0o644, 1_000_000_000_500]);
+  expect([root, `${root}/p`].map((folder) => fs.statSync(folder).mode & 0o7777)).toEqual([0o700, 0o755]);
 });
 
 test('a named link keeps its place, and links between inputs arrive as copies', async () => {
