@@ -11,7 +11,7 @@ import { extensionOf, MAX_OUTPUTS } from './task-op.js';
 const MAX_NAMES_SHOWN = 20;
 
 export interface Written extends TreeEntry {
-  /** Its path from the folder, as UTF-8. */
+  /** Its path from the folder, as UTF-8. If only its type keeps it from being an output, that follows. */
   readonly name: string;
 }
 
@@ -33,7 +33,7 @@ export async function sortOutputs(
     if (out === undefined || !name.startsWith(out)) {
       if (!name.includes('/')) others.push({ ...entry, name });
     } else if (!entry.stats.isFile() && !entry.stats.isDirectory()) {
-      others.push({ ...entry, name });
+      others.push({ ...entry, name: `${name} (${entry.stats.isSymbolicLink() ? 'a link' : 'not a regular file'})` });
     } else {
       if (!isUtf8(bytes))
         throw new TaskError('invalid_output', `the name of the output ${JSON.stringify(name)} is not UTF-8`);

@@ -12,7 +12,7 @@ import type { InputTask } from './inputs/sent-inputs.js';
 import type { RemoteRun, Sender } from './send.js';
 import { findFiles, type SentFiles } from './sent-files.js';
 import { SentOutput } from './sent-output.js';
-import { fieldsOf, plainName, TaskReply, type TaskRequest } from './task-op.js';
+import { aliasOf, extensionOf, fieldsOf, plainName, TaskReply, type TaskRequest } from './task-op.js';
 
 /** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
 const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
@@ -75,7 +75,8 @@ async function sendAndDeliver(
   const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job);
   try {
     await delivery?.prepare();
-    const reply = await task.sender.send(remoteRunOf({ task, files, request, delivery, output }), job);
+    const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output }), job);
+    const reply = out === undefined ? sent : withRealName(sent, basename(out));
     output.write(reply);
     job.signal.throwIfAborted();
     if (reply.exitCode !== 0 || reply.error !== undefined) return reply;
@@ -113,6 +114,21 @@ function readReply(answer: unknown, { maxOutputBytes }: SentTask): TaskReply {
   const bytes = reply.outputs.reduce((sum, { file }) => sum + (file?.bytes ?? 0), reply.stdout?.bytes ?? 0);
   if (bytes <= maxOutputBytes) return reply;
   throw new TaskError('output_too_large', `the outputs have ${bytes} bytes, but max_output_bytes is ${maxOutputBytes}`);
+}
+
+/** The runner knows only the alias of `out`, which would mean nothing to whoever reads an error or a warning here. */
+function withRealName(reply: TaskReply, out: string): TaskReply {
+  const alias = aliasOf(out);
+  if (alias === undefined) return reply;
+  const stem = out.slice(0, out.length - extensionOf(out).length);
+  const rename = (text: string): string => text.replaceAll(alias, () => stem);
+  const { error, ignored, warnings } = reply;
+  return {
+    ...reply,
+    ...(error && { error: { ...error, message: rename(error.message) } }),
+    ignored: ignored.map(rename),
+    warnings: warnings.map(rename),
+  };
 }
 
 function isJson(text: string): boolean {

@@ -62,7 +62,7 @@ echo >done/stray; echo >scratch; echo >"$1.bak"`;
     expect(readFileSync(desk.path('work/done/a/1'), 'utf8')).toBe('text');
     expect(statSync(desk.path('work/done/a.sh')).mode & 0o7777).toBe(0o755);
     expect(result.warnings).toEqual([
-      expect.stringMatching(/^not kept: a\.link, stray, beside file: page\.bak, \.\/scratch; /),
+      expect.stringMatching(/^not kept: a\.link \(a link\), stray, beside file: page\.bak, \.\/scratch; /),
     ]);
   });
 
