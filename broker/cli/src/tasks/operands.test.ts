@@ -21,7 +21,7 @@ it.each([
 });
 
 it.each([
-  [['a=1', 'a:=2'], [], 'given twice'],
+  [['a=1', 'a:=2'], [], 'for one job per value use --batch with a={}'],
   [['a:=yes'], [], 'needs JSON'],
   [['a:=1,"b":2'], [], 'needs JSON'],
   [['{"a":', '1}'], [], 'one JSON object'],

@@ -44,7 +44,10 @@ function readPairs(task: string, words: readonly string[], hasLines: boolean): B
   for (const word of words) {
     const [head, key, operator] = PAIR.exec(word) ?? [];
     if (head === undefined || key === undefined) bare.push(word);
-    else if (members.has(key)) throw usage(`${key} is given twice; for a list write ${key}:='["a","b"]'`);
+    else if (members.has(key))
+      throw usage(
+        `${key} is given twice; for a list write ${key}:='["a","b"]', and for one job per value use --batch with ${key}={}`,
+      );
     else members.set(key, memberOf(key, operator === ':=', word.slice(head.length), hasLines));
   }
   return (facts) => {
