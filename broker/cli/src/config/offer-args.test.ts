@@ -44,7 +44,6 @@ test.each([
   ['[]', 'v: must be a list of the allowed values'],
   ['{ pattern = "a" }', 'v.max_length: must be a whole number from 1 to 16384'],
   ['{ max_length = 16385 }', 'v.max_length: must be a whole number'],
-  ['{ max_length = 9, pattern = "(a" }', 'v.pattern: has a "(" without'],
 ])('refuses %s', (entry, message) => {
   expect(() => offerWith(entry)).toThrow(`task[0].offer_args.${message}`);
 });

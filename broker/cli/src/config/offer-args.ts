@@ -1,11 +1,5 @@
 /** The key `offer_args`: for each argument a list, a range or text. docs/reference/fleet-tasks.md, Values. */
-import {
-  type OfferedArgs,
-  type OfferedRange,
-  type OfferedText,
-  type OfferedValue,
-  TextPattern,
-} from '@reelhost/daemon/internal';
+import type { OfferedArgs, OfferedRange, OfferedText, OfferedValue } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { parse } from 'smol-toml';
 import { z } from 'zod';
@@ -36,13 +30,8 @@ const Range = z
     }),
   );
 
-const Pattern = z.string('must be a regular expression in quotes').superRefine((source, context) => {
-  try {
-    new TextPattern(source);
-  } catch (error) {
-    context.addIssue({ code: 'custom', message: (error as Error).message });
-  }
-});
+/** The component `offers` checks its syntax, so that no command has to load the matcher. */
+const Pattern = z.string('must be a regular expression in quotes');
 
 const Text = z
   .object({ max_length: z.int(LENGTH).min(1, LENGTH).max(MAX_TEXT_LENGTH, LENGTH), pattern: Pattern.optional() })

@@ -1,7 +1,5 @@
 /** The tasks that a host offers to its gateway, as `up` passes them on and `status` reads them. docs/guides/fleet-tasks.md */
 
-export { TextPattern } from './text-pattern.js';
-
 export type OfferedValue = string | number | boolean;
 
 export interface OfferedRange {

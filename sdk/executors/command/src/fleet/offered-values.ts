@@ -5,9 +5,9 @@ import {
   type OfferedRange,
   type OfferedText,
   type OfferedValue,
-  TextPattern,
 } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
+import { matcherOf } from './text-pattern.js';
 
 const SHOWN_CHARS = 64;
 const DECIMAL = /^[+-]?(?:\d{1,40}(?:\.\d{0,40})?|\.\d{1,40})(?:e[+-]?\d{1,3})?$/i;
@@ -72,7 +72,7 @@ function textProblem({ maxLength, pattern }: OfferedText, value: unknown): strin
   if (length > maxLength) return `it has ${length} characters, but max_length in offer_args is ${maxLength}`;
   const code = NOT_TEXT.exec(value)?.[0].charCodeAt(0);
   if (code !== undefined) return `it has U+${code.toString(16).toUpperCase().padStart(4, '0')}, which is not text`;
-  if (pattern === undefined || new TextPattern(pattern).test(value)) return undefined;
+  if (pattern === undefined || matcherOf(pattern)(value)) return undefined;
   return `it does not match ${pattern}, the pattern in offer_args`;
 }
 

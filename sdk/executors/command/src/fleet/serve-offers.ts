@@ -5,12 +5,19 @@ import { ownVersion } from '@reelhost/daemon/own-version';
 import { BrokerClient, createExecutor, type Executor, sessionTaskKey } from '@reelhost/sdk';
 import { runExecutor } from '@reelhost/session-ops/internal';
 import { list } from '@reelhost/session-ops/ops/file-ops';
-import { describeOptions, type OptionValues, readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
+import {
+  describeOptions,
+  type OptionValues,
+  readOptions,
+  SESSION_OPTIONS,
+  UsageError,
+} from '@reelhost/session-ops/options';
 import { type Opened, serveSessions } from '@reelhost/session-ops/serve';
 import { eventsTo } from '../task-process.js';
 import { BlockedTasks } from './blocked-tasks.js';
 import { runOffered } from './offered-run.js';
 import { JOB_TYPE } from './task-op.js';
+import { matcherOf } from './text-pattern.js';
 import { untilStopped } from './until-stopped.js';
 
 /** The most slots that a bridge can have. An op only waits for its task, whose own limits apply. */
@@ -21,12 +28,25 @@ const OPTIONS = {
     value: 'JSON',
     help: 'an offered task; repeatable',
     repeatable: true,
-    read: (json: string): Offer => JSON.parse(json),
+    read: readOffer,
   },
   socket: SESSION_OPTIONS.socket,
   'log-level': SESSION_OPTIONS['log-level'],
 } as const;
 type Options = OptionValues<typeof OPTIONS>;
+
+/** @throws UsageError */
+function readOffer(json: string): Offer {
+  const offer: Offer = JSON.parse(json);
+  for (const [name, { pattern }] of Object.entries(offer.texts ?? {})) {
+    try {
+      if (pattern !== undefined) matcherOf(pattern);
+    } catch (error) {
+      throw new UsageError(`of ${offer.task} has an invalid offer_args.${name}.pattern: ${(error as Error).message}`);
+    }
+  }
+  return offer;
+}
 
 export function serveOffers(argv: readonly string[]): Promise<number> {
   return runExecutor<Options>({
