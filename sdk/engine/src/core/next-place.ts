@@ -188,14 +188,10 @@ function afterTaskError(record: PlaceRecord, { op, code, isTheTask }: OpError, a
     return { ...decision, runsAlone: countOf(decision.record, 'crashed') === MAX_SETBACKS.crashed };
   }
   if (!REFUSALS.includes(code)) return undefined;
-  return decide(record, 'refused', at, (next) => {
-    const refusers = runnersOf(next, ['refused']);
-    // A runner that has taken the values before offers the task again once its executor has restarted.
-    const isExpected =
-      !runnersOf(record, ['refused']).includes(at.runnerId ?? '') &&
-      runnersOf(record, ['crashed', 'withdrawn']).some((id) => !refusers.includes(id));
-    return [...preferences(next, 'connected'), { avoid: refusers, needs: isExpected ? 'nothing' : 'connected' }];
-  });
+  return decide(record, 'refused', at, (next) => [
+    ...preferences(next, 'connected'),
+    { avoid: runnersOf(next, ['refused']), needs: 'connected' },
+  ]);
 }
 
 function afterError(record: PlaceRecord, error: OpError, at: Whereabouts): Decision {

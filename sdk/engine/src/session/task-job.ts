@@ -1,6 +1,7 @@
 /** What the engine knows of a job of an offered task. Its sender keeps it from one attempt to the next. */
 import { randomUUID } from 'node:crypto';
 import { newRecord, nextPlace, type PlaceRecord } from '../core/next-place.js';
+import type { RecentRunners } from './recent-runners.js';
 
 /** The key of a {@link TaskJob} in the options of `Engine.media`. */
 export const TASK_JOB: unique symbol = Symbol.for('reelhost.engine.taskJob');
@@ -14,7 +15,11 @@ export class TaskJob {
   /** Resolves when this job may run alone. The sender sets it for each attempt. */
   takeTurn: () => Promise<void> = async () => undefined;
 
-  constructor(readonly op: string) {}
+  /** @param runners all jobs of the task share them */
+  constructor(
+    readonly op: string,
+    readonly runners: RecentRunners,
+  ) {}
 
   /**
    * The attempt was stopped from outside. Its session may stay open for a while, and an execution has only one.
