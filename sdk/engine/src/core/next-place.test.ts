@@ -165,3 +165,9 @@ test('only the last run of a job that has crashed runs alone', () => {
   const first = crash(newRecord(true));
   expect([first.runsAlone, crash(first.record).runsAlone]).toEqual([false, true]);
 });
+
+test('the exit code 127 does not wait for hosts that are away, but a missing program does', () => {
+  const waits = (event) =>
+    nextPlace(newRecord(true), { ...event, tries: 1 }, { runnerId: 'a', avoided: [] }).awaitsAbsent === true;
+  expect([waits(HOSTS.exits127), waits(HOSTS.lacksProgram)]).toEqual([false, true]);
+});

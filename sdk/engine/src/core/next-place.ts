@@ -130,7 +130,10 @@ export function nextPlace(record: PlaceRecord, event: PlaceEvent, at: Whereabout
     case 'taskBlocked':
       return decide(record, 'blocked', at, (next) => whileBlocked(next, at), 'stay');
     case 'taskFailed':
-      return afterFault(record, CANNOT_START.includes(event.exitCode) ? 'suspect' : 'input', true, at);
+      // The code may be the task's own answer, which must not wait for any host that happens to be away.
+      return decide(record, CANNOT_START.includes(event.exitCode) ? 'suspect' : 'input', at, (next) =>
+        preferences(next, 'connected'),
+      );
     case 'opFailed':
       return (record.isTask ? afterTaskError(record, event, at) : undefined) ?? afterError(record, event, at);
   }
