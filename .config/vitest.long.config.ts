@@ -7,7 +7,8 @@ const SLOW = `
   linuxes packed-install chunk-recipe real-media remotion task-sandbox workflow demo parity inputs grammar workspace-session large-transfers
   fleet-day fleet-guide fleet-round fleet-tasks real-ffmpeg fleet race engine-encode chunks engine-fleet corpus engine-preset soak deploy-compose
   hosted-postgres chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces
-  power-cuts random-host outputs disks preset-results replica-deaths sandbox-corpus slow-upload random-pauses paused-workflow remotion-own-project`
+  power-cuts random-host outputs disks preset-results replica-deaths sandbox-corpus slow-upload random-pauses paused-workflow remotion-own-project
+  fleet-placement fleet-inputs fleet-results fleet-values render-farm gateway-guides host-guides local-guides`
   .trim()
   .split(/\s+/);
 
