@@ -13,7 +13,7 @@ export interface OpRequest {
   readonly label: string;
 }
 
-/** Called about once a second while the runner reports that the op waits, from the second such report on. */
+/** Called about once a second while the runner reports that the task cannot start, from the second such report on. */
 type OnBlocked = (why: string) => Promise<void>;
 
 export const RETRY_MS = 500;
@@ -47,7 +47,7 @@ export async function requestOp(
 
 /** Reads the job once a second while an op runs, if anybody wants to know. */
 function watch(
-  { api, signal, onEvent }: SessionContext,
+  { api, signal, onEvent, task }: SessionContext,
   jobId: string,
   opId: string,
   label: string,
@@ -55,14 +55,16 @@ function watch(
 ): NodeJS.Timeout | undefined {
   if (onEvent === undefined && onBlocked === undefined) return undefined;
   let last = '';
-  let wasWaiting = false;
+  let wasBlocked = false;
   const look = async (): Promise<void> => {
     const { progress } = await readJob(api, jobId, { until: 0, signal });
     const { stage, percent, detail, opId: of } = (progress ?? {}) as Json;
     const now = JSON.stringify(progress);
     if (typeof stage !== 'string' || (of !== undefined && of !== opId)) return;
-    if (stage === 'waiting' && wasWaiting) onBlocked?.(String(detail ?? stage)).catch(() => undefined);
-    wasWaiting = stage === 'waiting';
+    const isBlocked = stage === 'waiting' && task !== undefined && String(detail).endsWith(task.blockedEnding);
+    if (isBlocked && wasBlocked)
+      onBlocked?.(String(detail).slice(0, -task.blockedEnding.length)).catch(() => undefined);
+    wasBlocked = isBlocked;
     if (now === last) return;
     last = now;
     onEvent?.({

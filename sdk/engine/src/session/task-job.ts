@@ -15,10 +15,14 @@ export class TaskJob {
   /** Resolves when this job may run alone. The sender sets it for each attempt. */
   takeTurn: () => Promise<void> = async () => undefined;
 
-  /** @param runners all jobs of the task share them */
+  /**
+   * @param runners all jobs of the task share them
+   * @param blockedEnding ends the detail of a runner's progress while the task cannot start there
+   */
   constructor(
     readonly op: string,
     readonly runners: RecentRunners,
+    readonly blockedEnding: string,
   ) {}
 
   /**

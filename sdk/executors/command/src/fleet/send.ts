@@ -4,7 +4,7 @@ import { type Engine, type MediaSession, OpFailed, type WorkOptions } from '@ree
 import { RecentRunners, TASK_JOB, TaskJob } from '@reelhost/engine/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { SentOutput } from './sent-output.js';
-import type { TaskReply } from './task-op.js';
+import { CANNOT_START, type TaskReply } from './task-op.js';
 
 /** A job waits for a host as it would for a local executor: until its own timeout. */
 const WAIT_FOR_HOST_SEC = 10 * 365 * 86_400;
@@ -43,7 +43,7 @@ export class Sender {
   /** Makes one attempt. */
   async send(remote: RemoteRun, job: TaskContext): Promise<TaskReply> {
     const { op, options, output } = remote;
-    const task = this.#failed.get(job.jobId) ?? new TaskJob(op, this.#runners);
+    const task = this.#failed.get(job.jobId) ?? new TaskJob(op, this.#runners, CANNOT_START);
     this.#failed.delete(job.jobId);
     const ended = new AbortController();
     task.takeTurn = () => this.#takeTurn(job.signal, ended.signal);

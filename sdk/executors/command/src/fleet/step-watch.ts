@@ -4,12 +4,14 @@ import { awakeClock } from '@reelhost/daemon/internal';
 import { type BrokerClient, type JobHandle, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { checkRunning, type SessionBounds, WATCH_MS } from '@reelhost/session-ops/session/disk-usage';
 import type { Block } from './blocked-tasks.js';
-import { fieldsOf } from './task-op.js';
+import { CANNOT_START, fieldsOf } from './task-op.js';
 
 /** Long enough for an executor to restart. */
 const EXECUTOR_AWAY_MS = 30_000;
 /** The SDK gives a handler 10 s after a cancel, and a program gets SIGKILL after 5 s. */
 const STOP_WITHIN_MS = 8_000;
+/** A gateway cuts a long detail, and the sender needs its end. */
+const MAX_REASON_CHARS = 200;
 
 /** @throws TaskError, after it has cancelled the step */
 export async function awaitStep(
@@ -60,9 +62,9 @@ export async function awaitStep(
       // The gateway's clock runs on while the task stands still.
       if ((reason ?? suspendedSince) !== undefined && now > startedAt + job.timeoutMs / 2)
         throw new TaskError('handed_back', 'the task is waiting or suspended, and half of its time has passed');
-      // The stage `waiting` lets the sender look for another host.
-      const stage = (await block.update(fieldsOf(waiting))) ? 'waiting' : 'starting';
-      if (reason !== undefined) job.progress({ stage, detail: `waiting for ${message}` });
+      const ending = (await block.update(fieldsOf(waiting))) ? CANNOT_START : '';
+      const detail = `waiting for ${String(message).slice(0, MAX_REASON_CHARS)}${ending}`;
+      if (reason !== undefined) job.progress({ stage: 'waiting', detail });
       else if (hasWaited) job.progress({ stage: 'running' });
       hasWaited = reason !== undefined;
     }
@@ -76,11 +78,6 @@ function requireUninterrupted(view: unknown): void {
 }
 
 async function relayProgress(step: JobHandle, job: TaskContext): Promise<void> {
-  // A task that runs must not look like one that cannot start.
   for await (const { stage, percent, detail } of step.progress())
-    job.progress({
-      stage: stage === 'waiting' ? 'running' : stage,
-      ...(percent !== undefined && { percent }),
-      ...(detail !== undefined && { detail }),
-    });
+    job.progress({ stage, ...(percent !== undefined && { percent }), ...(detail !== undefined && { detail }) });
 }

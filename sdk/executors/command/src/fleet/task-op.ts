@@ -6,6 +6,8 @@ import { MAX_PACKS } from './inputs/input-list.js';
 export const JOB_TYPE = 'video.compile';
 /** Files and folders that one job may return. */
 export const MAX_OUTPUTS = 10_000;
+/** Ends the detail of the stage `waiting` if the job may move. The stage alone can also be that of a task that runs. */
+export const CANNOT_START = '; the task cannot start yet';
 
 const NOT_PLAIN = /^[.-]|[^\p{L}\p{M}\p{N}_.-]/u;
 const EXTENSION = /(?:\.[\p{L}\p{M}\p{N}_-]{1,16}){1,2}$/u;
