@@ -130,6 +130,12 @@ test('a named link keeps its place, and links between inputs arrive as copies', 
   expect(Object.fromEntries(files)).toEqual({ 'p/a': 'a', 'p/b': 'a', 'p/c/u': 'u', 'tex/t': 't', 'tex/d/u': 'u' });
 });
 
+test('a file in a linked folder finds what the job names through that link and ..', async () => {
+  const { send } = laptop({ 'real/shot/a': 'a', 'real/data/b': 'b', current: '->real/shot' });
+  const { tree, start } = await send({ file: 'current/a', assets: 'current/../data' });
+  expect([start, tree]).toEqual(['shot', { 'shot/': '', 'shot/a': 'a', 'data/': '', 'data/b': 'b' }]);
+});
+
 test.each([
   ['work/p/key is a link that leads out of the inputs', { secret: 's', 'p/key': '->../secret' }],
   ['work/p/up is a link that leads out of the inputs', { 'p/up': '->..' }],
