@@ -18,6 +18,7 @@ export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './co
 export * from './contracts/task-sandbox.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
+export { walkOwnTree } from './fs/tree-walk.js';
 export { temporaryName } from './fs/whole-file.js';
 export {
   type GapReason,

@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { SharedBuild } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { emptyFolder, removeTree, walkTree } from './folder-tree.js';
+import { walkOwnTree } from './tree-walk.js';
 
 const build = new SharedBuild();
 afterAll(() => build.close());
@@ -104,13 +105,16 @@ describe('removing a folder', () => {
 });
 
 describe('walking a tree', () => {
-  it('sees every entry once, links as links, and stops at its bounds', async () => {
+  it.each([
+    ['any folder', walkTree],
+    ["the host's own folder", walkOwnTree],
+  ])('sees every entry of %s once, links as links, and stops at its bounds', async (_name, walker) => {
     mkdirSync(join(root, 'a/b'), { recursive: true });
     writeFileSync(join(root, 'a/b/c'), 'xyz');
     symlinkSync('/etc', join(root, 'link'));
     const seen: string[] = [];
     const walk = (entries: number, depth: number) =>
-      walkTree(root, { entries, depth }, ({ path, at, stats }) => {
+      walker(root, { entries, depth }, ({ path, at, stats }) => {
         expect(lstatSync(at).ino).toBe(stats.ino);
         seen.push(`${path} ${stats.isSymbolicLink() ? 'link' : stats.isDirectory() ? 'folder' : stats.size}`);
       });

@@ -1,15 +1,14 @@
 /** Finds what a program has done in the folder that holds the copies of its inputs. It follows no link. */
 import type { Stats } from 'node:fs';
 import { dirname } from 'node:path';
-import { walkTree } from '@reelhost/daemon/folder-tree';
-import { MAX_DEPTH } from '@reelhost/daemon/internal';
+import { MAX_DEPTH, walkOwnTree } from '@reelhost/daemon/internal';
 
 /** By path from the folder. */
 export type InputMarks = ReadonlyMap<string, string>;
 
 export async function markInputs(folder: string): Promise<InputMarks> {
   const marks = new Map<string, string>();
-  await walkTree(folder, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, ({ path, stats }) => {
+  await walkOwnTree(folder, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, ({ path, stats }) => {
     marks.set(Buffer.from(path, 'latin1').toString(), markOf(stats));
   });
   return marks;
