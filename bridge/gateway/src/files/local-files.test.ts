@@ -236,6 +236,18 @@ it('a runner that holds a file open many times keeps no other one from it', asyn
   now += 1_000;
   expect((await get('film', { range: 'bytes=0-0' })).status).toBe(206);
   for (const socket of idle) socket.destroy();
+  await until(async () => (await fetch(url, { headers: { range: 'bytes=0-0' } })).status === 206, {
+    what: 'the end of the broken downloads',
+  });
+});
+
+it('a reader that pauses gets the same bytes', async () => {
+  const film = randomBytes(16 * 1024 ** 2);
+  await put('film', film);
+  const paused = await get('film');
+  // Meanwhile the buffers of the first connection fill up.
+  await (await get('film')).arrayBuffer();
+  expect(Buffer.from(await paused.arrayBuffer()).equals(film)).toBe(true);
 });
 
 it('too much is refused before it is stored', async () => {

@@ -12,11 +12,11 @@ import { createHash, randomUUID } from 'node:crypto';
 import { type FileHandle, open, rm, utimes } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { flushFolder } from '@reelhost/daemon/platform';
 import type { FileIndex } from './file-index.js';
 import { FileError, isStagingKey, type Usage } from './file-store.js';
 import { Room } from './room.js';
+import { sendBody } from './send-body.js';
 import { type Grant, grantOf } from './signed-url.js';
 
 /** Limits of the built-in store. */
@@ -172,9 +172,7 @@ export class Transfers {
         'content-length': to - from + 1,
         ...(range !== undefined && { 'content-range': `bytes ${from}-${to}/${row.bytes}` }),
       });
-      // An empty file has no last byte at which a stream could end.
-      if (row.bytes === 0) await file.close().then(() => response.end());
-      else await pipeline(file.createReadStream({ start: from, end: to }), response);
+      await sendBody(file, from, to + 1, response).finally(() => file.close());
     } finally {
       const left = (this.#readers.get(url) ?? 1) - 1;
       if (left === 0) this.#readers.delete(url);
