@@ -10,7 +10,7 @@ import { existsSync, lstatSync, readlinkSync, type Stats } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { flushTree } from '../fs/program-output.js';
-import { type TreeBounds, type TreeEntry, walkOwnTree } from '../fs/tree-walk.js';
+import { type TreeBounds, type TreeEntry, walkTree } from '../fs/tree-walk.js';
 import { pinFolderOf } from './state-dir.js';
 
 /** Deeper than any path that an op can name. */
@@ -47,15 +47,16 @@ export function pinAt(root: string, name: string, at: string | Buffer = join(roo
   }
 }
 
-/** Like `walkOwnTree`, from the session path `below`. But a pinned source has the `stats` of its content. */
+/** Like `walkTree`, from the session path `below`. But a pinned source has the `stats` of its content. */
 export function walkSession(
   root: string,
   bounds: TreeBounds,
   visit: (entry: TreeEntry, pin: Pin | undefined) => Promise<void> | void,
   below = '.',
-): ReturnType<typeof walkOwnTree> {
+  walk = walkTree,
+): ReturnType<typeof walkTree> {
   const hasPins = existsSync(pinFolderOf(root));
-  return walkOwnTree(join(root, below), bounds, (entry) => {
+  return walk(join(root, below), bounds, (entry) => {
     const pin = hasPins && entry.stats.isSymbolicLink() ? pinAt(root, join(below, entry.path), entry.at) : undefined;
     return visit(pin === undefined ? entry : { ...entry, stats: pin.stats }, pin);
   });

@@ -46,6 +46,7 @@ export async function runOffered(
   const bounds: SessionBounds = {
     totalBytes,
     isTotalFixed: true,
+    isOwnFolder: true,
     fileBytes: order.session.maxOutputBytes ?? totalBytes,
     entries: Number(SESSION_OPTIONS['session-max-files'].initial),
     hostReserveBytes: job.terms.hostReserveBytes,

@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree, type TreeEntry } from '@reelhost/daemon/folder-tree';
-import { diskSpace, MAX_DEPTH, settleDisk, walkSession } from '@reelhost/daemon/internal';
+import { diskSpace, MAX_DEPTH, settleDisk, walkOwnTree, walkSession } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { SourceCache } from '../cache/source-cache.js';
 import { RESERVED_PREFIX } from './session-path.js';
@@ -24,6 +24,8 @@ export interface SessionBounds {
   /** Free space on the disk that belongs to the host. */
   readonly hostReserveBytes: number;
   readonly cache?: SourceCache | undefined;
+  /** The folder is in the host's own state and not on a user's mount, so a running check may use synchronous calls. */
+  readonly isOwnFolder?: boolean;
 }
 
 /** What lies in a session directory. */
@@ -51,10 +53,10 @@ const MAX_SETTLES = 2;
 const PREALLOCATION = { leastBytes: 64 * 1024, factor: 2 };
 
 /** Walks the session directory. */
-export async function measure(root: string, maxEntries: number): Promise<DiskUsage> {
+export async function measure(root: string, maxEntries: number, isOwnFolder = false): Promise<DiskUsage> {
   const files = new Map<string, number>();
   const usage: DiskUsage = { bytes: 0, preallocatedBytes: 0, largestBytes: 0, files, overflow: undefined };
-  usage.overflow = await walkSession(root, { entries: maxEntries, depth: MAX_DEPTH }, ({ path, stats }) => {
+  const count = ({ path, stats }: TreeEntry): void => {
     usage.bytes += Math.max(stats.isFile() ? stats.size : 0, (stats.blocks ?? 0) * 512);
     const size = stats.isDirectory() ? 0 : stats.size;
     const beyondBytes = (stats.blocks ?? 0) * 512 - size;
@@ -62,7 +64,9 @@ export async function measure(root: string, maxEntries: number): Promise<DiskUsa
       usage.preallocatedBytes += Math.min(beyondBytes, size * PREALLOCATION.factor);
     files.set(path, size);
     usage.largestBytes = Math.max(usage.largestBytes, size);
-  });
+  };
+  const bounds = { entries: maxEntries, depth: MAX_DEPTH };
+  usage.overflow = await walkSession(root, bounds, count, '.', isOwnFolder ? walkOwnTree : undefined);
   return usage;
 }
 
@@ -118,7 +122,7 @@ export async function checkRunning(
   before: ReadonlyMap<string, number>,
 ): Promise<TaskError | number> {
   const { isXfs, freeBytes } = await diskSpace(root);
-  const usage = await measure(root, bounds.entries);
+  const usage = await measure(root, bounds.entries, bounds.isOwnFolder);
   const spareBytes = isXfs ? usage.preallocatedBytes : 0;
   const breach = breachOf({ ...usage, bytes: usage.bytes - spareBytes }, bounds, before);
   if (breach !== undefined) return breach;
