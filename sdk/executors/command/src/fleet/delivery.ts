@@ -31,7 +31,7 @@ type IsInput = (path: string, stats: Stats) => boolean;
 /** Both take a real path. */
 interface InputSet {
   readonly has: IsInput;
-  /** Whether a path that begins with this one can lie inside an input folder. */
+  /** Whether this path is an input folder, or lies inside one. */
   overlaps(out: string): boolean;
 }
 

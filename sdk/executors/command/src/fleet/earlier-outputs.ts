@@ -59,13 +59,19 @@ export class EarlierOutputs {
     );
   }
 
-  /** It looks at the record after the entries were listed, because other jobs deliver meanwhile. */
-  async without<Each extends Entry>(entries: readonly Each[]): Promise<readonly Each[]> {
+  /**
+   * It looks at the record after the entries were listed, because other jobs deliver meanwhile.
+   * @param entries those of one folder
+   * @param named the real paths that the job names. A folder of outputs among them is an input with all that it holds
+   */
+  async without<Each extends Entry>(entries: readonly Each[], named: ReadonlySet<string>): Promise<readonly Each[]> {
     const folder = await this.#folder;
     if (folder === undefined) return entries;
     const out = folder + basename(this.work.out);
     const mayBeOutput = ({ real, stats }: Entry): boolean => stats.isFile() && real.startsWith(out);
-    if (!entries.some(mayBeOutput)) return entries;
+    const first = entries.find(mayBeOutput);
+    if (first === undefined) return entries;
+    for (let at = dirname(first.real); at.length > out.length; at = dirname(at)) if (named.has(at)) return entries;
     await this.#read(folder + OUTPUT_RECORD).catch(() => undefined);
     const kept = entries.filter(
       (each) => !(mayBeOutput(each) && this.#lines.has(lineOf(this.work, each.real.slice(folder.length), each.stats))),

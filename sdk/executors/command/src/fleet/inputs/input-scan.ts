@@ -76,7 +76,7 @@ export function guardOf({ files, named }: FoundInputs): InputGuard {
   const known = new Set(files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]));
   return {
     has: (path, { dev, ino }) => known.has(path) || known.has(`${dev} ${ino}`),
-    overlaps: (out) => named.some(({ real }) => isWithin(out, real) || real.startsWith(out)),
+    overlaps: (out) => named.some(({ real }) => !known.has(real) && isWithin(out, real)),
   };
 }
 
@@ -149,7 +149,7 @@ class Scan {
       return { path: `${path}/${name}`, real: inner, stats: await statsOf(inner), under };
     });
     const within = [...inside, real];
-    const inputs = (await this.options.earlierOutputs?.without(entries)) ?? entries;
+    const inputs = (await this.options.earlierOutputs?.without(entries, this.realInputs)) ?? entries;
     for (const entry of inputs) await this.#add(entry, within);
   }
 

@@ -204,11 +204,21 @@ test('an earlier output is an input of other work, and once it is named or edite
   expect(fs.readFileSync(at('p/ab.wav'), 'utf8')).toBe('first, edited');
 });
 
-test('outputs outside the inputs get no record', async () => {
-  const { at, run } = laptop({ 'p/a': 'a' });
-  await run({ assets: 'p' }, 'done/a', { a: 'a' });
-  expect(fs.readdirSync(at('done'))).toEqual(['a']);
+test('a folder of earlier outputs arrives whole if the job names it', async () => {
+  const { run } = laptop({ 'p/a.c': 'c' });
+  await run({ assets: 'p' }, 'p/build', { 'build/objects/lib/a.o': 'o', 'build/log': 'l' });
+  expect(await run({ assets: 'p/build/objects' }, 'p/build', {})).toEqual(['objects/lib/a.o']);
+  expect(await run({ assets: ['p', 'p/build/objects'] }, 'p/build', {})).toEqual(['p/a.c', 'p/build/objects/lib/a.o']);
 });
+
+test.each(['done/other', 'done/talk', 'done/talk.mp4'])(
+  'out=%s lies in no input folder, and gets no record',
+  async (out) => {
+    const { at, run } = laptop({ 'p/a': 'a', 'done/talk.mp4': 'film' });
+    await run({ file: 'done/talk.mp4', assets: 'p' }, out, { [`${out.slice('done/'.length)}.srt`]: 'text' });
+    expect(fs.readdirSync(at('done')).filter((name) => !name.endsWith('.srt'))).toEqual(['talk.mp4']);
+  },
+);
 
 test.each([
   ['inside', (n: number) => ({ file: `shared/${n}`, assets: 'shared' })],
