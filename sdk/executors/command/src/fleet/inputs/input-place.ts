@@ -3,10 +3,14 @@ import { realpath } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 
-/** The folders that these absolute paths leave again through `..`. */
-export function foldersLeftBy(paths: readonly string[]): Set<string> {
-  const lists = paths.map((path) => path.split('/')).filter((names) => names.includes('..'));
-  return new Set(lists.map((names) => resolve('/', names.slice(0, names.indexOf('..')).join('/'))));
+/** The folders through which these absolute paths lead before a `..`. */
+export function foldersBeforeDots(paths: readonly string[]): Set<string> {
+  const folders = new Set<string>();
+  for (const names of paths.map((path) => path.split('/')).filter((each) => each.includes('..'))) {
+    const last = resolve('/', names.slice(0, names.indexOf('..')).join('/'));
+    for (let at = last; at !== '/'; at = dirname(at)) folders.add(at);
+  }
+  return folders;
 }
 
 /**
@@ -14,15 +18,16 @@ export function foldersLeftBy(paths: readonly string[]): Set<string> {
  * resolved: those before a `..`, as the kernel does, and those that are only another way to the working directory.
  * @param path absolute
  * @param cwd a real path
- * @param left from {@link foldersLeftBy}. All paths resolve these, so `link/a` still finds `link/../b` as `../b`
+ * @param resolved from {@link foldersBeforeDots}. All paths resolve these, so `link/a` finds `link/../b` as `../b`
  */
-export async function placeOf(path: string, cwd: string, left: ReadonlySet<string>): Promise<string> {
+export async function placeOf(path: string, cwd: string, resolved: ReadonlySet<string>): Promise<string> {
   const names = path.split('/');
   const afterDots = names.lastIndexOf('..') + 1;
   const start = afterDots === 0 ? '/' : await realpath(names.slice(0, afterDots).join('/'));
-  const place = resolve(start, `./${names.slice(afterDots).join('/')}`);
-  for (let above = place; above !== '/'; above = dirname(above))
-    if (left.has(above)) return join(await realpath(above), place.slice(above.length));
+  const written = resolve(start, `./${names.slice(afterDots).join('/')}`);
+  let shared = written;
+  while (shared !== '/' && !resolved.has(shared)) shared = dirname(shared);
+  const place = shared === '/' ? written : join(await realpath(shared), written.slice(shared.length));
   for (let above = place; !isWithin(cwd, above) && !isWithin(place, cwd); above = dirname(above)) {
     const real = await realpath(above);
     if (isWithin(cwd, real)) return join(real, place.slice(above.length));

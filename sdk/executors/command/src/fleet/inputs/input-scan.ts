@@ -12,7 +12,7 @@ import type { InputPaths } from '../../input-paths.js';
 import type { InputGuard } from '../delivery.js';
 import { type EarlierOutputs, OUTPUT_RECORD } from '../earlier-outputs.js';
 import { excessOf, type InputList, parentOf, pathProblem } from './input-list.js';
-import { commonFolder, foldersLeftBy, placeOf } from './input-place.js';
+import { commonFolder, foldersBeforeDots, placeOf } from './input-place.js';
 
 const AT_ONCE = 64;
 /** The outputs of other jobs wait in such a folder, see delivery.ts. */
@@ -58,8 +58,8 @@ export async function scanInputs(
   const all = Object.entries(given).flatMap(([argument, { paths }]) => paths.map((path) => ({ argument, path })));
   requireWithin(all.length, 0, options.limits);
   const cwd = await realpath(options.cwd).catch(() => '/');
-  const left = foldersLeftBy(all.map(({ path }) => path));
-  const named = await inBatches(all, ({ argument, path }) => namedPath(argument, path, cwd, left));
+  const resolved = foldersBeforeDots(all.map(({ path }) => path));
+  const named = await inBatches(all, ({ argument, path }) => namedPath(argument, path, cwd, resolved));
   const common = commonFolder(named.map(({ place }) => place));
   const scan = new Scan(common, new Set(named.map(({ real }) => real)), options);
   // Outer paths go first, so a file inside a named folder travels with that folder, whichever job names it.
@@ -92,8 +92,13 @@ export function readError(path: string, error: unknown): unknown {
   return new TaskError(code === 'EACCES' ? 'invalid_args' : 'file_error', `${path} cannot be read (${code})`);
 }
 
-async function namedPath(argument: string, path: string, cwd: string, left: ReadonlySet<string>): Promise<NamedPath> {
-  const [real, place] = await Promise.all([realpath(path), placeOf(path, cwd, left)]).catch(
+async function namedPath(
+  argument: string,
+  path: string,
+  cwd: string,
+  resolved: ReadonlySet<string>,
+): Promise<NamedPath> {
+  const [real, place] = await Promise.all([realpath(path), placeOf(path, cwd, resolved)]).catch(
     ({ code }: NodeJS.ErrnoException) => {
       throw invalid(`${path} ${code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`}`);
     },

@@ -298,3 +298,13 @@ test.each([1, 2, 3])('random jobs over a changing tree get exactly their own fil
     expect(copy.stagedBytes).toBe(own.reduce((sum, [, text]) => sum + text.length, 0));
   }
 });
+
+test.each([
+  ['current/sub/../../data', '../data/d'],
+  ['current/sub/../b', 'b'],
+])('a file behind a link finds %s as %s', async (assets, reference) => {
+  const { at, send } = laptop({ 'real/shot/a': 'a', 'real/shot/b': 'b', 'real/shot/sub/': '', 'real/data/d': 'd' });
+  fs.symlinkSync('real/shot', at('current'));
+  const { cwd } = await send({ file: 'current/a', assets });
+  expect(fs.existsSync(join(cwd, reference))).toBe(true);
+});
