@@ -129,7 +129,10 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
   const given = ['file', 'out', ...inputs, ...Object.keys(defaults), ...Object.keys(allowed)];
   for (const name of placeholders)
     if (!given.includes(name))
-      yield ['offer', `no sender could fill {${name}}; add it to defaults, offer_args or inputs`];
+      yield [
+        'offer',
+        `no sender could fill {${name}}; add it to defaults, offer_args or inputs, or write {{${name}}} for the text itself`,
+      ];
   const ofJob = jobPlaceholdersOf([...command, ...Object.values(task.env)]);
   if (task.stdin !== undefined || ofJob.some((name) => name.startsWith('after.')))
     yield ['offer', "a gateway's job has no dependency to fill {after.…}"];
