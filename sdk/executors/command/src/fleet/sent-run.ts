@@ -122,12 +122,13 @@ function withRealName(reply: TaskReply, out: string): TaskReply {
   if (alias === undefined) return reply;
   const stem = out.slice(0, out.length - extensionOf(out).length);
   const rename = (text: string): string => text.replaceAll(alias, () => stem);
-  const { error, ignored, warnings } = reply;
+  const { error, ignored, warnings, stderr } = reply;
   return {
     ...reply,
     ...(error && { error: { ...error, message: rename(error.message) } }),
     ignored: ignored.map(rename),
     warnings: warnings.map(rename),
+    stderr: rename(stderr),
   };
 }
 
