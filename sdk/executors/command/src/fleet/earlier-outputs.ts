@@ -46,8 +46,7 @@ export async function recordOutputs(work: Work, from: string, to: string): Promi
 }
 
 export class EarlierOutputs {
-  /** How many files `without` has left out. */
-  count = 0;
+  #leftOut = 0;
   readonly #folder: Promise<string | undefined>;
   #lines = new Set<string>();
   #recordBytes = 0;
@@ -76,8 +75,15 @@ export class EarlierOutputs {
     const kept = entries.filter(
       (each) => !(mayBeOutput(each) && this.#lines.has(lineOf(this.work, each.real.slice(folder.length), each.stats))),
     );
-    this.count += entries.length - kept.length;
+    this.#leftOut += entries.length - kept.length;
     return kept;
+  }
+
+  /** A program may read its earlier outputs, such as a checkpoint, so whoever waits must hear that it did not get them. */
+  get warnings(): string[] {
+    if (this.#leftOut === 0) return [];
+    const advice = 'if the program reads them, name them as inputs; otherwise put out beside the input folders';
+    return [`not sent as inputs: ${this.#leftOut} of this task's earlier outputs for the same out; ${advice}`];
   }
 
   async #read(record: string): Promise<void> {

@@ -14,6 +14,8 @@ export interface SentFiles {
   readonly request: Pick<TaskRequest, 'file' | 'inputs'>;
   readonly guard: InputGuard;
   stage(session: Pick<MediaSession, 'stage'>): Promise<void>;
+  /** About files that do not travel. */
+  readonly warnings?: readonly string[];
   /** Call it when the job has ended. */
   release(): void;
 }

@@ -68,9 +68,16 @@ export class SentOutput {
     if (stderr !== '') this.job.log.info(`ran on ${this.host}`);
   }
 
-  /** Tells whoever waits for the job what has stayed behind. Call it after `write`. @throws TaskError `output_missing` */
-  checkLeftovers({ outputs, ignored, stderr, warnings }: TaskReply, out: string | undefined): void {
-    const own = checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet');
+  /**
+   * Tells whoever waits for the job what has stayed behind, on either host. Call it after `write`.
+   * @throws TaskError `output_missing`
+   */
+  checkLeftovers(
+    { outputs, ignored, stderr, warnings }: TaskReply,
+    out: string | undefined,
+    ofInputs: readonly string[] = [],
+  ): void {
+    const own = [...ofInputs, ...checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet')];
     for (const warning of own) {
       this.job.log.warn(warning);
       this.#files?.write('stderr', Buffer.from(`${/[^\n]$/.test(stderr) ? '\n' : ''}reelhost: ${warning}\n`));

@@ -80,7 +80,7 @@ async function sendAndDeliver(
     output.write(reply);
     job.signal.throwIfAborted();
     if (reply.exitCode !== 0 || reply.error !== undefined) return reply;
-    output.checkLeftovers(reply, out && basename(out));
+    output.checkLeftovers(reply, out && basename(out), files.warnings);
     await delivery?.commit();
     return reply;
   } finally {

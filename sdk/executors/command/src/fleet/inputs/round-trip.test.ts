@@ -38,7 +38,7 @@ function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) 
   const store = { removed: [] };
   const shelf = new PackShelf(() => store);
   const task = { inputs, inputLimits: { ...DEFAULT_INPUT_LIMITS, ...limits }, shelf };
-  const jobOf = (jobId: string, task = 't') => ({ cwd: at('.'), signal, jobId, task, log: { info() {} } });
+  const jobOf = (jobId: string, task = 't') => ({ cwd: at('.'), signal, jobId, task });
   const find = (args, out?, jobId = 'job') => SentInputs.find(task, args, out, jobOf(jobId));
   const uploads = new Map<object, Buffer>();
   async function carry(sent: SentInputs) {

@@ -32,6 +32,7 @@ export class SentInputs {
   private constructor(
     found: FoundInputs,
     private readonly shelf: PackShelf,
+    readonly warnings: readonly string[],
   ) {
     this.name = [found.args['file'] ?? []].flat()[0]?.split('/').at(-1);
     this.#packs = shelf.take(found.files);
@@ -44,7 +45,7 @@ export class SentInputs {
     task: InputTask,
     args: Readonly<Record<string, unknown>>,
     out: string | undefined,
-    job: Pick<TaskContext, 'cwd' | 'signal' | 'jobId' | 'task' | 'log'>,
+    job: Pick<TaskContext, 'cwd' | 'signal' | 'jobId' | 'task'>,
   ): Promise<SentInputs> {
     const { cwd = process.cwd(), signal } = job;
     const given = Object.entries(args).map(([name, value]) => [
@@ -56,13 +57,11 @@ export class SentInputs {
     const earlierOutputs = out === undefined ? undefined : new EarlierOutputs({ task: job.task, out });
     const options = { cwd, limits: task.inputLimits, signal, earlierOutputs };
     const found = await scanInputs(Object.fromEntries(given), options);
-    if (earlierOutputs?.count)
-      job.log.info(`not sent as inputs: ${earlierOutputs.count} of this task's earlier outputs for the same out`);
     const file = task.inputs.includes('file') ? undefined : found.named.find(({ argument }) => argument === 'file');
     if (file !== undefined && found.folders.includes(String(found.args['file'])))
       throw new TaskError('invalid_args', `${file.path} is not a regular file; to send a folder, add "file" to inputs`);
     await checkWatched(found.named, out, () => isFromWatch(task.socket, job));
-    const inputs = new SentInputs(found, task.shelf);
+    const inputs = new SentInputs(found, task.shelf, earlierOutputs?.warnings ?? []);
     if (inputs.#list.length <= MAX_LIST_BYTES) return inputs;
     inputs.release();
     throw new TaskError(
