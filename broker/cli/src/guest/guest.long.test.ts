@@ -160,6 +160,17 @@ function statesOf(output: string): string {
     .join('');
 }
 
+/** Any terminal counts as somebody, also one that another test opens, or the one in which the tests run. */
+function hideTerminals(): void {
+  files({
+    'no-terminals.cjs': `const fs = require('node:fs');
+const { readdirSync } = fs;
+fs.readdirSync = (folder, options) => (folder === '/dev/pts' ? [] : readdirSync(folder, options));
+require('node:module').syncBuiltinESMExports();`,
+  });
+  process.env['NODE_OPTIONS'] = `${before['NODE_OPTIONS'] ?? ''} --require "${join(dir, 'no-terminals.cjs')}"`;
+}
+
 it.runIf(requires('linux'))(
   'an encode stands still while somebody uses the computer, and ends well afterwards',
   async () => {
@@ -167,6 +178,7 @@ it.runIf(requires('linux'))(
     program('busctl', `case "$*" in *GetIdletime*) cat '${join(dir, 'idle')}';; *) exit 1;; esac`);
     program('gnome-session-inhibit', 'exec cat');
     process.env['XDG_RUNTIME_DIR'] = join(dir, 'user');
+    hideTerminals();
     config('[[executor]]\nname = "ffmpeg"\n[guest]\naway_min = 5\npriority = "lowest"\nstay_awake = true\n');
     const up = new Up();
     await up.event('executor.ready');
