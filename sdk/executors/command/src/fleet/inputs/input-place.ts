@@ -1,30 +1,38 @@
 /** Decides where a path that the user names lies among the other inputs. */
-import { realpath } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { lstat, realpath } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 
-/** The folders through which these absolute paths lead before a `..`. */
-export function foldersBeforeDots(paths: readonly string[]): Set<string> {
-  const folders = new Set<string>();
-  for (const names of paths.map((path) => path.split('/')).filter((each) => each.includes('..'))) {
-    const last = resolve('/', names.slice(0, names.indexOf('..')).join('/'));
-    for (let at = last; at !== '/'; at = dirname(at)) folders.add(at);
+/** A path that the user has named, with its `..` resolved. */
+export interface WrittenPath {
+  /** It leads to the same entry, and keeps each link that no `..` has left. */
+  readonly written: string;
+  /** The linked folders that a `..` has left, and the folders above them. */
+  readonly left: readonly string[];
+}
+
+/** A `..` leads to the parent of a link's target, as it does for the kernel. @param path absolute */
+export async function withoutDots(path: string): Promise<WrittenPath> {
+  const left: string[] = [];
+  let written = '/';
+  for (const name of path.split('/')) {
+    if (name === '..' && (await lstat(written)).isSymbolicLink()) {
+      for (let at = written; at !== '/'; at = dirname(at)) left.push(at);
+      written = await realpath(written);
+    }
+    written = join(written, name);
   }
-  return folders;
+  return { written, left };
 }
 
 /**
  * A link keeps its own name and place, because that is how the other inputs refer to it. Two kinds of links are
- * resolved: those before a `..`, as the kernel does, and those that are only another way to the working directory.
- * @param path absolute
+ * resolved: those that a `..` leaves, and those that are only another way to the working directory.
+ * @param written from {@link withoutDots}
  * @param cwd a real path
- * @param resolved from {@link foldersBeforeDots}. All paths resolve these, so `link/a` finds `link/../b` as `../b`
+ * @param resolved what any path of the job has `left`, so `link/a` finds `link/../b` as `../b`
  */
-export async function placeOf(path: string, cwd: string, resolved: ReadonlySet<string>): Promise<string> {
-  const names = path.split('/');
-  const afterDots = names.lastIndexOf('..') + 1;
-  const start = afterDots === 0 ? '/' : await realpath(names.slice(0, afterDots).join('/'));
-  const written = resolve(start, `./${names.slice(afterDots).join('/')}`);
+export async function placeOf(written: string, cwd: string, resolved: ReadonlySet<string>): Promise<string> {
   let shared = written;
   while (shared !== '/' && !resolved.has(shared)) shared = dirname(shared);
   const place = shared === '/' ? written : join(await realpath(shared), written.slice(shared.length));

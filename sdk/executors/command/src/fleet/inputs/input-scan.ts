@@ -12,7 +12,7 @@ import type { InputPaths } from '../../input-paths.js';
 import type { InputGuard } from '../delivery.js';
 import { type EarlierOutputs, OUTPUT_RECORD } from '../earlier-outputs.js';
 import { excessOf, type InputList, parentOf, pathProblem } from './input-list.js';
-import { commonFolder, foldersBeforeDots, placeOf } from './input-place.js';
+import { commonFolder, placeOf, type WrittenPath, withoutDots } from './input-place.js';
 
 const AT_ONCE = 64;
 /** The outputs of other jobs wait in such a folder, see delivery.ts. */
@@ -58,8 +58,14 @@ export async function scanInputs(
   const all = Object.entries(given).flatMap(([argument, { paths }]) => paths.map((path) => ({ argument, path })));
   requireWithin(all.length, 0, options.limits);
   const cwd = await realpath(options.cwd).catch(() => '/');
-  const resolved = foldersBeforeDots(all.map(({ path }) => path));
-  const named = await inBatches(all, ({ argument, path }) => namedPath(argument, path, cwd, resolved));
+  const existing = await inBatches(all, ({ argument, path }) => existingPath(argument, path));
+  const resolved = new Set(existing.flatMap(({ left }) => left));
+  const named = await inBatches(existing, async ({ argument, path, real, written }): Promise<NamedPath> => {
+    const place = await placeOf(written, cwd, resolved).catch((error: unknown) =>
+      Promise.reject(readError(path, error)),
+    );
+    return { argument, path, place, real };
+  });
   const common = commonFolder(named.map(({ place }) => place));
   const scan = new Scan(common, new Set(named.map(({ real }) => real)), options);
   // Outer paths go first, so a file inside a named folder travels with that folder, whichever job names it.
@@ -92,19 +98,14 @@ export function readError(path: string, error: unknown): unknown {
   return new TaskError(code === 'EACCES' ? 'invalid_args' : 'file_error', `${path} cannot be read (${code})`);
 }
 
-async function namedPath(
-  argument: string,
-  path: string,
-  cwd: string,
-  resolved: ReadonlySet<string>,
-): Promise<NamedPath> {
-  const [real, place] = await Promise.all([realpath(path), placeOf(path, cwd, resolved)]).catch(
+async function existingPath(argument: string, path: string): Promise<Omit<NamedPath, 'place'> & WrittenPath> {
+  const [real, written] = await Promise.all([realpath(path), withoutDots(path)]).catch(
     ({ code }: NodeJS.ErrnoException) => {
       throw invalid(`${path} ${code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`}`);
     },
   );
   if (real === '/') throw invalid(`args.${argument} names the whole file system; name a folder in it`);
-  return { argument, path, place, real };
+  return { argument, path, real, ...written };
 }
 
 class Scan {

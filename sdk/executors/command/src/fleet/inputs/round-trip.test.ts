@@ -308,3 +308,16 @@ test.each([
   const { cwd } = await send({ file: 'current/a', assets });
   expect(fs.existsSync(join(cwd, reference))).toBe(true);
 });
+
+test.each([
+  ['../work/current/a', '../work/current/../data', '../data/d'],
+  ['current/a', 'own/../current/../data', '../data/d'],
+  ['own/a', 'lib/shot/../data', '../lib/data/d'],
+  ['lib/now/a', ['lib/now/../data', 'lib/fonts'], '../fonts/f'],
+])('%s, which travels with %s, finds %s as it does at home', async (file, assets, reference) => {
+  const links = { current: '->real/shot', lib: '->real', 'real/now': '->shot' };
+  const { at, send } = laptop({ 'own/a': 'a', 'real/shot/a': 'a', 'real/data/d': 'd', 'real/fonts/f': 'f', ...links });
+  const { cwd } = await send({ file, assets });
+  const atHome = fs.readFileSync(`${at('.')}/${dirname(file)}/${reference}`, 'utf8');
+  expect(fs.readFileSync(join(cwd, reference), 'utf8')).toBe(atHome);
+});
