@@ -46,7 +46,7 @@ export async function recordOutputs(work: Work, from: string, to: string): Promi
 }
 
 export class EarlierOutputs {
-  #leftOut = 0;
+  #hasLeftOut = false;
   readonly #folder: Promise<string | undefined>;
   #lines = new Set<string>();
   #recordBytes = 0;
@@ -75,15 +75,18 @@ export class EarlierOutputs {
     const kept = entries.filter(
       (each) => !(mayBeOutput(each) && this.#lines.has(lineOf(this.work, each.real.slice(folder.length), each.stats))),
     );
-    this.#leftOut += entries.length - kept.length;
+    this.#hasLeftOut ||= kept.length < entries.length;
     return kept;
   }
 
-  /** A program may read its earlier outputs, such as a checkpoint, so whoever waits must hear that it did not get them. */
+  /**
+   * A program may read its earlier outputs, such as a checkpoint, so whoever waits must hear that it did not get them.
+   * The text is the same for all jobs, so a batch prints it once.
+   */
   get warnings(): string[] {
-    if (this.#leftOut === 0) return [];
+    if (!this.#hasLeftOut) return [];
     const advice = 'if the program reads them, name them as inputs; otherwise put out beside the input folders';
-    return [`not sent as inputs: ${this.#leftOut} of this task's earlier outputs for the same out; ${advice}`];
+    return [`not sent as inputs: this task's earlier outputs for the same out; ${advice}`];
   }
 
   async #read(record: string): Promise<void> {

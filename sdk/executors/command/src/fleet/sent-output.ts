@@ -16,6 +16,8 @@ export class SentOutput {
   /** How many sessions the job has had. */
   sessions = 0;
   readonly #files: OutputWriter | undefined;
+  readonly #warnings: string[] = [];
+  #endsWithinLine = false;
 
   constructor(
     private readonly task: string,
@@ -61,6 +63,7 @@ export class SentOutput {
     const { stdout, stdoutBytes } = fieldsOf(error === undefined ? JSON.parse(resultJson) : error.details);
     if (typeof stdout === 'string' && stdoutBytes === undefined) this.#files?.write('stdout', Buffer.from(stdout));
     this.#files?.write('stderr', Buffer.from(stderr));
+    this.#endsWithinLine = /[^\n]$/.test(stderr);
     const log = new StderrLog(this.job.log.info);
     log.feed(Buffer.from(stderr));
     log.end();
@@ -68,21 +71,20 @@ export class SentOutput {
     if (stderr !== '') this.job.log.info(`ran on ${this.host}`);
   }
 
-  /**
-   * Tells whoever waits for the job what has stayed behind, on either host. Call it after `write`.
-   * @throws TaskError `output_missing`
-   */
-  checkLeftovers(
-    { outputs, ignored, stderr, warnings }: TaskReply,
-    out: string | undefined,
-    ofInputs: readonly string[] = [],
-  ): void {
-    const own = [...ofInputs, ...checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet')];
-    for (const warning of own) {
+  /** Adds them to the job's log and output, where they also explain a failure. Call it after `write`. */
+  warn(warnings: readonly string[] = []): void {
+    for (const warning of warnings) {
       this.job.log.warn(warning);
-      this.#files?.write('stderr', Buffer.from(`${/[^\n]$/.test(stderr) ? '\n' : ''}reelhost: ${warning}\n`));
+      this.#files?.write('stderr', Buffer.from(`${this.#endsWithinLine ? '\n' : ''}reelhost: ${warning}\n`));
+      this.#endsWithinLine = false;
+      this.#warnings.push(warning);
     }
-    keepWarnings(this.job, [...warnings, ...own]);
+  }
+
+  /** Tells whoever waits for the job what has stayed behind. Call it after `warn`. @throws TaskError `output_missing` */
+  checkLeftovers({ outputs, ignored, warnings }: TaskReply, out: string | undefined): void {
+    this.warn(checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet'));
+    keepWarnings(this.job, [...warnings, ...this.#warnings]);
   }
 
   /** Never the runner's own stage: `paused` would mark this job as suspended here. */

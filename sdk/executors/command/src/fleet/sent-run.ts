@@ -78,9 +78,10 @@ async function sendAndDeliver(
     const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output }), job);
     const reply = out === undefined ? sent : withRealName(sent, basename(out));
     output.write(reply);
+    output.warn(files.warnings);
     job.signal.throwIfAborted();
     if (reply.exitCode !== 0 || reply.error !== undefined) return reply;
-    output.checkLeftovers(reply, out && basename(out), files.warnings);
+    output.checkLeftovers(reply, out && basename(out));
     await delivery?.commit();
     return reply;
   } finally {
