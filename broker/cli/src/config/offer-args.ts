@@ -89,6 +89,18 @@ export function offeredArgsOf(table: Readonly<Record<string, OfferedArg>> = {}):
   };
 }
 
+/** The negative numbers that the entries allow, as ranges by argument. Undefined if there are none. */
+export function negativesOf(table: Readonly<Record<string, OfferedArg>> = {}): Record<string, number[][]> | undefined {
+  const rangesOf = (entry: OfferedArg): number[][] => {
+    if ('isWhole' in entry) return entry.min < 0 ? [[entry.min, Math.min(entry.max, 0)]] : [];
+    if ('maxLength' in entry) return [];
+    return entry.flatMap((value) => (typeof value === 'number' && value < 0 ? [[value, value]] : []));
+  };
+  const entries = Object.entries(table).map(([name, entry]) => [name, rangesOf(entry)] as const);
+  const allowed = entries.filter(([, ranges]) => ranges.length > 0);
+  return allowed.length === 0 ? undefined : Object.fromEntries(allowed);
+}
+
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 }

@@ -22,7 +22,7 @@ import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
 import { inputLimitsOf } from '../config/fleet-keys.js';
 import { LEAVE_FOLDER_VARIABLE } from '../config/handover.js';
-import { offeredArgsOf } from '../config/offer-args.js';
+import { negativesOf, offeredArgsOf } from '../config/offer-args.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import { COMMAND_PARTS, defined, flag, OFFER_PARTS, type PartPlan, withOwnNames } from '../config/part.js';
 import { sandboxOf } from '../config/task-sandbox.js';
@@ -259,6 +259,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
   const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
   // The broker enforces the limit, so that a change needs no restart of the task. A foreign broker has no policy.
   const isInPolicy = host.config.broker.enabled;
+  const negatives = negativesOf(block.offer_args);
   return {
     ...base,
     rules: {
@@ -277,6 +278,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
       ...flag('--max-stdout-bytes', block.max_stdout_bytes),
       ...flag('--idempotent', block.idempotent),
       ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
+      ...flag('--negatives', negatives && JSON.stringify(negatives)),
       ...flag('--inputs', block.inputs?.join(',') || undefined),
       ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
       ...flag('--stdin', block.stdin),

@@ -45,6 +45,16 @@ test.each([
   expect(() => fill(template, json)).toThrow(message);
 });
 
+test('only a number that the owner has allowed for its argument may start with -', () => {
+  const filled = (template, a) => fillArguments([template], { a, b: a }, '/', { a: [[-10, -1e-7]] })[0];
+  for (const a of ['-10', '-2.5', '-1e-7']) expect([filled('{a}', a), filled('{a}dB', a)]).toEqual([a, `${a}dB`]);
+  for (const a of ['-11', '-0', '-', '-x', '--1', '-1x', '-1 ', '-1\n'])
+    expect(() => filled('{a}', a), a).toThrow('as an option');
+  for (const template of ['{b}', '{a}{b}']) expect(() => filled(template, '-1')).toThrow('as an option');
+  expect(() => filled('-{a}', '-1')).toThrow('would name an option');
+  expect(() => filled('{a}-1', '')).toThrow('as an option');
+});
+
 test('any text arrives unchanged as one argument, or is refused', () => {
   const texts = fc.string({ unit: fc.constantFrom('-', ' ', '"', '\\', '1', 'e', '\n', '\0', '{a}', '😀') });
   fc.assert(

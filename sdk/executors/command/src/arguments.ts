@@ -6,6 +6,11 @@ import { TaskError } from '@reelhost/sdk';
 
 export type Values = Readonly<Record<string, unknown>>;
 
+/** By argument, the ranges of negative numbers that the task's owner has allowed, each as its least and its greatest. */
+export type Negatives = Readonly<Record<string, readonly (readonly [number, number])[]>>;
+
+const NEGATIVE_NUMBER = /^-\d{1,40}(?:\.\d{1,40})?(?:e[+-]?\d{1,3})?$/;
+
 /** The absolute paths of an input whose value is an array. */
 export class PathList {
   constructor(readonly paths: readonly string[]) {}
@@ -26,15 +31,24 @@ export function parseValues(json: string): Values {
  * @param directory the base of `{name:path}`
  * @throws TaskError `invalid_args`
  */
-export function fillArguments(templates: readonly string[], values: Values, directory: string): string[] {
+export function fillArguments(
+  templates: readonly string[],
+  values: Values,
+  directory: string,
+  negatives: Negatives = {},
+): string[] {
   return forEachPath(templates, values, (template, values) => {
     let argument = '';
     let last: Placeholder | undefined;
-    for (const part of parseArgument(template)) {
+    const parts = parseArgument(template);
+    // Another value could add letters to a negative number, and so make a group of options.
+    const isAlone = parts.filter((part) => typeof part !== 'string').length === 1;
+    for (const part of parts) {
       if (typeof part !== 'string') last = part;
       const text = typeof part === 'string' ? part : textOf(part, values, directory);
+      const isAllowed = isAlone && part === last && isAllowedNegative(negatives, last.name, text);
       // Also checked for text after an empty value. A `--` earlier in the command is no excuse: wrappers consume it.
-      if (last !== undefined && argument === '' && text.startsWith('-')) {
+      if (last !== undefined && argument === '' && text.startsWith('-') && !isAllowed) {
         const fix = `write a file as "./-name", or join the value to its option in the command: --option={${last.name}}`;
         throw invalid(last, `would start an argument with "-", which the program reads as an option; ${fix}`);
       }
@@ -62,6 +76,11 @@ export function fillVariable(template: string, values: Values, directory: string
   return parseVariable(template)
     .map((part) => (typeof part === 'string' ? part : textOf(part, values, directory)))
     .join('');
+}
+
+function isAllowedNegative(negatives: Negatives, name: string, text: string): boolean {
+  if (!Object.hasOwn(negatives, name) || !NEGATIVE_NUMBER.test(text)) return false;
+  return negatives[name]?.some(([min, max]) => Number(text) >= min && Number(text) <= max) === true;
 }
 
 /** A template with a {@link PathList} is filled once for each path, so `-I{headers}` becomes `-I/a -I/b`. */

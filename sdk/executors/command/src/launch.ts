@@ -10,7 +10,7 @@ import {
   TWO_INPUTS,
 } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { fillArguments, fillPaths, parseValues, type Values } from './arguments.js';
+import { fillArguments, fillPaths, type Negatives, parseValues, type Values } from './arguments.js';
 import { copyFolderOf } from './fleet/inputs/copy-folder.js';
 import { type JobFiles, jobPaths } from './job-files.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
@@ -21,6 +21,8 @@ export interface CommandTemplate {
   readonly program: string;
   readonly templates: readonly string[];
   readonly defaults: Values;
+  /** The only values that may start an argument with `-`. */
+  readonly negatives?: Negatives | undefined;
   /** Default: the submitter's directory. */
   readonly workingDir: string | undefined;
   /** For jobs without either. A process that serves several tasks changes its own directory. */
@@ -99,7 +101,7 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const { values: paths, files, start } = await jobPaths(task, given, directory, job.signal, copyFolderOf(job));
   const cwd = task.workingDir ?? start ?? directory;
   const values = { ...given, ...paths };
-  const argv = fillArguments(templates, values, directory);
+  const argv = fillArguments(templates, values, directory, task.negatives);
   const outputs = task.outputs && fillPaths(task.outputs, values, directory, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
   // The broker has applied its own umask, but this process may have a stricter one.

@@ -22,7 +22,7 @@ import {
   UsageError,
   wholeNumber,
 } from '@reelhost/session-ops/options';
-import { parseValues, type Values } from './arguments.js';
+import { type Negatives, parseValues, type Values } from './arguments.js';
 import type { CommandTask } from './command-task.js';
 import { limitsOf } from './job-limits.js';
 
@@ -53,6 +53,11 @@ const OPTIONS = {
     read: oneOf('true', 'false'),
   },
   defaults: { value: 'JSON', help: 'values for placeholders that a job omits', initial: '{}', read: readDefaults },
+  negatives: {
+    value: 'JSON',
+    help: 'ranges of numbers that may start an argument with "-", such as {"gain": [[-10, 0]]}',
+    read: readNegatives,
+  },
   inputs: { value: 'NAMES', help: 'arguments whose files and folders a sandbox shows', read: anyText },
   outputs: {
     value: 'JSON',
@@ -120,6 +125,7 @@ export function readInvocation(
     program: locate(program, env['HOME'] || homedir(), workingDir ?? from),
     templates,
     defaults,
+    negatives: options.negatives,
     workingDir,
     startDir: from ?? process.cwd(),
     maxTimeoutMs: timeoutSec === undefined ? undefined : timeoutSec * 1_000,
@@ -142,6 +148,14 @@ export function readInvocation(
 function locate(program: string, home: string, workingDir = '.'): string {
   if (program.startsWith('~/')) return resolve(home, program.slice(2));
   return program.includes('/') ? resolve(workingDir, program) : program;
+}
+
+function readNegatives(json: string): Negatives {
+  const table = json.trimStart().startsWith('{') ? JSON.parse(json) : undefined;
+  const isRange = (range: unknown): boolean =>
+    Array.isArray(range) && range.length === 2 && range.every(Number.isFinite);
+  if (table && Object.values(table).every((ranges) => Array.isArray(ranges) && ranges.every(isRange))) return table;
+  throw new UsageError('must be an object of ranges, such as {"gain": [[-10, 0]]}');
 }
 
 function readOutputs(json: string): string[] {
