@@ -15,7 +15,7 @@ import { describeStep, readSteps } from '../client/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { ExitCode } from '../exit-codes.js';
-import { readJobLog } from '../logs/job-log.js';
+import { readJobRecord } from '../logs/job-log.js';
 import { outputTails } from '../logs/job-output.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS, table } from '../terminal/table.js';
@@ -55,7 +55,9 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place, warnings };
   });
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
-  const lines = details === undefined ? [] : await readJobLog(host.stateDir, job.id);
+  const { lines, interruptions } = details
+    ? await readJobRecord(host.stateDir, job.id)
+    : { lines: [], interruptions: 0 };
   const output = details && outputTails(host.stateDir, job.id);
   const result: unknown = JSON.parse(details?.resultJson ?? 'null');
   const notices = listOf(fieldsOf(result)['notices'])
@@ -94,7 +96,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   print(...(await deadlineLines(job, host.stateDir)));
   for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
   for (const { message } of notices) print(`note: ${message}`);
-  if (details !== undefined) print('', ...factLines(details, job, host.stateDir, isWhole, colors));
+  if (details !== undefined)
+    print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors));
   if (job.ops.length > 1) printOps(job, colors);
   if (steps.length > 0) print('', ...stepLines(job, steps, isWhole, colors));
   if (job.state === 'waiting' && !host.runs) print('', NO_HOST);
@@ -156,6 +159,11 @@ function withCommand(details: JobDetails, stateDir: string, id: string): JobDeta
   const { argv, preset, cwd } = order;
   const args = preset ? { preset: preset.name, input: argv[argv.indexOf('-i') + 1], output: argv.at(-1) } : { argv };
   return { ...details, args, cwd };
+}
+
+/** The broker's own count leaves out an orderly stop, and starts anew when a step succeeds. The log may have rotated. */
+function withInterruptions(details: JobDetails, logged: number): JobDetails {
+  return { ...details, interruptions: Math.max(details.interruptions, logged) };
 }
 
 function printHead(job: JobEntry, place: string | undefined, colors: Colors): void {

@@ -7,6 +7,8 @@ import type { LoggedEvent } from '../core/narration.js';
 
 /** The ids by which a line names a job: the gateway's, the broker's, the session. */
 const IDS = ['jobId', 'localId', 'sessionId'];
+const OWN_EVENTS = ['job.log', 'output'];
+const INTERRUPTED = 'job.interrupted';
 
 /** `id` may be the beginning of one. */
 export function namesJob(event: LoggedEvent, id: string): boolean {
@@ -18,7 +20,7 @@ export function namesJob(event: LoggedEvent, id: string): boolean {
 export async function readJobLog(
   stateDir: string,
   id: string,
-  names: readonly string[] = ['job.log', 'output'],
+  names: readonly string[] = OWN_EVENTS,
 ): Promise<LoggedEvent[]> {
   const events: LoggedEvent[] = [];
   for await (const line of readHostLog(stateDir)) {
@@ -27,4 +29,14 @@ export async function readJobLog(
     if (names.includes(event.event) && namesJob(event, id)) events.push(event);
   }
   return events;
+}
+
+/** The job's own lines, and how many of its runs the broker has logged as interrupted. */
+export async function readJobRecord(
+  stateDir: string,
+  id: string,
+): Promise<{ readonly lines: LoggedEvent[]; readonly interruptions: number }> {
+  const events = await readJobLog(stateDir, id, [...OWN_EVENTS, INTERRUPTED]);
+  const lines = events.filter(({ event }) => event !== INTERRUPTED);
+  return { lines, interruptions: events.length - lines.length };
 }
