@@ -55,7 +55,9 @@ it('speaks only of jobs when all are suspended', () => {
   expect(describeEffect(effect, false).slice(2)).toEqual([
     'Anything that they started through a daemon (docker run) is not suspended.',
     'No job runs now.',
+    'Suspended jobs are not finished. They continue when the pause ends.',
   ]);
+  expect(describeEffect(effectOf(none, none, [], 0), false)).toEqual(['No job runs now.']);
 });
 
 it('shows a job under its name, and keeps the task in `what`', () => {

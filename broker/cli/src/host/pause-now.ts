@@ -33,6 +33,7 @@ const REMOTION_RUNS_ON = `Remotion runs on. If you cancel it, its ${NEEDS_ANOTHE
 const BRIDGE_DRAINS = 'It runs on, because the bridge is stopping and waits for it.';
 const CANCEL_FAILS_RUN = 'Cancelling an analysis or a compile fails its workflow run.';
 const ENDS_TOO_LATE = 'This pause ends too late for that: run "reelhost resume" in time.';
+const NOT_FINISHED = 'Suspended jobs are not finished. They continue when the pause ends.';
 const HOST_IS_STOPPING = 'The host is stopping, so it suspends nothing. "reelhost stop --now" ends its jobs.';
 const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the gateway's jobs expire.";
 
@@ -219,7 +220,8 @@ export function describeEffect(
     ...(withSuspendLimits([...suspended, ...notSuspended])[0]?.staysInPause ? [SOME_OPS_RUN] : []),
     ...(isBridgeDown ? [BRIDGE_IS_DOWN] : []),
   ];
-  if (notSuspended.length === 0) return stopping > 0 ? lines : [...lines, NO_JOB_RUNS];
+  if (notSuspended.length === 0)
+    return stopping > 0 ? lines : [...lines, NO_JOB_RUNS, ...(suspended.length > 0 ? [NOT_FINISHED] : [])];
   if (isStopping) return [...lines, HOST_IS_STOPPING];
   return [
     ...lines,
