@@ -1,6 +1,6 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
-export { awakeClock, isInterruptedStep, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
+export { awakeClock, isInterruptedStep, OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 export * from './contracts/command-order.js';
 export * from './contracts/fault-retry.js';
 export * from './contracts/job-placeholders.js';

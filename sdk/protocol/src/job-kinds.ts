@@ -16,6 +16,8 @@ export const BENCHMARK_TASK = 'reelhost.benchmark.run.v1';
 
 /** The op `task.ocr` runs the offered task `ocr`. */
 export const TASK_OP_PREFIX = 'task.';
+/** A task without jobs. Its attribute `offers` lists the `OfferState` of each task that the host offers. */
+export const OFFERS_TASK = 'reelhost.offers.v1';
 
 const BENCHER_QUEUE = 'bencher';
 

@@ -88,9 +88,6 @@ export function describeRange({ min, max, isWhole }: OfferedRange): string {
   return `${isWhole ? 'whole ' : ''}numbers from ${min} to ${max}`;
 }
 
-/** A task without jobs. Its attribute `offers` lists each {@link OfferState}. */
-export const OFFERS_TASK = 'reelhost.offers.v1';
-
 /** The first argument of `reelhost executor command` for the processes behind `offer` and `gateway`. */
 export const FLEET_FLAGS = { offers: '--serve-offers', transfers: '--serve-transfers', send: '--send' } as const;
 

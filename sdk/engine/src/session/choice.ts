@@ -11,7 +11,7 @@ const EXPECT_EVERY_MS = 2_000;
 
 /** @param onWaiting is called while the work waits for runners that are not connected */
 export async function findChoice(
-  { api, mayMove, signal, task, startWithinMs = EXPECT_WITHIN_MS }: SessionContext,
+  { api, mayMove, signal, startWithinMs = EXPECT_WITHIN_MS }: SessionContext,
   { choices, awaitsAbsent }: Decision,
   order: JobOrder,
   patience: Patience,
@@ -25,7 +25,7 @@ export async function findChoice(
     for (const choice of choices) {
       if (choice.needs === 'nothing') return choice;
       const route = await findRoute(api, avoiding(order, choice), mayMove, patience);
-      if (route.canSteer && isMet(choice, task?.runners.outlook(route, choice.avoid) ?? route)) return choice;
+      if (route.canSteer && isMet(choice, route)) return choice;
       isExpected &&= route.canSteer;
     }
     if (!isExpected) return undefined;

@@ -104,8 +104,7 @@ export class Placement {
     const wait: QueueWait = new QueueWait(
       this.#context,
       ({ message, reason }) => this.tellWaiting(message, reason === 'busy'),
-      async (route, unreachableMs) => {
-        const { reason } = task?.runners.outlook(route, this.#order.avoidRunners ?? []) ?? route;
+      async ({ reason }, unreachableMs) => {
         const decision = this.#decide({ type: 'queued', unreachableMs, isWorking: reason === 'busy' });
         const choice = await findChoice(this.#context, decision, this.#order, wait.patience);
         return choice && avoiding(this.#order, choice);

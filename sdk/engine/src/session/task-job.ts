@@ -1,7 +1,6 @@
 /** What the engine knows of a job of an offered task. Its sender keeps it from one attempt to the next. */
 import { randomUUID } from 'node:crypto';
 import { newRecord, nextPlace, type PlaceRecord } from '../core/next-place.js';
-import type { RecentRunners } from './recent-runners.js';
 
 /** The key of a {@link TaskJob} in the options of `Engine.media`. */
 export const TASK_JOB: unique symbol = Symbol.for('reelhost.engine.taskJob');
@@ -15,13 +14,9 @@ export class TaskJob {
   /** Resolves when this job may run alone. The sender sets it for each attempt. */
   takeTurn: () => Promise<void> = async () => undefined;
 
-  /**
-   * @param runners all jobs of the task share them
-   * @param blockedEnding ends the detail of a runner's progress while the task cannot start there
-   */
+  /** @param blockedEnding ends the detail of a runner's progress while the task cannot start there */
   constructor(
     readonly op: string,
-    readonly runners: RecentRunners,
     readonly blockedEnding: string,
   ) {}
 

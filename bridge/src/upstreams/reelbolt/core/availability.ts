@@ -3,7 +3,8 @@
  * and has not sent `drain`, whatever its free slots, and fails the step if nobody takes it. So a host that cannot work
  * sends `drain`. Only a new connection undoes that or changes the capabilities.
  */
-import { sameCapabilities } from './capabilities.js';
+import { absentTaskOps, isRestarting } from './absent-tasks.js';
+import { MAX_BLOCKED_OPS, sameCapabilities } from './capabilities.js';
 import { leave } from './connection.js';
 import { drainDetails, hasNewCause, trackCauses } from './drain-cause.js';
 import { isOwnGateway } from './gateway-kind.js';
@@ -92,7 +93,7 @@ export function renewWhenDue(turn: Turn, link: OpenLink): void {
   if (link.hasMissedReplica && !isBoundToReplica(state)) link.renewAfter = 0;
   if (link.successor !== null || now < link.renewAfter) return;
   const isRecovered = now >= recoveredAt(state, link);
-  const isNeeded = isRecovered || now >= outdatedAt(state, link);
+  const isNeeded = isRecovered || now >= outdatedAt(turn, link);
   if (!isNeeded && now < modelsOutdatedAt(state, link)) {
     link.renewalWaitsSince = null;
     return;
@@ -102,7 +103,8 @@ export function renewWhenDue(turn: Turn, link: OpenLink): void {
   if (!isRecovered) log(turn, 'info', 'capabilities.changed', { jobTypes: state.capabilities.jobTypes.join(' ') });
   const { obstacle, last } = state.availability;
   if (link.drainSent && obstacle === null && last !== null) last.overAt = now;
-  if (state.jobs.size + usedSlots(state) > 0 || isRelaying(state)) beginHandover(turn, link, !isNeeded);
+  const isInUse = state.jobs.size + usedSlots(state) > 0 || isRelaying(state) || link.hasRejectedTask;
+  if (isInUse) beginHandover(turn, link, !isNeeded);
   else leave(turn, isRecovered ? 'resumed' : 'capabilities_changed', 0);
 }
 
@@ -112,9 +114,13 @@ function recoveredAt({ availability, capabilities }: BridgeState, link: OpenLink
   return link.drainSent && isAble ? since + (last?.calmMs ?? 0) : Number.POSITIVE_INFINITY;
 }
 
-function outdatedAt({ broker, capabilities, capabilitiesSince, declared }: BridgeState, link: OpenLink): number {
-  if (broker !== 'ready' || sameCapabilities(declared, capabilities)) return Number.POSITIVE_INFINITY;
-  const isLoss = declared.jobTypes.some((jobType) => !capabilities.jobTypes.includes(jobType));
+function outdatedAt(turn: Turn, link: OpenLink): number {
+  const { broker, capabilities, capabilitiesSince, declared } = turn.state;
+  const absent = absentTaskOps(turn.state);
+  const restarting = absent.filter((op) => isRestarting(turn, op));
+  const isTrue = sameCapabilities(declared, capabilities, restarting) && (absent.length > 0 || !link.hasRejectedTask);
+  if (broker !== 'ready' || isTrue) return Number.POSITIVE_INFINITY;
+  const isLoss = absent.length > 0 || declared.jobTypes.some((jobType) => !capabilities.jobTypes.includes(jobType));
   return Math.max(capabilitiesSince + (isLoss ? LOSS_MS : GAIN_MS), link.openedAt + RENEW_MS);
 }
 
@@ -132,7 +138,9 @@ function isRelaying(state: BridgeState): boolean {
 export function announceSlots(turn: Turn): void {
   const link = openLink(turn.state);
   const free = freeSlots(turn.state);
-  const blockedOps = isOwnGateway(turn.state) ? turn.state.blockedOps : undefined;
+  const absent = absentTaskOps(turn.state);
+  const reported = isOwnGateway(turn.state) ? turn.state.blockedOps : undefined;
+  const blockedOps = absent.length === 0 ? reported : [...absent, ...(reported ?? [])].slice(0, MAX_BLOCKED_OPS);
   if (link === null || (link.announced === free && link.announcedBlocked === blockedOps?.join())) return;
   // ReelBolt's gateway subtracts from `ready` each job accepted since the last heartbeat, even a closed one.
   if (free > 0 && link.hasAcceptedSinceBeat && !isOwnGateway(turn.state)) return beat(turn);

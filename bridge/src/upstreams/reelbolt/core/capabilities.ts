@@ -35,7 +35,7 @@ const NAME = /^[\w.:-]{1,64}$/;
 const MAX_HARDWARE_ENCODERS = 64;
 /** Of each list as JSON. With the labels they stay within the 32 KiB of capabilities that a gateway stores. */
 const LIST_BYTES = { encoders: 6_000, filters: 10_000, ops: 3_000, hardwareEncoders: 2_000 } as const;
-const MAX_BLOCKED_OPS = 64;
+export const MAX_BLOCKED_OPS = 64;
 const MAX_LIST_ENTRIES = 2_048;
 
 /**
@@ -154,9 +154,11 @@ export function unofferedOf(
   return [...found].map(([task, reason]) => ({ task, reason }));
 }
 
-/** Whether both lead to the same `hello`. {@link capabilitiesOf} makes all of them, in one order. */
-export function sameCapabilities(a: Capabilities, b: Capabilities): boolean {
-  return a === b || JSON.stringify(a) === JSON.stringify(b);
+/** Whether both lead to the same `hello`, but for some ops. {@link capabilitiesOf} makes all of them, in one order. */
+export function sameCapabilities(a: Capabilities, b: Capabilities, exceptOps: readonly string[] = []): boolean {
+  const textOf = ({ ops = [], ...rest }: Capabilities): string =>
+    JSON.stringify([rest, ops.filter((op) => !exceptOps.includes(op))]);
+  return a === b || textOf(a) === textOf(b);
 }
 
 /** Why a job does not fit, or null. The gateway has matched it; a runner checks again (Routing and targets). */

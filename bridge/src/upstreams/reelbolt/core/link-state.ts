@@ -42,6 +42,8 @@ export class OpenLink {
   announcedSeq = 0;
   /** The blocked tasks in the latest `ready`, joined by commas. */
   announcedBlocked: string | undefined;
+  /** A gateway keeps a rejected job from this connection for 15 s, so the absent task's return needs a new one. */
+  hasRejectedTask = false;
   hasAcceptedSinceBeat = false;
   drainSent = false;
   /** Identifies the cause in the latest `drain`, so that our own gateway learns of a new one. */

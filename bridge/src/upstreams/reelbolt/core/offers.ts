@@ -9,6 +9,7 @@ import {
   DEFAULT_IDLE_TIMEOUT_SEC,
   type GatewayMessage,
 } from '@reelhost/reelbolt-protocol';
+import { absentTaskOps } from './absent-tasks.js';
 import { answer, problem } from './answers.js';
 import { misfitOf } from './capabilities.js';
 import { isOwnGateway } from './gateway-kind.js';
@@ -49,7 +50,14 @@ export function assigned(turn: Turn, message: AssignMessage): void {
   if (now < (state.cancelledWork.get(job.workId ?? '') ?? now)) return rejectCancelled(turn, message.id, job);
   const refusal = refusalOf(turn, payload, known !== undefined);
   if (refusal !== null) return reject(turn, message.id, job, refusal);
-  const seq = openLink(state)?.seq ?? 0;
+  const link = openLink(state);
+  const required: unknown[] = [payload.requires['ops']].flat();
+  // A gateway before 0.7.0 ignores `blockedOps`.
+  if (link !== null && absentTaskOps(state).some((op) => required.includes(op))) {
+    link.hasRejectedTask = true;
+    return reject(turn, message.id, job, { reason: 'busy', message: 'no executor serves the task now' });
+  }
+  const seq = link?.seq ?? 0;
   state.offers.set(jobId, { assignId: message.id, seq, answerBy: now + PROBE_MS, isProven: false, firstOp: null, job });
   expectSlots(turn, -1);
   turn.orders.push({ kind: 'probeBroker', jobId, epoch: job.epoch });

@@ -278,6 +278,8 @@ export class BridgeState {
   notOffered: StatusView['notOffered'] = [];
   /** The offered tasks that could not start now. Undefined on a host that offers none. */
   blockedOps: string[] | undefined;
+  /** By the op of an offered task. See absent-tasks.ts. */
+  unservedSince: ReadonlyMap<string, number> = new Map();
   drain: Drain | null = null;
   ended = false;
   readonly jobs = new Map<string, Assignment>();

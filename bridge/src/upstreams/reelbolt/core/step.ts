@@ -8,6 +8,7 @@ import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
 import { trackHost } from '../../../core/turn.js';
 import type { UpstreamInput, UpstreamStep } from '../../../core/upstream.js';
 import type { RegisteredRuntime } from '../../../core/work.js';
+import { trackUnservedTasks } from './absent-tasks.js';
 import { announceSlots } from './availability.js';
 import { blockedOpsOf, capabilitiesOf, sameCapabilities, unofferedOf } from './capabilities.js';
 import * as connection from './connection.js';
@@ -108,6 +109,7 @@ function apply(turn: Turn, input: Input): void {
       state.isHostTaken = input.isHostTaken;
       return;
     case 'runtimesChanged':
+      trackUnservedTasks(turn, input.runtimes);
       return runtimesChanged(turn, input.runtimes);
     case 'brokerProbed':
       return offers.probed(turn, input.jobId, input.epoch, input.alive);

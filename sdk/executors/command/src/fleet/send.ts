@@ -1,7 +1,7 @@
 /** Takes the jobs of a task with `gateway` to hosts that run them. The engine decides where a job goes, from its record. */
 import { once } from 'node:events';
 import { type Engine, type MediaSession, OpFailed, type WorkOptions } from '@reelhost/engine';
-import { RecentRunners, TASK_JOB, TaskJob } from '@reelhost/engine/internal';
+import { TASK_JOB, TaskJob } from '@reelhost/engine/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { SentOutput } from './sent-output.js';
 import { CANNOT_START, type TaskReply } from './task-op.js';
@@ -36,23 +36,20 @@ class TaskFailed extends OpFailed {
 export class Sender {
   /** By the id of the local job. */
   readonly #failed = new Map<string, TaskJob>();
-  readonly #runners = new RecentRunners();
   /** Ends when the last of the jobs that must run alone has ended. */
   #alone: Promise<unknown> = Promise.resolve();
 
   /** Makes one attempt. */
   async send(remote: RemoteRun, job: TaskContext): Promise<TaskReply> {
     const { op, options, output } = remote;
-    const task = this.#failed.get(job.jobId) ?? new TaskJob(op, this.#runners, CANNOT_START);
+    const task = this.#failed.get(job.jobId) ?? new TaskJob(op, CANNOT_START);
     this.#failed.delete(job.jobId);
     const ended = new AbortController();
     task.takeTurn = () => this.#takeTurn(job.signal, ended.signal);
     let runnerId: string | undefined;
     const onEvent: WorkOptions['onEvent'] = (event) => {
-      if (event.type === 'opened' || event.type === 'lost') {
-        runnerId = event.type === 'opened' ? event.runnerId : undefined;
-        this.#runners.place(task, runnerId);
-      }
+      if (event.type === 'opened') runnerId = event.runnerId;
+      else if (event.type === 'lost') runnerId = undefined;
       output.tell(event);
     };
     const { priority, signal } = job;
@@ -67,7 +64,6 @@ export class Sender {
       const message = `its executor was lost in each of several runs, the last on ${output.host}; its input may crash it`;
       throw new TaskError('interrupted_too_often', message, { final: true, cause: error });
     } finally {
-      this.#runners.place(task, undefined);
       ended.abort();
     }
   }

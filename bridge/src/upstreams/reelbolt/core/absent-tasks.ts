@@ -1,0 +1,30 @@
+/**
+ * The offered tasks that our own gateway knows from `hello`, and that nothing serves now. They stay listed and blocked while
+ * their executor restarts, so their jobs wait for this host as for a busy one. docs/reference/fleet-tasks.md, Failures.
+ */
+import { OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
+import type { RegisteredRuntime } from '../../../core/work.js';
+import type { BridgeState } from './state.js';
+import { openLink, type Turn } from './turn.js';
+
+/** A task whose executor is away for longer is withdrawn. */
+const RESTART_WITHIN_MS = 60_000;
+
+/** Notes since when each task of the owner's configuration has had no executor. */
+export function trackUnservedTasks({ state, now }: Turn, runtimes: readonly RegisteredRuntime[]): void {
+  const offers = runtimes.flatMap(({ tasks }) => tasks[OFFERS_TASK]?.attributes?.['offers'] ?? []);
+  const unserved = (offers as ({ task?: unknown; problem?: unknown } | null)[]).flatMap((offer) =>
+    offer?.problem === 'unserved' && typeof offer.task === 'string' ? TASK_OP_PREFIX + offer.task : [],
+  );
+  state.unservedSince = new Map(unserved.map((op) => [op, state.unservedSince.get(op) ?? now]));
+}
+
+export function absentTaskOps(state: BridgeState): string[] {
+  const { declared, capabilities } = state;
+  if (openLink(state)?.gatewayKind !== 'own') return [];
+  return (declared.ops ?? []).filter((op) => op.startsWith(TASK_OP_PREFIX) && !capabilities.ops?.includes(op));
+}
+
+export function isRestarting({ state, now }: Turn, op: string): boolean {
+  return now < (state.unservedSince.get(op) ?? Number.NEGATIVE_INFINITY) + RESTART_WITHIN_MS;
+}
