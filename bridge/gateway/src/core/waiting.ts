@@ -10,7 +10,7 @@ import {
   requiresOf,
   servesJobType,
 } from './routing.js';
-import { taskOpOf } from './task-ops.js';
+import { TASK_OP_PREFIX, taskOpOf } from './task-ops.js';
 
 /** A runner that is connected to any replica. */
 export interface Candidate {
@@ -55,7 +55,7 @@ export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: reado
 
   const lacks = offering.map(({ capabilities }) => allUnmet(job, capabilities));
   const matching = offering.filter((_one, at) => lacks[at]?.length === 0);
-  if (matching.length === 0) return unmetBy(lacks);
+  if (matching.length === 0) return unmetBy(lacks, taskOpOf(lane));
 
   const allowed = matching.filter(({ identity }) => !isAvoided(lane, identity));
   if (allowed.length === 0) return blocked('avoided', 'every matching runner has already failed this work');
@@ -111,14 +111,19 @@ function whyNoRunner(lane: Lane, candidates: readonly Candidate[]): string {
 }
 
 /** `lacks` has the unmet requirements of each runner. */
-function unmetBy(lacks: readonly (readonly string[])[]): Waiting {
+function unmetBy(lacks: readonly (readonly string[])[], taskOp: string | undefined): Waiting {
   const closest = lacks.reduce((best, one) => (one.length < best.length ? one : best));
   const nowhere = closest.filter((requirement) => lacks.every((one) => one.includes(requirement)));
   const unmet = (nowhere.length > 0 ? nowhere : closest).join(', ');
+  const task = `the task ${taskOp?.slice(TASK_OP_PREFIX.length)}`;
+  const isTask = (requirement: string): boolean => taskOp !== undefined && requirement === `ops: ${taskOp}`;
+  const others = nowhere.filter((requirement) => !isTask(requirement)).join(', ');
+  const wanted = [nowhere.some(isTask) && `offers ${task}`, others !== '' && `has ${others}`].filter(Boolean);
+  const missing = closest.map((requirement) => (isTask(requirement) ? task : requirement)).join(', ');
   const message =
     nowhere.length > 0
-      ? `no connected runner has ${unmet}`
-      : `no connected runner meets all requirements together; the closest lacks ${unmet}`;
+      ? `no connected runner ${wanted.join(' or ')}`
+      : `no connected runner meets all requirements together; the closest lacks ${missing}`;
   const fix = unmet.includes('maxOutputBytes') ? "; raise --max-output-bytes of the runners' executors" : '';
   return { ...blocked('unmet', message + fix), unmet };
 }

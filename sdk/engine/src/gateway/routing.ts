@@ -56,7 +56,7 @@ export async function findRoute(
   const routeTo = async (target: Target): Promise<Route> => {
     const prospect = canSteer ? (body[target] as Prospect) : guess(await runnersOf(api, { ...order, target }));
     const whose = target === 'CloudPool' ? " in the gateway's pool" : ` for ${orgId}`;
-    const ops = Array.isArray(requires['ops']) && requires['ops'].join(', ');
+    const ops = Array.isArray(requires['ops']) && requires['ops'].join(', ').replace(/^task\./, 'the task ');
     const none = `no runner with ${jobType.startsWith('remotion.') ? 'Remotion' : ops || 'ffmpeg'} is connected${mayMove ? '' : whose}`;
     return { ...prospect, ...(prospect.reason === 'no_runner' && { message: none }), target, unchecked, canSteer };
   };
