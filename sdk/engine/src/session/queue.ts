@@ -11,6 +11,8 @@ const LAST_LOOK_MS = 1_000;
 /** A job that starts sooner is not reported as waiting. */
 const FIRST_ROUTE_MS = 700;
 const ROUTE_EVERY_MS = 10_000;
+/** For a task that nobody offers yet. Its first host may connect at the other target, where the job must be ordered again. */
+const UNOFFERED_EVERY_MS = 2_000;
 /** A running job without a session for this long gets none: its execution has another open session. */
 const SESSION_WITHIN_MS = 15_000;
 
@@ -37,7 +39,7 @@ export class QueueWait {
    * @throws NoRunner, JobLost, Cancelled, Refused
    */
   async start(jobId: string, order: JobOrder): Promise<OpenJob | JobOrder> {
-    const { api, signal } = this.context;
+    const { api, signal, mayMove, task } = this.context;
     let routeAt = Date.now() + FIRST_ROUTE_MS;
     let reachableAt = Date.now();
     let runningSince: number | undefined;
@@ -65,7 +67,8 @@ export class QueueWait {
         if (state === 'Queued' && route.target !== order.target) return { ...order, target: route.target };
         const looser = state === 'Queued' && (await this.reconsider(route, Date.now() - reachableAt));
         if (looser) return looser;
-        routeAt = Date.now() + ROUTE_EVERY_MS;
+        const isUnoffered = task !== undefined && (route.reason === 'no_runner' || route.reason === 'unmet');
+        routeAt = Date.now() + (mayMove && isUnoffered ? UNOFFERED_EVERY_MS : ROUTE_EVERY_MS);
       }
       // A gateway that knows only the specification would hold the request until the job has ended.
       const canWait = 'waiting' in job && state !== 'Running';
