@@ -24,6 +24,6 @@ export async function release(wanted: string, options: GatewayPlace & { json?: b
     `/runners/${encodeURIComponent(key)}/quarantine`,
   );
   if (options.json === true) printJson({ schema: 'reelhost.runner-released/1', ...released });
-  else print(`${wanted} is no longer quarantined.`);
+  else print(`The gateway has cleared any failures of ${wanted}, which has no quarantine now.`);
   return ExitCode.done;
 }
