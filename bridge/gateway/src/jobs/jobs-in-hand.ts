@@ -51,7 +51,7 @@ export class JobsInHand {
     return { jobId, ...(sessionId === null ? {} : { sessionId }), epoch, orgId, exp };
   }
 
-  /** For released callers of {@link offer}, which pass no token. */
+  /** The gateway's own assigner passes no token, so that nothing comes between a claim on SQLite and its offer. */
   #blockingTokenFor(job: Offered): OfferToken {
     const claims = this.#claimsOf(job);
     return { text: this.parts.tokens.mint(claims), endsAt: claims.exp * 1000 };
