@@ -20,6 +20,8 @@ export const SYSTEM: readonly string[] = [
   ...STORES,
   '/run/current-system/sw',
   '/var/cache/fontconfig',
+  // Debian's packages generate TeX's formats and Ghostscript's font maps here, and links in `/usr` lead to them.
+  ...['/var/lib/texmf', '/var/lib/ghostscript'],
   ...SYSTEM_DATA.filter((path) => path.startsWith('/sys/')),
 ];
 
