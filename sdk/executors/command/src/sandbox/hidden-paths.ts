@@ -1,5 +1,5 @@
 /** After a failure, finds the paths that the program has mentioned, and that exist on the host but not in its sandbox. */
-import { isKernelPath, type runScript } from '@reelhost/daemon/internal';
+import { isKernelPath, isWithin, type runScript } from '@reelhost/daemon/internal';
 import type { Layout } from './layout.js';
 import { routeOf } from './route.js';
 
@@ -10,10 +10,18 @@ const ABSOLUTE_PATH = /(?<![\w./:])\/[\w.@+~-][\w./@+~-]{0,500}(?<![./])/g;
 /** A stranger may have chosen the paths, so a shell touches them first: they may be on a mount that hangs. */
 const TOUCH = 'for path do [ -e "$path" ]; done; :';
 
-/** The result is for the host's log only: it would tell a sender which files exist. Never rejects. */
-export async function hiddenPathsIn(text: string, layout: Layout, run: typeof runScript): Promise<string[]> {
+/**
+ * The result is for the host's log only: it would tell a sender which files exist. Never rejects.
+ * @param copy the folder with the inputs of a job from a fleet, all of which the program sees
+ */
+export async function hiddenPathsIn(
+  text: string,
+  layout: Layout,
+  run: typeof runScript,
+  copy?: string,
+): Promise<string[]> {
   const mentioned = [...new Set(text.match(ABSOLUTE_PATH))]
-    .filter((path) => !isKernelPath(path))
+    .filter((path) => !isKernelPath(path) && !(copy !== undefined && isWithin(path, copy)))
     .slice(-MAX_CANDIDATES);
   if (mentioned.length === 0) return [];
   const touched = await run(TOUCH, mentioned, AbortSignal.timeout(WITHIN_MS)).catch(() => undefined);

@@ -166,6 +166,21 @@ describe.runIf(isUsable)('an error', SLOW, () => {
     ]);
   });
 
+  test('has no hint for an input that a job from a fleet has brought', async () => {
+    const desk = await makeDesk();
+    const copy = 'sessions/one/task-1/in';
+    const job = {
+      cwd: desk.path(copy),
+      stepRules: { session_flushed: true },
+      terms: { sessionsDir: desk.path('sessions') },
+    };
+    const [file, model] = [desk.write(`${copy}/main.tex`, 'seen'), desk.write('model')];
+    const command = sh(`echo "$(cat "$1") $1 ${model}" >&2; exit 1`, '{file}');
+    const { error, log } = await desk.run(command, { args: { file }, flags: ['--inputs', 'assets'], job });
+    expect(error.message).toContain(`seen ${file}`);
+    expect(log.at(-1)).toContain(`info: the sandbox hides ${model};`);
+  });
+
   test('names a missing read path, a grant that has become the home, a Snap and a Flatpak', async () => {
     const desk = await makeDesk();
     symlinkSync(desk.home, desk.path('link'));

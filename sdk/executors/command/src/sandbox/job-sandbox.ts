@@ -156,7 +156,7 @@ export class JobSandbox {
 
   /** A sentence for the host's log, if the text mentions paths that the sandbox hides. */
   async hintFor(text: string): Promise<string | undefined> {
-    const hidden = await hiddenPathsIn(text, this.#view.layout, this.run);
+    const hidden = await hiddenPathsIn(text, this.#view.layout, this.run, this.launch.files?.copy);
     if (hidden.length === 0) return undefined;
     return `the sandbox hides ${hidden.join(', ')}; if the program itself needs that, add it to sandbox = { read = […] }`;
   }
