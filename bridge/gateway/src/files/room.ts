@@ -88,7 +88,7 @@ export class Room {
         : (['org_store_full', `this organisation's file quota is now ${own?.maxBytes} bytes`] as const);
     const fix =
       maxBytes < this.options.maxTotalBytes
-        ? "the gateway's disk has less free space than --files-gib allows"
+        ? "the gateway's disk has less free space than --files-gib allows, so free some of it"
         : "raise the gateway's --files-gib";
     const mayFitLater = mayWait && upload.bytes <= this.#shareOf(maxBytes);
     return new FileError(
