@@ -12,6 +12,11 @@ export class Keepalive {
 
   constructor(private readonly api: GatewayApi) {}
 
+  /** How many jobs it holds. */
+  get size(): number {
+    return [...this.#groups.values()].reduce((sum, { ids }) => sum + ids.size, 0);
+  }
+
   /** Renews a job until the returned function is called. It does not keep the process alive. */
   hold(jobId: string, abandonAfterSec: number): () => void {
     const everyMs = Math.min(MAX_INTERVAL_MS, (abandonAfterSec * 1_000) / CALLS_PER_PERIOD);

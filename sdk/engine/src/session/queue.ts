@@ -13,6 +13,8 @@ const FIRST_ROUTE_MS = 700;
 const ROUTE_EVERY_MS = 10_000;
 /** For a task that nobody offers yet. Its first host may connect at the other target, where the job must be ordered again. */
 const UNOFFERED_EVERY_MS = 2_000;
+/** Each job asks for itself, and the wait can last all night, so the jobs of a large batch ask less often. */
+const UNOFFERED_MS_PER_JOB = 250;
 /** A running job without a session for this long gets none: its execution has another open session. */
 const SESSION_WITHIN_MS = 15_000;
 
@@ -39,7 +41,7 @@ export class QueueWait {
    * @throws NoRunner, JobLost, Cancelled, Refused
    */
   async start(jobId: string, order: JobOrder): Promise<OpenJob | JobOrder> {
-    const { api, signal, mayMove, task } = this.context;
+    const { api, signal } = this.context;
     let routeAt = Date.now() + FIRST_ROUTE_MS;
     let reachableAt = Date.now();
     let runningSince: number | undefined;
@@ -67,14 +69,19 @@ export class QueueWait {
         if (state === 'Queued' && route.target !== order.target) return { ...order, target: route.target };
         const looser = state === 'Queued' && (await this.reconsider(route, Date.now() - reachableAt));
         if (looser) return looser;
-        const isUnoffered = task !== undefined && (route.reason === 'no_runner' || route.reason === 'unmet');
-        routeAt = Date.now() + (mayMove && isUnoffered ? UNOFFERED_EVERY_MS : ROUTE_EVERY_MS);
+        routeAt = Date.now() + this.#pauseAfter(route);
       }
       // A gateway that knows only the specification would hold the request until the job has ended.
       const canWait = 'waiting' in job && state !== 'Running';
       waitSec = canWait ? Math.max(1, Math.ceil((Math.min(routeAt, this.patience.until) - Date.now()) / 1_000)) : 0;
       if (!canWait) await sleep(Math.min(FIRST_LOOK_MS * 2 ** look, LAST_LOOK_MS), signal);
     }
+  }
+
+  #pauseAfter({ reason }: Route): number {
+    const { mayMove, task, keepalive } = this.context;
+    if (!mayMove || task === undefined || (reason !== 'no_runner' && reason !== 'unmet')) return ROUTE_EVERY_MS;
+    return Math.min(ROUTE_EVERY_MS, Math.max(UNOFFERED_EVERY_MS, keepalive.size * UNOFFERED_MS_PER_JOB));
   }
 
   async #review(order: JobOrder): Promise<Route> {
