@@ -1,6 +1,6 @@
 /** Each check can fail: an executor that makes one mistake is found by the check for it, and a correct one by none. */
 import { fileURLToPath } from 'node:url';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { EXECUTOR_CASES, ExecutorSubject, runCase } from './index.js';
 
 const EXECUTOR = fileURLToPath(new URL('../tests/executor.mjs', import.meta.url));
@@ -118,6 +118,14 @@ async function testWith(mistake: string, ids: readonly string[]): Promise<string
 describe('a check', () => {
   it.concurrent.each(MISTAKES)('an executor with the mistake "%s" fails %s', async (mistake, id) => {
     expect(await testWith(mistake, [id])).toEqual([id]);
+  });
+
+  it('reports an executor that has ended before the check waits for its next connection', async () => {
+    const subject = await ExecutorSubject.start([process.execPath, EXECUTOR, 'ends at a bad frame']);
+    onTestFinished(() => subject.close());
+    (await subject.fresh()).socket.write(Buffer.alloc(4));
+    await subject.ends();
+    await expect(subject.next('v1')).rejects.toThrow('your command ended with code 1');
   });
 
   it('can fail, whichever it is', () => {
