@@ -1,9 +1,10 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { repositoryRoot } from '@reelhost/fixtures/harness';
 import { afterAll, expect, test } from 'vitest';
 import { checkConfig } from './config.js';
-import { joinedGateways } from './sender-credential.js';
+import { joinedGateways, storedCredential } from './sender-credential.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'sender-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -39,3 +40,9 @@ test.each(['http://my_gateway.example.com', 'https://my_gateway.example.com:8787
     expect(() => watch(gateway)).toThrow(`token_file: is missing, and this host is no sender of ${gateway}`);
   },
 );
+
+test('the token and CA that 0.7.0 has stored are found', () => {
+  const config = join(repositoryRoot(), 'fixtures/releases/recorded/c79d0480/sender/config.toml');
+  const files = Object.values(storedCredential(config, 'https://gateway.example.com'));
+  expect(files.map((file) => readFileSync(file, 'utf8'))).toEqual(['token\n', 'authority\n']);
+});
