@@ -22,6 +22,8 @@ export type LinkEvent = {
   | { readonly kind: 'linkClosed'; readonly code: number; readonly reason: string }
   /** `pressed`: much data is waiting to be sent. Send nothing that can be left out. */
   | { readonly kind: 'linkPressed'; readonly pressed: boolean }
+  /** A large message has begun to arrive. The end of that is reported after the message. */
+  | { readonly kind: 'linkReceiving'; readonly isReceiving: boolean }
   | { readonly kind: 'textReceived'; readonly data: Uint8Array }
   | { readonly kind: 'binaryReceived' }
   /** `mark`: that of its ping. The peer has then read everything that was sent before that ping. */

@@ -186,6 +186,7 @@ describe('socket', () => {
     const text = 'x'.repeat(4 * 1024 * 1024);
     made.send(1, text);
     made.send(1, text);
+    made.send(1, text);
     expect(await got('linkPressed')).toMatchObject({ pressed: true });
     sockets[0]?.send('{"v":1,"type":"hint","id":"1","payload":{}}', () => sockets[0]?.resume());
     await vi.waitFor(() => {

@@ -6,6 +6,7 @@
  * not read, we stop reading. If the unsent data still grows, the connection ends.
  */
 import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 import { USER_AGENT } from '@reelhost/daemon/internal';
 import WebSocket from 'ws';
 import { ConfigError } from '../config-error.js';
@@ -15,10 +16,12 @@ import { type RouteOptions, routeOf } from './route.js';
 
 /** With more unsent data than this the link is pressed: progress waits. */
 const PRESSED_BYTES = 1024 * 1024;
-/** With more unsent data than this we stop reading. */
-const PAUSE_BYTES = 4 * 1024 * 1024;
-/** With more unsent data than this the connection ends. */
+/** With more unsent data than this we stop reading. Paced answers stay below it, so their receipts are read. */
+const PAUSE_BYTES = 10 * 1024 * 1024;
+/** A message that finds more unsent data than this ends the connection. */
 const MAX_BUFFERED_BYTES = 40 * 1024 * 1024;
+/** With so much of an incomplete message, the link reports that it is receiving. */
+const RECEIVING_BYTES = 16 * 1024;
 /** For the whole of a plain request. */
 const GET_MS = 20_000;
 
@@ -83,6 +86,11 @@ export class SocketLink {
     socket.on('upgrade', (response: IncomingMessage) => {
       const serverMs = Date.parse(response.headers.date ?? '');
       if (!Number.isNaN(serverMs)) skewMs = Date.now() - serverMs;
+      socket.once('open', () =>
+        watchArrivals(socket, response.socket, (isReceiving) =>
+          this.emit({ kind: 'linkReceiving', generation, isReceiving }),
+        ),
+      );
     });
     socket.on('open', () => {
       isOpened = true;
@@ -122,10 +130,10 @@ export class SocketLink {
     const current = this.#open.get(generation);
     if (current?.socket.readyState !== WebSocket.OPEN) return;
     const { socket } = current;
-    socket.send(text, () => this.#measure(current));
     if (socket.bufferedAmount > MAX_BUFFERED_BYTES) {
       return socket.terminate();
     }
+    socket.send(text, () => this.#measure(current));
     this.#measure(current);
   }
 
@@ -182,6 +190,26 @@ export class SocketLink {
     current.pressed = pressed;
     queueMicrotask(() => this.emit({ kind: 'linkPressed', generation: current.generation, pressed }));
   }
+}
+
+/** `ws` reports only whole messages, so a large one on a slow line would look like silence. */
+function watchArrivals(socket: WebSocket, stream: Socket, report: (isReceiving: boolean) => void): void {
+  let completeAt = stream.bytesRead;
+  let isReceiving = false;
+  const completed = (): void => {
+    completeAt = stream.bytesRead;
+  };
+  socket.on('ping', completed).on('pong', completed);
+  socket.on('message', () => {
+    completed();
+    if (isReceiving) report(false);
+    isReceiving = false;
+  });
+  stream.on('data', () => {
+    if (isReceiving || stream.bytesRead - completeAt < RECEIVING_BYTES) return;
+    isReceiving = true;
+    report(true);
+  });
 }
 
 const UNKNOWN_CHAIN = /^(?:SELF_SIGNED_CERT_IN_CHAIN|DEPTH_ZERO_SELF_SIGNED_CERT|UNABLE_TO_(?:VERIFY|GET_ISSUER)_.*)$/;

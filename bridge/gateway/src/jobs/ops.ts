@@ -6,6 +6,7 @@
  * is back elsewhere, or the session is lost, those who wait hear it and look again.
  */
 import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
+import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { Context } from '../context.js';
 import { routeOf } from '../core/op-route.js';
 import { isTaskOp } from '../core/task-ops.js';
@@ -45,6 +46,8 @@ interface Pending {
   readonly op: string;
   readonly args: RawJson;
   timeoutSec: number;
+  /** How long its request was on the line of connections that ended before it had arrived. */
+  lostMs: number;
   readonly waiters: Set<(outcome: OpOutcome) => void>;
 }
 
@@ -68,7 +71,7 @@ export class Ops {
     const known = this.#pending.get(sessionId);
     if (known !== undefined && known.opId !== opId) return Promise.resolve({ kind: 'inFlight', opId: known.opId });
     const timeoutSec = Math.min(ask.timeoutSec ?? jobTimeoutSec, jobTimeoutSec);
-    const pending: Pending = known ?? { opId, op, args, timeoutSec, waiters: new Set() };
+    const pending: Pending = known ?? { opId, op, args, timeoutSec, lostMs: 0, waiters: new Set() };
     this.#pending.set(sessionId, pending);
     const outcome = this.#wait(pending, timeoutSec, ask.signal);
     // If nobody waited any more, the engine has tried again. Ask the runner again, too.
@@ -173,22 +176,37 @@ export class Ops {
 
   /** Sends the op to its runner if it can take one. The op is in the session's row before it leaves. */
   async #send(sessionId: string): Promise<void> {
-    const { runners, store, clock } = this.parts;
+    const { runners, store, clock, limits } = this.parts;
     const pending = this.#pending.get(sessionId);
     const inHand = runners.ofSession(sessionId);
     if (pending === undefined || inHand === undefined || inHand.held.state !== 'running') return;
     const { held, connection } = inHand;
     const { opId, op, args, timeoutSec } = pending;
+    if (cannotCross(pending.lostMs, limits.leaseMs)) return this.#abandon(held, sessionId, pending);
     const begun = await store.sessions.beginOp(held.hold, sessionId, opId, clock.now());
     if (begun.kind === 'mine') {
       // An earlier answer may have arrived meanwhile. Even so the runner must answer once more: that ends the op in the
       // session's row, and other ops may begin.
       const payload = { opId, op, args, timeoutSec };
-      connection.send({ type: 'op.request', jobId: held.hold.jobId, sessionId, payload });
+      connection.send({ type: 'op.request', jobId: held.hold.jobId, sessionId, payload }, (lostMs) => {
+        pending.lostMs += lostMs;
+      });
     } else if (this.#pending.get(sessionId) === pending) {
       if (begun.kind === 'gone') runners.closeSession(sessionId);
       this.end(sessionId, begun.kind === 'gone' ? { kind: 'moved' } : { kind: 'inFlight', opId: begun.opId });
     }
+  }
+
+  /** Fails an op whose request cannot cross the line. Its session goes on. */
+  async #abandon(held: Held, sessionId: string, pending: Pending): Promise<void> {
+    const { store, clock, limits, log } = this.parts;
+    const { opId, args } = pending;
+    const isEnded = await store.sessions.endOp(held.hold, sessionId, opId, clock.now());
+    if (!isEnded || this.#pending.get(sessionId) !== pending) return;
+    const message = slowLineText('request', Buffer.byteLength(args.text), limits.leaseMs);
+    log('warn', 'request.abandoned', { jobId: held.hold.jobId, opId, reason: message });
+    const error = { code: 'input_too_large', message, retryable: false };
+    this.end(sessionId, { kind: 'answered', opId, answerText: JSON.stringify({ ok: false, error }) });
   }
 }
 

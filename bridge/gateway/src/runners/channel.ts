@@ -8,6 +8,8 @@ import type { WebSocket } from 'ws';
 /** What the gateway hears from a wire. */
 export interface ChannelListener {
   frame(data: Buffer, isBinary: boolean): void;
+  /** The runner has read everything before the ping with this mark. */
+  pong?(mark: number): void;
   /** The wire is over. Nothing follows. */
   closed(code: number, reason: string): void;
 }
@@ -21,6 +23,8 @@ export interface Channel {
   /** Begins to deliver frames. Called once. */
   listen(listener: ChannelListener): void;
   send(text: string): void;
+  /** Sends a WebSocket ping behind all messages so far. A wire without it gets large requests unpaced. */
+  ping?(mark: number): void;
   close(code: number, reason: string): void;
   /** Ends the wire without a close frame. */
   cut(): void;
@@ -57,6 +61,10 @@ function onMessage(this: Heard, data: Buffer, isBinary: boolean): void {
   this[LISTENER]?.frame(data, isBinary);
 }
 
+function onPong(this: Heard, data: Buffer): void {
+  this[LISTENER]?.pong?.(Number(String(data)));
+}
+
 function onClose(this: Heard, code: number, reason: Buffer): void {
   this[LISTENER]?.closed(code, reason.toString());
 }
@@ -83,11 +91,16 @@ export class SocketChannel implements Channel {
   listen(listener: ChannelListener): void {
     this.socket[LISTENER] = listener;
     this.socket.on('message', onMessage);
+    this.socket.on('pong', onPong);
     this.socket.on('close', onClose);
   }
 
   send(text: string): void {
     if (this.#isOpen) this.socket.send(text);
+  }
+
+  ping(mark: number): void {
+    if (this.#isOpen) this.socket.ping(String(mark));
   }
 
   close(code: number, reason: string): void {

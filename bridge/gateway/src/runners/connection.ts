@@ -23,6 +23,7 @@ import type { GatewayLimits } from '../core/limits.js';
 import type { RunnerIdentity } from '../core/routing.js';
 import type { Hold } from '../store/rows.js';
 import type { Channel, ChannelListener } from './channel.js';
+import { type Interrupted, Outbox, requestOf } from './outbox.js';
 import type { Speaker } from './silence.js';
 
 /** What was read from a runner. */
@@ -150,6 +151,12 @@ export class Connection implements ChannelListener, Speaker {
   /** What had come in when the latest frame was complete. */
   #receivedBytes = 0;
   #lastSeenAt: number;
+  /** Made for the first job. */
+  #outbox: Outbox | undefined;
+  /** When the runner last learned that all its leases are fresh. */
+  #renewedAt = Number.NEGATIVE_INFINITY;
+  /** The number of the first frame after the latest receipt. Earlier ones may be heartbeats, whose answers go first. */
+  #frameAfterReceipt = 0;
   readonly openedAt: number;
 
   constructor(
@@ -176,6 +183,7 @@ export class Connection implements ChannelListener, Speaker {
 
   drop(jobId: string): void {
     this.#held?.delete(jobId);
+    this.#outbox?.withdraw(jobId);
   }
 
   /** jobId → earliest time of the next offer to this runner. */
@@ -256,8 +264,43 @@ export class Connection implements ChannelListener, Speaker {
     else this.close(CLOSE_CODES.heartbeatTimeout, 'no message for 45 seconds');
   }
 
-  /** Sends a message. Returns false if it cannot be written or the connection is over. */
-  send(draft: Draft): boolean {
+  /** Sends a message, or queues a large request. Returns false if it cannot be written or the connection is over. */
+  send(draft: Draft, interrupted?: Interrupted): boolean {
+    if (this.isOver) return false;
+    const request = this.channel.ping && requestOf(draft, interrupted);
+    if (request !== undefined)
+      this.#outbox ??= new Outbox(this.around, (due, mark) => this.#writePaced(due.draft, mark));
+    if (draft.type === 'cancel') this.#outbox?.withdraw(draft.jobId);
+    const isFirstLease = draft.type === 'assign' && this.held.size <= 1;
+    if (draft.type === 'heartbeat' || isFirstLease) this.#renewedAt = this.around.clock.now();
+    const isTaken = (request !== undefined && this.#outbox?.defer(request)) || this.#write(draft);
+    this.#flush();
+    return isTaken;
+  }
+
+  pong(mark: number): void {
+    if (!this.#outbox?.acknowledge(mark)) return;
+    this.#frameAfterReceipt = this.#handled + this.#frames;
+    this.#flush();
+  }
+
+  /** The runner has answered this op, so a repeat of its request is needless. */
+  opAnswered({ hold, token }: Held, opId: string): void {
+    this.#outbox?.answered(hold.jobId, opId, token === undefined);
+    this.#flush();
+  }
+
+  #flush(): void {
+    const mayOweAnswers = this.lateAnswers > 0 || (this.#isHandling && this.#handled < this.#frameAfterReceipt);
+    if (!mayOweAnswers) this.#outbox?.flush(this.#renewedAt);
+  }
+
+  #writePaced(draft: Draft, mark: number | undefined): void {
+    this.#write(draft);
+    if (mark !== undefined) this.channel.ping?.(mark);
+  }
+
+  #write(draft: Draft): boolean {
     if (this.isOver) return false;
     const written = writeOutbound({ ...draft, id: draft.id ?? randomUUID() } as GatewayDraft, 'gatewayToRunner');
     if (!written.ok) {
@@ -285,7 +328,8 @@ export class Connection implements ChannelListener, Speaker {
   /** Ends the connection if too much waits for a runner that does not read: our messages, and answers to its pings. */
   cutIfSlow(): void {
     const { unsentBytes } = this.channel;
-    if (unsentBytes <= this.around.limits.maxUnsentBytes) return;
+    const isStuck = !this.#isUnread && this.#outbox?.isStuck === true;
+    if (unsentBytes <= this.around.limits.maxUnsentBytes && !isStuck) return;
     this.around.log('warn', 'runner.too_slow', { connection: this.id, unsentBytes });
     this.channel.cut();
   }
@@ -307,6 +351,8 @@ export class Connection implements ChannelListener, Speaker {
   #over(code: number): void {
     if (this.isOver) return;
     this.#phase = 'over';
+    this.#outbox?.end(this.#lastSeenAt);
+    this.#outbox = undefined;
     // Its runner has what it has sent, and sends it again.
     this.#waiting = undefined;
     this.late.length = 0;
@@ -368,6 +414,7 @@ export class Connection implements ChannelListener, Speaker {
       if (this.#handled % FEW_FRAMES === 0) await setImmediate();
       this.letGo(this.#waiting?.shift()?.length ?? 0);
       effect = this.#effectOf(this.#waiting?.[0]);
+      this.#flush();
     } while (this.#frames > 0);
     this.#waiting = undefined;
     this.#rest();
@@ -375,6 +422,7 @@ export class Connection implements ChannelListener, Speaker {
 
   #rest(): void {
     this.#isHandling = false;
+    this.#flush();
     this.#endIfDone();
   }
 

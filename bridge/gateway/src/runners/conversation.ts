@@ -249,6 +249,7 @@ export class Conversation {
         return true;
       }
       case 'op.response':
+        connection.opAnswered(held, message.payload.opId);
         return await ops.answered(held, message);
       case 'reject': {
         if (held.state === 'running') return true;

@@ -50,6 +50,7 @@ function applyLink(turn: Turn, event: LinkEvent): void {
       return;
     }
     case 'linkPressed':
+    case 'linkReceiving':
     case 'binaryReceived':
       return;
   }

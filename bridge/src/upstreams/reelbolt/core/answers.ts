@@ -2,10 +2,12 @@
  * Builds `op.response` and keeps it under the payload limit. An error replaces an answer that is too large. What the
  * gateway once refused as too large is never sent again.
  */
-import { MAX_PAYLOAD_BYTES, type OpError, RawJson } from '@reelhost/reelbolt-protocol';
+import { type OpError, RawJson, type Written } from '@reelhost/reelbolt-protocol';
+import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { OpOutcome } from '../../../core/work.js';
-import type { Assignment } from './state.js';
-import { fenceOf, keepJob, log, nextId, openLink, send, type Turn } from './turn.js';
+import { LEASE_MS } from './leases.js';
+import type { Answer, Assignment, OpenLink } from './state.js';
+import { encode, fenceOf, keepJob, log, nextId, openLink, sendText, type Turn } from './turn.js';
 
 /** Longest code and longest text of an error, in characters. */
 const CODE_LENGTH = 256;
@@ -26,8 +28,8 @@ export function tooLarge(op: string): Failure {
 }
 
 /**
- * Answers an op of the gateway's session. An error replaces an answer over the payload limit. Returns false when there
- * is no connection.
+ * Answers an op of the gateway's session. An error replaces an answer over the payload limit. A large answer waits for
+ * its turn (pacing.ts). Returns false when there is no connection.
  */
 export function answer(
   turn: Turn,
@@ -39,20 +41,35 @@ export function answer(
   const link = openLink(turn.state);
   if (link === null) return false;
   const id = nextId(turn);
-  const write = (given: OpOutcome): ReturnType<typeof send> => {
+  const write = (given: OpOutcome): Written => {
     const payload = { ...fenceOf(job), opId, ...bodyOf(op, given) };
-    return send(turn, { type: 'op.response', id, jobId: job.jobId, sessionId, payload });
+    return encode(turn, link, { type: 'op.response', id, jobId: job.jobId, sessionId, payload });
   };
-  let written = write(outcome);
-  if (written !== null && !written.ok) {
+  let written = write(tooSlow(turn, job, opId, op) ?? outcome);
+  if (!written.ok) {
     const isTooLarge = written.reason === 'payload_too_large';
     written = write(isTooLarge ? tooLarge(op) : problem('invalid_result', 'the answer cannot be sent', false));
   }
-  if (written?.ok === true) {
-    const bytes = Math.min(written.payloadBytes, MAX_PAYLOAD_BYTES);
-    job.lastResponse = { seq: link.seq, messageId: id, opId, bytes };
-  }
+  if (!written.ok) return true;
+  const message: Answer = { job, opId, messageId: id, text: written.text, bytes: written.payloadBytes };
+  // This answer ends the job, so nobody waits for an earlier one.
+  const isLast = op === 'close' && outcome.ok;
+  if (isLast) link.answers.withdraw((waiting) => waiting.job === job);
+  if (isLast || !link.answers.defer(message)) writeAnswer(turn, link, message);
   return true;
+}
+
+export function writeAnswer(turn: Turn, link: OpenLink, { job, opId, messageId, text, bytes }: Answer): void {
+  sendText(turn, link, text);
+  job.lastResponse = { seq: link.seq, messageId, opId, bytes };
+}
+
+/** The error for an op whose answer has proven unable to cross the line, or null. */
+function tooSlow(turn: Turn, { jobId, interrupted }: Assignment, opId: string, op: string): Failure | null {
+  if (interrupted?.opId !== opId || !cannotCross(interrupted.lostMs, LEASE_MS)) return null;
+  const message = slowLineText('answer', interrupted.bytes, LEASE_MS);
+  log(turn, 'error', 'answer.abandoned', { jobId, opId, reason: message });
+  return { ...tooLarge(op), message };
 }
 
 type Body = { readonly ok: true; readonly result: RawJson } | { readonly ok: false; readonly error: OpError };

@@ -24,6 +24,7 @@ import { gatewayKindOf } from './gateway-kind.js';
 import { declaredOf, sayHello } from './hello.js';
 import { beat, loseJob } from './leases.js';
 import { MAX_NOISE, noise } from './noise.js';
+import { crossingDeadline, isOverrun, noteInterruptedAnswer } from './pacing.js';
 import { type BridgeState, type Declared, type Link, OpenLink, type Trouble } from './state.js';
 import { holdsLease, log, nextId, openLink, send, type Turn } from './turn.js';
 
@@ -164,11 +165,13 @@ function brake(turn: Turn, firstPauseMs: number): void {
 /**
  * When a silent connection is given up. A bridge with jobs does not wait until its leases are over too: after two
  * heartbeat intervals it still has the time to go on at another gateway. Other messages renew no lease, so with an
- * unanswered heartbeat it also leaves when the first lease is about to end.
+ * unanswered heartbeat it also leaves when the first lease is about to end. A large message gets more time (pacing.ts).
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
   const { deadAfterMs, heartbeatMs, lastHeardAt } = link;
   if (!holdsLease(state, state.lastStepAt)) return lastHeardAt + deadAfterMs;
+  const crossingBy = crossingDeadline(state, link);
+  if (crossingBy !== null) return Math.max(crossingBy, link.openedAt + MIN_SILENCE_MS);
   const withJobs = lastHeardAt + Math.min(deadAfterMs, Math.max(2 * heartbeatMs, MIN_SILENCE_MS));
   const [unanswered] = link.asks;
   if (unanswered === undefined) return withJobs;
@@ -199,7 +202,13 @@ export function expireLink(turn: Turn, napped: boolean): void {
       }
       destroy(turn);
       log(turn, 'warn', 'link.silent', { silentMs: now - link.lastHeardAt, napped });
-      trouble(turn, 'unreachable', 'the gateway went silent');
+      trouble(
+        turn,
+        'unreachable',
+        crossingDeadline(state, link) === null
+          ? 'the gateway went silent'
+          : 'the gateway went silent during a large message; the line may be too slow',
+      );
       goDown(turn, 0);
       if (napped) state.attempt = 0;
       return;
@@ -253,6 +262,14 @@ export function leaveFlood(turn: Turn): void {
   trouble(turn, 'unreachable', 'the gateway sent too many invalid messages');
 }
 
+/** Cuts off a gateway for which too many answers wait. */
+export function leaveOverrun(turn: Turn): void {
+  const link = openLink(turn.state);
+  if (link === null || !isOverrun(turn.state, link)) return;
+  destroy(turn);
+  failed(turn, 'the gateway does not read the answers that it asks for', null);
+}
+
 function close(turn: Turn, code: number, reason: string, waitMs: number): void {
   const { state, now } = turn;
   turn.orders.push({ kind: 'closeLink', generation: state.generation, code, reason });
@@ -268,6 +285,7 @@ function destroy({ state, orders }: Turn): void {
 function goDown(turn: Turn, waitMs: number | null): void {
   const { state, now } = turn;
   const attempt = isProven(state.link) ? 0 : state.attempt;
+  noteInterruptedAnswer(turn);
   detach(turn);
   const wait = waitMs ?? backoffMs(attempt, turn.random, holdsLease(state, now));
   state.attempt = attempt + 1;

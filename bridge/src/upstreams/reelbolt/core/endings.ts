@@ -105,7 +105,7 @@ export function closeAnswered(turn: Turn, { ending }: Assignment): void {
   ending.sendBy = turn.now + (isOwnGateway(turn.state) ? 0 : LATE_COMPLETE_MS);
 }
 
-function isCancelled({ terminal }: Ending): boolean {
+export function isCancelled({ terminal }: Ending): boolean {
   return terminal?.type === 'complete' && terminal.outcome === 'cancelled';
 }
 
@@ -141,6 +141,7 @@ export function deliverEndings(turn: Turn): void {
     const due = turn.now >= ending.sendBy || (ending.closeOpId === null && phase === 'owed');
     const link = openLink(turn.state);
     if (!due || link === null) continue;
+    if (link.answers.hasWaiting(job) && !isCancelled(ending)) continue;
     const { terminal } = ending;
     const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
     // Our gateway releases the op itself, and would record an `op_expired` as a failure.

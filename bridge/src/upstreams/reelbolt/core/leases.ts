@@ -51,7 +51,7 @@ export function beat(turn: Turn): void {
   const payload = { freeSlots: free, running, ...(ended.length === 0 ? {} : { ended }) };
   send(turn, { type: 'heartbeat', id: nextId(turn), payload });
   const epochs = new Map([...running, ...ended].map((job) => [job.jobId, job.leaseEpoch]));
-  const ask: Ask = { at: now, seq: link.seq, epochs };
+  const ask: Ask = { at: now, seq: link.seq, mark: link.answers.mark, epochs };
   link.asks = [...link.asks, ask].filter((old) => old.at > now - LEASE_MS);
   link.announced = free;
   link.announcedSeq = link.seq;
@@ -66,6 +66,7 @@ export function beat(turn: Turn): void {
 export function answered(turn: Turn, link: OpenLink, answer: GatewayHeartbeat): void {
   const [ask, ...asks] = link.asks;
   if (ask === undefined) noise(turn, 'debug', 'heartbeat.unasked', {});
+  else link.answers.acknowledge(ask.mark, turn.now);
   link.asks = asks;
   link.resendsUntil = 0;
   link.proven ||= ask !== undefined && ask.at >= link.openedAt + Math.max(link.heartbeatMs, HEARTBEAT_SEC * 1_000);

@@ -1,14 +1,27 @@
 /** What the machine knows of its connection. Times are those of state.ts. */
 import type { Auth } from '@reelhost/reelbolt-protocol';
+import { SendQueue } from '@reelhost/reelbolt-protocol/internal';
 import type { NO_CAPABILITIES } from './capabilities.js';
 import type { Relay } from './relay/relay-state.js';
 import { SendWindow } from './relay/send-window.js';
+import type { Assignment } from './state.js';
 
 /** A heartbeat without an answer. */
 export type Ask = {
   readonly at: number;
   readonly seq: number;
+  /** That of the last large answer before it. */
+  readonly mark: number;
   readonly epochs: ReadonlyMap<string, number>;
+};
+
+/** An `op.response` that is ready to be sent. */
+export type Answer = {
+  readonly job: Assignment;
+  readonly opId: string;
+  readonly messageId: string;
+  readonly text: string;
+  readonly bytes: number;
 };
 
 export type Declared = { readonly capabilities: typeof NO_CAPABILITIES; readonly models: Relay['list'] };
@@ -59,6 +72,9 @@ export class OpenLink {
   /** The socket is full. No progress is sent until it drains. */
   pressed = false;
   readonly relayWindow = new SendWindow();
+  readonly answers = new SendQueue<Answer>();
+  /** Since when a large message of the gateway has been arriving. */
+  receivingSince: number | null = null;
   /** See gateway-kind.ts. */
   gatewayKind: 'own' | 'maybeOwn' | 'other' = 'other';
   /** The replica that this connection has reached. */

@@ -184,7 +184,7 @@ export function opSettled(turn: Turn, ref: OpRef, local: OpOutcome, conflict: bo
   const code = outcome.ok ? {} : { code: outcome.code };
   log(turn, 'info', 'op.answered', { jobId: job.jobId, opId: op.opId, ...code });
   if (!outcome.ok && outcome.code === 'session_lost') return loseSession(turn, job, outcome.message);
-  if (op.pending !== null && maySendProgress(turn)) sendProgress(turn, job, op, op.pending);
+  if (op.pending !== null && maySendProgress(turn, job)) sendProgress(turn, job, op, op.pending);
   const link = openLink(turn.state);
   if (op.op === 'close' && link !== null && isDrainOutdated(turn.state) && isBoundToReplica(turn.state)) {
     op.deferred = { outcome, until: turn.now + DEFER_CLOSE_MS };
@@ -241,19 +241,18 @@ export function opProgressed(turn: Turn, ref: OpRef, progress: Progress): void {
   turn.state.unserved.delete(job);
 }
 
-/** Sends waiting progress, at most four times a second per op, and none while the socket is full. */
+/** Sends waiting progress, at most four times a second per op, and none while the line is full. */
 export function flushProgress(turn: Turn): void {
-  if (!maySendProgress(turn)) return;
   for (const job of turn.state.jobs.values()) {
     const op = job.op;
     if (op?.pending == null || turn.now < op.progressSentAt + PROGRESS_INTERVAL_MS) continue;
-    sendProgress(turn, job, op, op.pending);
+    if (maySendProgress(turn, job)) sendProgress(turn, job, op, op.pending);
   }
 }
 
-function maySendProgress(turn: Turn): boolean {
+function maySendProgress(turn: Turn, job: Assignment): boolean {
   const link = openLink(turn.state);
-  return link !== null && !link.pressed;
+  return link !== null && !link.pressed && !link.answers.isFull && !link.answers.hasWaiting(job);
 }
 
 function sendProgress(turn: Turn, job: Assignment, op: RunningOp, { stage, percent, detail }: Progress): void {

@@ -162,6 +162,8 @@ export type Assignment = {
   } | null;
   /** Ops whose answer was too large for the gateway. It is never sent again. */
   readonly oversized: string[];
+  /** The last answer that was on the line when a connection ended, and how long all its tries took. */
+  interrupted?: { readonly opId: string; readonly bytes: number; readonly lostMs: number };
 };
 
 /** Work that the owner has cancelled. See hand-back.ts. */

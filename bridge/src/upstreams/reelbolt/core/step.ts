@@ -20,6 +20,7 @@ import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
 import * as offers from './offers.js';
 import * as ops from './ops.js';
+import { pace } from './pacing.js';
 import { relayInput, relayOn } from './relay/relay.js';
 import * as requests from './relay/requests.js';
 import * as sessions from './sessions.js';
@@ -91,6 +92,14 @@ function apply(turn: Turn, input: Input): void {
       return connection.closed(turn, input.code, input.reason);
     case 'linkPressed':
       if (state.link.phase === 'open') state.link.pressed = input.pressed;
+      return;
+    case 'linkReceiving':
+      if (state.link.phase === 'open') state.link.receivingSince = input.isReceiving ? turn.now : null;
+      return;
+    case 'pongReceived':
+      if (state.link.phase === 'open' && state.link.answers.acknowledge(input.mark ?? 0, turn.now)) {
+        state.link.lastHeardAt = turn.now;
+      }
       return;
     case 'textReceived':
       return received(turn, input.data);
@@ -194,6 +203,7 @@ function received(turn: Turn, data: Uint8Array): void {
 
 function conclude(turn: Turn): void {
   connection.leaveFlood(turn);
+  connection.leaveOverrun(turn);
   trackSuspensions(turn);
   ops.answerDeferred(turn, false);
   ops.expireOps(turn);
@@ -205,6 +215,7 @@ function conclude(turn: Turn): void {
   ops.flushProgress(turn);
   const link = openLink(turn.state);
   if (link !== null && turn.now >= link.nextBeatAt) leases.beat(turn);
+  if (link !== null) pace(turn, link);
   if (turn.state.relay !== null) relayOn(turn, turn.state.relay);
   handBackWhilePaused(turn);
   handOverWhenDue(turn);

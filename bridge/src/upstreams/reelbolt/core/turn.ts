@@ -52,6 +52,13 @@ export function nextId({ state }: Turn): string {
 export function send(turn: Turn, draft: RunnerDraft): Written | null {
   const link = openLink(turn.state);
   if (link === null) return null;
+  const written = encode(turn, link, draft);
+  if (written.ok) sendText(turn, link, written.text);
+  return written;
+}
+
+/** The text of a message, or why this gateway would not take it. */
+export function encode(turn: Turn, link: OpenLink, draft: RunnerDraft): Written {
   const written = writeOutbound(draft, 'runnerToGateway');
   if (written.ok && written.payloadBytes > link.maxPayloadBytes) {
     const detail = `payload: the gateway takes ${link.maxPayloadBytes} bytes`;
@@ -59,11 +66,13 @@ export function send(turn: Turn, draft: RunnerDraft): Written | null {
   }
   if (!written.ok) {
     log(turn, 'error', 'message.refused', { type: draft.type, messageId: draft.id, detail: written.detail });
-    return written;
   }
-  link.seq += 1;
-  turn.orders.push({ kind: 'send', generation: turn.state.generation, text: written.text });
   return written;
+}
+
+export function sendText(turn: Turn, link: OpenLink, text: string): void {
+  link.seq += 1;
+  turn.orders.push({ kind: 'send', generation: turn.state.generation, text });
 }
 
 export function sendTerminal(turn: Turn, job: Assignment, terminal: Terminal): void {

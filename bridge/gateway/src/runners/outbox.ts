@@ -1,0 +1,91 @@
+/**
+ * The large requests to one runner. The runner sees no renewal of its leases while one crosses the line, so a large
+ * request starts only when its heartbeats have been answered, and the last of them is recent.
+ */
+import { RawJson } from '@reelhost/reelbolt-protocol';
+import { SendQueue } from '@reelhost/reelbolt-protocol/internal';
+import type { Draft, Surroundings } from './connection.js';
+
+/** The greatest age of the last heartbeat, in heartbeat intervals. An overdue one is stuck behind a large answer. */
+const MAX_BEAT_AGE = { usual: 1.1, beforeLongRequest: 0.3 };
+/** A request is long if it should take more than this many heartbeat intervals. */
+const LONG_REQUEST = 2 / 3;
+/** A request may take one lease, and its receipt may wait another behind a large answer. */
+const RECEIPT_WITHIN_LEASES = 2;
+
+/** The connection ended after the request had been on the line for `lostMs`. */
+export type Interrupted = (lostMs: number) => void;
+
+export interface Request {
+  readonly job: string;
+  readonly opId: string | undefined;
+  readonly bytes: number;
+  /** It becomes text only in its turn, so waiting arguments are in memory once. */
+  readonly draft: Draft;
+  readonly interrupted: Interrupted | undefined;
+}
+
+/** Undefined for the types of message that are always small. */
+export function requestOf(draft: Draft, interrupted?: Interrupted): Request | undefined {
+  if (draft.type !== 'op.request' && draft.type !== 'assign') return undefined;
+  const [opId, body] =
+    draft.type === 'assign' ? [undefined, draft.payload.spec] : [draft.payload.opId, draft.payload.args];
+  const bytes = Buffer.byteLength(body instanceof RawJson ? body.text : JSON.stringify(body ?? {}));
+  return { job: draft.jobId, opId, bytes, draft, interrupted };
+}
+
+export class Outbox {
+  readonly #queue = new SendQueue<Request>();
+
+  constructor(
+    private readonly around: Pick<Surroundings, 'clock' | 'limits'>,
+    private readonly write: (request: Request, mark?: number) => void,
+  ) {}
+
+  /** Whether the runner has left a request unread for longer than a slow line explains. */
+  get isStuck(): boolean {
+    const { clock, limits } = this.around;
+    const { crossing } = this.#queue;
+    return crossing !== undefined && clock.now() > crossing.since + RECEIPT_WITHIN_LEASES * limits.leaseMs;
+  }
+
+  /** Returns false if the request need not wait, and the caller writes it. */
+  defer(request: Request): boolean {
+    return this.#queue.defer(request);
+  }
+
+  /** Writes what may leave. `renewedAt` is the time of the last answer to a heartbeat. */
+  flush(renewedAt: number): void {
+    if (this.#queue.waiting.length === 0) return;
+    const now = this.around.clock.now();
+    const { heartbeatEveryMs } = this.around.limits;
+    const mayStart = ({ bytes }: Request): boolean => {
+      const isLong = this.#queue.expectedMs(bytes) > LONG_REQUEST * heartbeatEveryMs;
+      return now - renewedAt <= heartbeatEveryMs * (isLong ? MAX_BEAT_AGE.beforeLongRequest : MAX_BEAT_AGE.usual);
+    };
+    this.#queue.flush(now, mayStart, this.write);
+  }
+
+  acknowledge(mark: number): boolean {
+    return this.#queue.acknowledge(mark, this.around.clock.now());
+  }
+
+  /** The runner has answered an op. That is a receipt too, unless an earlier connection may have carried the request. */
+  answered(jobId: string, opId: string, isResumed: boolean): void {
+    const isIt = (request: Request): boolean => request.job === jobId && request.opId === opId;
+    this.#queue.withdraw(isIt);
+    const unread = this.#queue.unread.find(({ message }) => isIt(message));
+    if (unread !== undefined && !isResumed) this.acknowledge(unread.mark);
+  }
+
+  withdraw(jobId: string): void {
+    this.#queue.withdraw(({ job }) => job === jobId);
+  }
+
+  /** The connection is over. The time after the runner's last message does not count, because a receipt may be lost. */
+  end(lastSeenAt: number): void {
+    const { crossing } = this.#queue;
+    if (crossing === undefined || lastSeenAt <= crossing.since) return;
+    crossing.message.interrupted?.(Math.min(lastSeenAt - crossing.since, this.around.limits.leaseMs));
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * Paces the large messages of one connection by what the peer has read, because a heartbeat cannot overtake them.
+ *
+ * A socket's own count leaves out the megabytes in the kernel, the router and proxies. So a WebSocket ping follows each
+ * large message, and its pong is the receipt. The next large message waits until the unread ones would cross within
+ * {@link WINDOW_MS}: a slow line carries one at a time, and a fast line never idles. A small message waits only behind
+ * messages of its own job.
+ */
+import { HEARTBEAT_SEC, MAX_PAYLOAD_BYTES } from './limits.js';
+
+/** A message above this size is large. */
+export const LARGE_MESSAGE_BYTES = 32 * 1024;
+const WINDOW_MS = (HEARTBEAT_SEC * 1_000) / 10;
+const MIN_WINDOW_BYTES = 2 * LARGE_MESSAGE_BYTES;
+/** Lower marks are left to the connection's other pings. */
+const FIRST_MARK = 2 ** 52;
+
+/** `job` is compared by identity. */
+export type Queued = { readonly job: unknown; readonly opId: string | undefined; readonly bytes: number };
+
+/** `aheadBytes` is all that was unread when the message was written, including itself. */
+type Unread<M> = { readonly message: M; readonly mark: number; readonly at: number; readonly aheadBytes: number };
+
+export class SendQueue<M extends Queued> {
+  #waiting: M[] = [];
+  #unread: Unread<M>[] = [];
+  #mark = FIRST_MARK;
+  #receiptAt = Number.NEGATIVE_INFINITY;
+  /** 0 until the first receipt. */
+  #bytesPerMs = 0;
+  #windowBytes = MIN_WINDOW_BYTES;
+
+  get waiting(): readonly M[] {
+    return this.#waiting;
+  }
+
+  get unread(): readonly Unread<M>[] {
+    return this.#unread;
+  }
+
+  /** The mark of the latest large message that was written. */
+  get mark(): number {
+    return this.#mark;
+  }
+
+  get isFull(): boolean {
+    return this.#unreadBytes >= this.#windowBytes;
+  }
+
+  /** The large message that is on the line now, and since when. */
+  get crossing(): { readonly message: M; readonly since: number } | undefined {
+    const [first] = this.#unread;
+    return first && { message: first.message, since: Math.max(first.at, this.#receiptAt) };
+  }
+
+  /** How long so many bytes take at the last measured rate, or 0 if there is none. */
+  expectedMs(bytes: number): number {
+    return this.#bytesPerMs === 0 ? 0 : bytes / this.#bytesPerMs;
+  }
+
+  hasWaiting(job: M['job']): boolean {
+    return this.#waiting.some((message) => message.job === job);
+  }
+
+  /** Returns false if the message need not wait, and the caller writes it. A repeat of a waiting one is dropped. */
+  defer(message: M): boolean {
+    if (message.bytes <= LARGE_MESSAGE_BYTES && !this.hasWaiting(message.job)) return false;
+    if (!this.#waiting.some(({ job, opId }) => job === message.job && opId === message.opId))
+      this.#waiting.push(message);
+    return true;
+  }
+
+  withdraw(isNeedless: (message: M) => boolean): void {
+    this.#waiting = this.#waiting.filter((message) => !isNeedless(message));
+  }
+
+  /**
+   * Writes what may leave now. `mayStart` is asked right before each large message. If `write` gets a mark, it must send a
+   * ping with that mark after the message.
+   */
+  flush(now: number, mayStart: (message: M) => boolean, write: (message: M, mark?: number) => void): void {
+    // The line may have become slow during a pause.
+    if (this.#unread.length === 0 && now > this.#receiptAt + WINDOW_MS) this.#windowBytes = MIN_WINDOW_BYTES;
+    const heldJobs = new Set<unknown>();
+    for (const message of this.#waiting.splice(0)) {
+      const isLarge = message.bytes > LARGE_MESSAGE_BYTES;
+      if (isLarge ? heldJobs.size > 0 || this.isFull || !mayStart(message) : heldJobs.has(message.job)) {
+        heldJobs.add(message.job);
+        this.#waiting.push(message);
+      } else if (isLarge) {
+        this.#mark += 1;
+        this.#unread.push({ message, mark: this.#mark, at: now, aheadBytes: this.#unreadBytes + message.bytes });
+        write(message, this.#mark);
+      } else write(message);
+    }
+  }
+
+  /** The peer has read everything up to this mark. Returns false for a mark that is not awaited. */
+  acknowledge(mark: number, now: number): boolean {
+    const read = this.#unread.find((each) => each.mark === mark);
+    if (read === undefined) return false;
+    this.#unread = this.#unread.filter((each) => each.mark > mark);
+    this.#receiptAt = now;
+    this.#bytesPerMs = read.aheadBytes / Math.max(1, now - read.at);
+    // A shaped line lets a short burst through at full speed, so a small sample opens the window only a little.
+    const provenBytes = Math.min(this.#bytesPerMs * WINDOW_MS, 4 * read.aheadBytes, MAX_PAYLOAD_BYTES);
+    this.#windowBytes = Math.max(MIN_WINDOW_BYTES, provenBytes);
+    return true;
+  }
+
+  get #unreadBytes(): number {
+    return this.#unread.reduce((sum, { message }) => sum + message.bytes, 0);
+  }
+}
+
+/**
+ * Whether a message is given up after tries that took `lostMs` together. Two tries that last most of a lease are enough,
+ * while a connection that breaks early says little about the line.
+ */
+export function cannotCross(lostMs: number, leaseMs: number): boolean {
+  return lostMs >= (4 * leaseMs) / 3;
+}
+
+export function slowLineText(what: 'answer' | 'request', bytes: number, leaseMs: number): string {
+  const line = what === 'answer' ? 'from the runner to the gateway' : 'from the gateway to the runner';
+  const remedy = what === 'answer' ? 'publish' : 'stage';
+  return `the ${what} has ${bytes} bytes, and the line ${line} is too slow to carry it within a lease of ${leaseMs / 1_000} s; ${remedy} the data as a file, or use a faster line`;
+}

@@ -1,0 +1,77 @@
+/**
+ * Keeps the leases alive while large messages cross a slow line. No lease is renewed during such a message, in either
+ * direction. So each one starts with fresh leases, and may use nearly all of their time.
+ */
+import { MAX_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol';
+import { writeAnswer } from './answers.js';
+import { isCancelled } from './endings.js';
+import { beat } from './leases.js';
+import { phaseOf } from './phase.js';
+import type { BridgeState, OpenLink } from './state.js';
+import { keepJob, log, openLink, type Turn } from './turn.js';
+
+/** Around large messages, heartbeats are at most this many times as frequent. */
+const BEATS_PER_INTERVAL = 4;
+/** What must be left of a lease to renew it on a new connection. */
+const RECONNECT_MS = 5_000;
+/** A session waits for one answer. These are for a gateway that repeats earlier ops too. */
+const SPARE_ANSWERS = 8;
+const MAX_WAITING_PER_SLOT = 2_000;
+
+/** Sends the answers whose turn has come, and the heartbeats that large messages need. */
+export function pace(turn: Turn, link: OpenLink): void {
+  const { state, now, orders } = turn;
+  const { answers } = link;
+  // The replies wait behind the arriving message, and give the next one its time.
+  if (link.receivingSince !== null && state.jobs.size > 0) refreshLeases(turn, link);
+  // A session is not idle while its engine waits for an answer.
+  for (const { message } of answers.unread) message.job.lastOpAt = now;
+  if (answers.waiting.length === 0) return;
+  answers.withdraw(({ job }) => state.jobs.get(job.jobId) !== job || (job.ending !== null && isCancelled(job.ending)));
+  for (const { job } of answers.waiting) job.lastOpAt = now;
+  answers.flush(
+    now,
+    () => {
+      if (!link.pressed) refreshLeases(turn, link);
+      return !link.pressed;
+    },
+    (message, mark) => {
+      writeAnswer(turn, link, message);
+      if (mark !== undefined) orders.push({ kind: 'ping', generation: state.generation, mark });
+    },
+  );
+}
+
+function refreshLeases(turn: Turn, link: OpenLink): void {
+  const lastBeatAt = link.nextBeatAt - link.heartbeatMs;
+  if (turn.now >= lastBeatAt + link.heartbeatMs / BEATS_PER_INTERVAL) beat(turn);
+}
+
+/** When the connection is given up although a large message explains its silence. Null without such a message. */
+export function crossingDeadline(state: BridgeState, link: OpenLink): number | null {
+  const since = Math.min(link.answers.crossing?.since ?? Infinity, link.receivingSince ?? Infinity);
+  if (since === Infinity) return null;
+  const running = [...state.jobs.values()].filter((job) => ['held', 'stopping', 'owed'].includes(phaseOf(state, job)));
+  if (running.length === 0) return null;
+  const firstLeaseEnd = Math.min(...running.map(({ leaseUntil }) => leaseUntil));
+  // When a message starts, the reply to the heartbeat before it is still on its way.
+  return Math.max(firstLeaseEnd - RECONNECT_MS, since + RECONNECT_MS);
+}
+
+/** Whether the gateway goes on asking although it does not read the answers. */
+export function isOverrun({ settings: { slots } }: BridgeState, { answers: { waiting } }: OpenLink): boolean {
+  const waitingBytes = waiting.reduce((sum, { bytes }) => sum + bytes, 0);
+  return waiting.length > slots * MAX_WAITING_PER_SLOT || waitingBytes > (slots + SPARE_ANSWERS) * MAX_MESSAGE_BYTES;
+}
+
+/** The connection is lost. Records how long its large answer was on the line in vain. */
+export function noteInterruptedAnswer(turn: Turn): void {
+  const crossing = openLink(turn.state)?.answers.crossing;
+  if (crossing === undefined) return;
+  const { job, opId, bytes } = crossing.message;
+  if (turn.state.jobs.get(job.jobId) !== job) return;
+  const earlierMs = job.interrupted?.opId === opId ? job.interrupted.lostMs : 0;
+  job.interrupted = { opId, bytes, lostMs: earlierMs + Math.round(turn.now - crossing.since) };
+  log(turn, 'warn', 'answer.interrupted', { jobId: job.jobId, ...job.interrupted });
+  keepJob(turn, job);
+}
