@@ -24,6 +24,7 @@ test.each([
   [task('sandbox = { read = ["~"] }'), /task\[0\]\.sandbox\.read: .* contains the home/],
   [task('sandbox = { read = ["/"] }'), /contains the home/],
   [task('sandbox = { read = ["to-home"] }'), /contains the home/],
+  [task('replace = false'), /task\[0\]\.replace: needs sandbox or gateway/],
   [task('sandbox = true\nworking_dir = "."'), /task\[0\]\.working_dir: .* contains reelhost's configuration/],
   [task('sandbox = { read = ["../state"] }'), /contains reelhost's state/],
   [task('sandbox = { read = ["../state/orders"] }'), /is a part of reelhost's state/],

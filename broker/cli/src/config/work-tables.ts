@@ -120,6 +120,8 @@ export const Task = z
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
     /** Unset differs from false only for `doctor`, which then may suggest it. */
     sandbox: Sandbox.optional(),
+    /** Whether an output from a sandbox or a fleet may replace a file. Unset: it may, with a warning. */
+    replace: z.boolean('must be true or false, without quotes').optional(),
     /** Of a job's whole process tree. */
     max_memory_gib: z
       .number(MEMORY)
@@ -142,6 +144,8 @@ export const Task = z
     const { name, command, outputs, gateway } = block;
     for (const [key, message] of taskProblems(block)) refuse(context, [key], message);
     if (gateway !== undefined) return;
+    if (block.replace === false && !block.sandbox)
+      refuse(context, ['replace'], 'needs sandbox or gateway, because an unconfined program writes its files itself');
     if (command.length === 0) return refuse(context, ['command'], COMMAND);
     const problem = commandTaskProblem(name, command, outputs);
     if (problem !== undefined) refuse(context, [problem.key], problem.message);

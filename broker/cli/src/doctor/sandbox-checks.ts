@@ -28,6 +28,7 @@ function suggestSandbox({ name, sandbox, offer, gateway }: TaskConfig, { watch }
   const isWatched = watch.some(({ task }) => task === name);
   if (sandbox === false || gateway !== undefined || !(offer === true || isWatched)) return undefined;
   const source = offer === true ? 'files that senders choose' : 'the files of a watched folder';
-  const fix = 'add sandbox = true to its [[task]], or sandbox = false if you trust those files';
+  const fix =
+    'add sandbox = true and replace = false (true lets outputs replace files) to its [[task]], or sandbox = false if you trust those files';
   return { ...skip('task_sandbox', `task ${name} runs as you, unconfined, on ${source}`), fix };
 }

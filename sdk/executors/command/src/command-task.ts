@@ -146,7 +146,8 @@ async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun
   // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.
   const given: unknown = launch.files?.out ?? JSON.parse(job.rawArgs).out;
   const out = typeof given === 'string' ? basename(given) : undefined;
-  const losses = checkLeftovers({ out, ...(await sandbox.deliver()) }, 'sandbox');
+  const { warnings, ...files } = await sandbox.deliver();
+  const losses = [...checkLeftovers({ out, ...files }, 'sandbox'), ...warnings];
   for (const loss of losses) job.log.warn(loss);
   keepWarnings(job, losses);
   return losses;

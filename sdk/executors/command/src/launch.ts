@@ -35,6 +35,8 @@ export interface CommandTemplate {
   readonly variables: Readonly<Record<string, string>>;
   readonly stdin: AfterPlaceholder | undefined;
   readonly sandbox: TaskSandbox | undefined;
+  /** Whether an output from the sandbox may replace a file. Undefined: with a warning. */
+  readonly replace?: boolean | undefined;
 }
 
 export interface Launch {

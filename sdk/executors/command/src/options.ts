@@ -35,6 +35,12 @@ const MAX_TIMEOUT_SEC = 3_153_600_000;
 /** The most that Linux allows. */
 const MAX_PROCESSES = 4_194_304;
 
+export const REPLACE_OPTION = {
+  value: 'BOOLEAN',
+  help: 'whether a delivered output may replace a file (default: yes, with a warning)',
+  read: (text: string): boolean => oneOf('true', 'false')(text) === 'true',
+} as const;
+
 const OPTIONS = {
   task: { value: 'NAME', help: 'the name of the task', read: anyText },
   concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
@@ -71,6 +77,7 @@ const OPTIONS = {
     help: 'confine the program: true, or {"read": [absolute paths], "variables": [names]}',
     read: readSandbox,
   },
+  replace: REPLACE_OPTION,
   'max-memory-gib': { value: 'N', help: "limit for the memory of a job's processes", read: positiveNumber },
   'max-processes': { value: 'N', help: "limit for a job's processes and threads", read: wholeNumber(1, MAX_PROCESSES) },
   priority: { value: 'P', help: 'CPU priority of the program: low, lowest', read: SESSION_OPTIONS.priority.read },
@@ -121,6 +128,7 @@ export function readInvocation(
     secrets: JSON.parse(env[SECRET_FILES_VARIABLE] ?? '[]') as string[],
   };
   if (isOrdered && sandbox !== undefined) throw new UsageError('--sandbox needs a command');
+  if (options.replace === false && sandbox === undefined) throw new UsageError('--replace false needs --sandbox');
   const task: CommandTask = {
     program: locate(program, env['HOME'] || homedir(), workingDir ?? from),
     templates,
@@ -136,6 +144,7 @@ export function readInvocation(
     variables: Object.fromEntries(options['fill-env']?.split(',').map((key) => [key, env[key] ?? '']) ?? []),
     stdin: options.stdin,
     sandbox,
+    replace: options.replace,
     limits: limitsOf(options['max-memory-gib'], options['max-processes'], sandbox !== undefined),
   };
   if (!flags.includes('--check')) return { name, task, options };

@@ -3,37 +3,25 @@
  * flushed. A runner chooses only what follows the name of `out`, and no link is made or followed.
  */
 import { createHash, randomUUID } from 'node:crypto';
-import { createReadStream, mkdirSync, rmdirSync, type Stats } from 'node:fs';
-import { access, chmod, constants, lstat, readdir, realpath, rename, stat } from 'node:fs/promises';
+import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
+import { access, chmod, constants, readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { type InputGuard, inputSetOf } from '../files/input-guard.js';
+import { entryAt, type Move, OutputMoves, type Places } from '../files/output-moves.js';
 import { recordOutputs } from './earlier-outputs.js';
+import { shortList } from './output-rule.js';
 import { aliasOf, extensionOf, MAX_OUTPUTS, type Output } from './task-op.js';
 
 /** The runner sends one file while this host fetches the ones before it. */
 const FILES_AT_ONCE = 8;
 /** One process serves a task, so the task's folders with another id are left from a crash. */
 const PROCESS_ID = randomUUID();
-
-/** Paths that lead to the folder in which the outputs wait, and to the folder of `out`. */
-export interface Places {
-  readonly from: string;
-  readonly to: string;
-}
-
-/** What no output may replace: the path of one input, or the files and folders that `inputs` names. */
-export type InputGuard = string | InputSet;
-type IsInput = (path: string, stats: Stats) => boolean;
-
-/** Both take a real path. */
-interface InputSet {
-  readonly has: IsInput;
-  /** Whether this path is an input folder, or lies inside one. */
-  overlaps(out: string): boolean;
-}
+/** The end of the latest commit into each folder. */
+const turns = new Map<string, Promise<unknown>>();
 
 export class Delivery {
   #folder: string;
@@ -43,6 +31,7 @@ export class Delivery {
     out: string,
     private readonly input: InputGuard,
     private readonly job: Pick<TaskContext, 'jobId' | 'task' | 'umask'>,
+    private readonly replace?: boolean,
   ) {
     this.#folder = dirname(out);
     this.#name = basename(out);
@@ -103,20 +92,17 @@ export class Delivery {
   /**
    * Replaces files and adds to folders. If anything is in the way, nothing moves.
    * @param places from a caller that holds the folders open, so that no rename or link can redirect the move
+   * @returns the job's warnings
    * @throws TaskError `output_blocked`
    */
-  async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<void> {
-    const input = typeof this.input === 'string' ? await isSameFileAs(this.input) : this.input.has;
-    const names = await this.#moves(places, '', input);
-    const inners = new Set(names.map((name) => name.slice(0, name.lastIndexOf('/'))));
-    for (const inner of inners) await this.#requireReachable(places, inner);
-    const out = join(this.#folder, this.#name);
-    if (typeof this.input !== 'string' && names.length > 0 && this.input.overlaps(out))
-      await recordOutputs({ task: this.job.task, out }, places.from, places.to);
-    const moved: string[] = [];
-    for (const name of names) moved.push(...(await this.#move(places, name, input)));
+  async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<string[]> {
+    const done = await inTurn(this.#folder, () => this.#moveAll(places));
     // Also the folders above, because the job that has made one may not have flushed it yet.
-    for (const inner of new Set(moved.flatMap(foldersAbove))) await flushFolder(places.to + inner);
+    for (const inner of new Set(done.flatMap(({ name }) => foldersAbove(name)))) await flushFolder(places.to + inner);
+    const replaced = done.filter(({ action }) => action === 'replaceAndWarn').map(({ name }) => name.slice(1));
+    if (replaced.length === 0) return [];
+    const advice = 'set replace = true or replace = false in the [[task]]';
+    return [`replaced ${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`];
   }
 
   /** @param folder another path to the folder of `out`, from a caller that holds it open */
@@ -144,6 +130,19 @@ export class Delivery {
     }
   }
 
+  async #moveAll(places: Places): Promise<Move[]> {
+    const inputs = await inputSetOf(this.input);
+    const out = join(this.#folder, this.#name);
+    const moves = new OutputMoves(places, this.#folder, inputs, { out, replace: this.replace });
+    const planned = await moves.plan();
+    const moving = planned.filter(({ action }) => action !== 'keep');
+    const inners = new Set(moving.map(({ name }) => name.slice(0, name.lastIndexOf('/'))));
+    for (const inner of inners) await this.#requireReachable(places, inner);
+    if (moving.length > 0 && inputs.overlaps(out))
+      await recordOutputs({ task: this.job.task, out }, places.from, places.to);
+    return moves.apply(planned);
+  }
+
   /** A rename that fails after others have succeeded would leave the outputs of two runs side by side. */
   async #requireReachable({ from, to }: Places, inner: string): Promise<void> {
     const problem = await access(to + inner, constants.W_OK).then(
@@ -160,32 +159,16 @@ export class Delivery {
       throw invalid(`the unsafe name ${JSON.stringify(name.slice(0, 300))}`);
     return name;
   }
+}
 
-  /** Another job may have delivered a folder of this name since the check. @returns the entries that have moved */
-  async #move(places: Places, name: string, input: IsInput): Promise<string[]> {
-    try {
-      await rename(places.from + name, places.to + name);
-      return [name];
-    } catch (error) {
-      if (!['ENOTEMPTY', 'EEXIST'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-    }
-    const moved: string[] = [];
-    for (const inner of await this.#moves(places, name, input)) moved.push(...(await this.#move(places, inner, input)));
-    return moved;
-  }
-
-  /** The entries below `inner` that move with one rename each. */
-  async #moves(places: Places, inner: string, input: IsInput): Promise<string[]> {
-    const names: string[] = [];
-    for (const entry of await readdir(places.from + inner, { withFileTypes: true })) {
-      const name = `${inner}/${entry.name}`;
-      const there = await entryAt(places.to + name);
-      const obstacle = there && obstacleOf(there, entry.isDirectory(), input(this.#folder + name, there));
-      if (obstacle)
-        throw new TaskError('output_blocked', `an output cannot replace ${this.#folder + name}: it is ${obstacle}`);
-      names.push(...(there?.isDirectory() ? await this.#moves(places, name, input) : [name]));
-    }
-    return names;
+/** The jobs of a batch may end together, and each must find the files of the one before. */
+async function inTurn<Result>(folder: string, work: () => Promise<Result>): Promise<Result> {
+  const turn = (turns.get(folder) ?? Promise.resolve()).then(work, work);
+  turns.set(folder, turn);
+  try {
+    return await turn;
+  } finally {
+    if (turns.get(folder) === turn) turns.delete(folder);
   }
 }
 
@@ -211,25 +194,6 @@ function hasTooManyEntries(outputs: readonly Output[]): boolean {
     for (let name = `out${suffix}`; name !== '.' && !entries.has(name); name = dirname(name))
       if (entries.add(name).size > MAX_OUTPUTS) return true;
   return false;
-}
-
-async function isSameFileAs(path: string): Promise<IsInput> {
-  const input = await stat(path).catch(() => undefined);
-  return (_path, { dev, ino }) => input?.dev === dev && input.ino === ino;
-}
-
-function obstacleOf(there: Stats, isFolder: boolean, isInput: boolean): string | undefined {
-  if (there.isSymbolicLink()) return 'a link';
-  // After a crash the job would run again, on its own output.
-  if (isInput) return "the job's input; choose an out outside the inputs";
-  if (isFolder) return there.isDirectory() ? undefined : 'not a folder';
-  return there.isFile() ? undefined : 'not a regular file';
-}
-
-function entryAt(path: string): Promise<Stats | undefined> {
-  return lstat(path).catch((error: NodeJS.ErrnoException) =>
-    error.code === 'ENOENT' ? undefined : Promise.reject(error),
-  );
 }
 
 function invalid(what: string): TaskError {

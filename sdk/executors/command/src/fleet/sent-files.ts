@@ -2,8 +2,8 @@
 import { basename } from 'node:path';
 import type { MediaSession } from '@reelhost/engine';
 import type { JsonObject, TaskContext } from '@reelhost/sdk';
+import type { InputGuard } from '../files/input-guard.js';
 import { pathOf } from '../job-paths.js';
-import type { InputGuard } from './delivery.js';
 import { requireFile } from './input-file.js';
 import { type InputTask, SentInputs } from './inputs/sent-inputs.js';
 import { inputName, type TaskRequest } from './task-op.js';

@@ -81,9 +81,13 @@ export class SentOutput {
     }
   }
 
-  /** Tells whoever waits for the job what has stayed behind. Call it after `warn`. @throws TaskError `output_missing` */
-  checkLeftovers({ outputs, ignored, warnings }: TaskReply, out: string | undefined): void {
+  /** Warns of what has stayed behind. @throws TaskError `output_missing` */
+  checkLeftovers({ outputs, ignored }: TaskReply, out: string | undefined): void {
     this.warn(checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet'));
+  }
+
+  /** Leaves the runner's warnings and this host's for whoever waits. Call it last. */
+  keepWarnings({ warnings }: TaskReply): void {
     keepWarnings(this.job, [...warnings, ...this.#warnings]);
   }
 

@@ -29,6 +29,7 @@ export interface SentTask extends InputTask {
   /** Only a host with all of these gets a job. */
   readonly labels: readonly string[];
   readonly maxOutputBytes: number;
+  readonly replace: boolean | undefined;
   readonly sender: Sender;
   /** @throws TaskError `token_missing` */
   engine(): Engine;
@@ -72,7 +73,7 @@ async function sendAndDeliver(
   if (task.needsFile && given['file'] === undefined) throw new TaskError('invalid_args', NO_FILE, { final: true });
   const { files, values } = await findFiles(task, given, out, job);
   const request = { ...files.request, out: out && plainName(basename(out)), values };
-  const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job);
+  const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job, task.replace);
   try {
     await delivery?.prepare();
     const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output }), job);
@@ -82,7 +83,8 @@ async function sendAndDeliver(
     job.signal.throwIfAborted();
     if (reply.exitCode !== 0 || reply.error !== undefined) return reply;
     output.checkLeftovers(reply, out && basename(out));
-    await delivery?.commit();
+    output.warn(await delivery?.commit());
+    output.keepWarnings(reply);
     return reply;
   } finally {
     files.release();

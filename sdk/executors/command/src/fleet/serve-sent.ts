@@ -17,6 +17,7 @@ import {
   UsageError,
   wholeNumber,
 } from '@reelhost/session-ops/options';
+import { REPLACE_OPTION } from '../options.js';
 import { eventsTo } from '../task-process.js';
 import { PackShelf } from './inputs/pack-shelf.js';
 import { Sender } from './send.js';
@@ -75,6 +76,7 @@ const OPTIONS = {
   concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
   'timeout-sec': { value: 'N', help: 'upper bound for the timeout of a job', read: wholeNumber(1) },
   'max-output-bytes': { ...SESSION_OPTIONS['max-output-bytes'], help: 'all outputs of a job together' },
+  replace: REPLACE_OPTION,
   socket: SESSION_OPTIONS.socket,
   'log-level': SESSION_OPTIONS['log-level'],
 } as const;
@@ -119,6 +121,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     shelf: new PackShelf(() => task.engine().files),
     socket: options.socket,
     maxOutputBytes: options['max-output-bytes'],
+    replace: options.replace,
     sender: new Sender(),
     // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
     engine() {

@@ -92,7 +92,7 @@ export class JobSandbox {
       // An offered job's inputs were checked before they travelled.
       const guard = named !== undefined && copy === undefined ? await checkInputs(named, cwd, out, job) : inputs[0];
       if (out !== undefined) {
-        this.#delivery = new Delivery(out, guard ?? '', job);
+        this.#delivery = new Delivery(out, guard ?? '', job, task.replace);
         await this.#delivery.prepare();
         this.#standIn = await view.addStandIn(out, await this.#delivery.open(), mayFollowLinks, outFolder);
       }
@@ -147,11 +147,13 @@ export class JobSandbox {
   }
 
   /** Puts the outputs on the disk and into their place. @throws TaskError */
-  async deliver(): Promise<Omit<RunFiles, 'out'>> {
-    const { hasOutputs, ignored } = await this.#commit().catch((error: unknown) => Promise.reject(fileError(error)));
+  async deliver(): Promise<Omit<RunFiles, 'out'> & { warnings: string[] }> {
+    const { hasOutputs, ignored, warnings } = await this.#commit().catch((error: unknown) =>
+      Promise.reject(fileError(error)),
+    );
     for (const [folder, prefix] of this.#listed)
       ignored.push(...this.#results(folder, await this.#namesWritten(folder)).map((name) => prefix + name));
-    return { hasOutputs, leftovers: shortList(ignored) };
+    return { hasOutputs, leftovers: shortList(ignored), warnings };
   }
 
   /** A sentence for the host's log, if the text mentions paths that the sandbox hides. */
@@ -175,9 +177,9 @@ export class JobSandbox {
     await this.#view.close();
   }
 
-  async #commit(): Promise<{ hasOutputs: boolean; ignored: string[] }> {
+  async #commit(): Promise<{ hasOutputs: boolean; ignored: string[]; warnings: string[] }> {
     const standIn = this.#standIn;
-    if (standIn === undefined) return { hasOutputs: false, ignored: [] };
+    if (standIn === undefined) return { hasOutputs: false, ignored: [], warnings: [] };
     const { folder } = standIn;
     const scaffold = new Set([...this.#view.layout.scaffoldIn(folder)].map((path) => relative(folder, path)));
     const { hasOutputs, ignored } = await prune(`${standIn.from}/.`, basename(this.launch.files?.out ?? ''), scaffold);
@@ -191,8 +193,8 @@ export class JobSandbox {
         flushFailed,
       );
     this.job.signal.throwIfAborted();
-    if (hasOutputs) await this.#delivery?.commit(standIn);
-    return { hasOutputs, ignored: ignored.filter((name) => !this.#isSetting(folder, name)) };
+    const warnings = hasOutputs ? ((await this.#delivery?.commit(standIn)) ?? []) : [];
+    return { hasOutputs, warnings, ignored: ignored.filter((name) => !this.#isSetting(folder, name)) };
   }
 
   async #namesWritten(folder: string): Promise<string[]> {

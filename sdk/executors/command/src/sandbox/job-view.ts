@@ -7,7 +7,7 @@ import { basename, dirname } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
-import type { Places } from '../fleet/delivery.js';
+import type { Places } from '../files/output-moves.js';
 import type { Layout, MountKind } from './layout.js';
 import { type Route, routeOf } from './route.js';
 import type { MemoryFolder } from './task-view.js';

@@ -5,7 +5,7 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import type { InputGuard } from '../fleet/delivery.js';
+import type { InputGuard } from '../files/input-guard.js';
 import { EarlierOutputs } from '../fleet/earlier-outputs.js';
 import { guardOf, scanInputs } from '../fleet/inputs/input-scan.js';
 import type { InputPaths } from '../input-paths.js';

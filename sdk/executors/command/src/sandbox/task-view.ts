@@ -14,7 +14,7 @@ import { type Route, routeOf, routesOf } from './route.js';
 
 const MAX_PATH_LENGTH = 4_095;
 
-export type SandboxedTask = Pick<CommandTemplate, 'program' | 'templates' | 'workingDir'> & {
+export type SandboxedTask = Pick<CommandTemplate, 'program' | 'templates' | 'workingDir' | 'replace'> & {
   readonly sandbox: TaskSandbox;
 };
 

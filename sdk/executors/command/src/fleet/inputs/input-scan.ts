@@ -8,8 +8,8 @@ import { lstat, readdir, realpath } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { type InputLimits, isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
+import type { InputGuard } from '../../files/input-guard.js';
 import type { InputPaths } from '../../input-paths.js';
-import type { InputGuard } from '../delivery.js';
 import { type EarlierOutputs, OUTPUT_RECORD } from '../earlier-outputs.js';
 import { excessOf, type InputList, parentOf, pathProblem } from './input-list.js';
 import { commonFolder, placeOf, type WrittenPath, withoutDots } from './input-place.js';
@@ -80,7 +80,9 @@ export async function scanInputs(
 /** Knows each file by its real path, and by its device and inode. */
 export function guardOf({ files, named }: FoundInputs): InputGuard {
   const known = new Set(files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]));
+  const places = named.filter(({ real }) => known.has(real)).map(({ place }) => place);
   return {
+    paths: new Set([...files.map(({ real }) => real), ...places]),
     has: (path, { dev, ino }) => known.has(path) || known.has(`${dev} ${ino}`),
     overlaps: (out) => named.some(({ real }) => !known.has(real) && isWithin(out, real)),
   };

@@ -2,10 +2,10 @@
 import type { InputLimits } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import type { InputGuard } from '../../files/input-guard.js';
 import { inputPathsOf } from '../../input-paths.js';
 import { pathOf } from '../../job-paths.js';
 import { isFromWatch } from '../../sandbox/job-origin.js';
-import type { InputGuard } from '../delivery.js';
 import { EarlierOutputs } from '../earlier-outputs.js';
 import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
 import { type FoundInputs, guardOf, scanInputs } from './input-scan.js';

@@ -1,0 +1,100 @@
+/** What a delivery does to the files that are in the place of its outputs. */
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { Delivery } from '../fleet/delivery.js';
+import { narrowedMode } from './existing-file.js';
+
+type Files = Record<string, string>;
+
+function folderWith(files: Files) {
+  const dir = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'existing-')));
+  onTestFinished(() => fs.rmSync(dir, { recursive: true }));
+  const at = (name: string) => join(dir, name);
+  for (const [name, text] of Object.entries(files)) fs.writeFileSync(at(name), text);
+  async function deliver(out: string, outputs: Files, replace?: boolean, input = 'shop.db') {
+    const delivery = new Delivery(at(out), at(input), { jobId: crypto.randomUUID(), task: 't' }, replace);
+    await delivery.prepare();
+    const waiting = await delivery.open();
+    for (const [name, text] of Object.entries(outputs)) fs.writeFileSync(join(waiting, name), text);
+    return delivery.commit().finally(() => delivery.discard());
+  }
+  const read = () => Object.fromEntries(fs.readdirSync(dir).map((name) => [name, fs.readFileSync(at(name), 'utf8')]));
+  return { at, deliver, read };
+}
+
+const PROTECTED = [
+  ['shop.db-wal', 'shop', 0o644, true, 'declare it as an input'],
+  ['shop.db-wal', 'shop.db', 0o644, undefined, 'declare it as an input'],
+  ['shop.txt', 'shop', 0o444, true, 'read-only'],
+  ['shop.txt', 'shop', 0o644, false, 'replace = false'],
+] as const;
+
+test.each(PROTECTED)('%s blocks out=%s (mode %d, replace %s)', async (name, out, mode, replace, advice) => {
+  const before = { 'shop.db': 'db', [name]: 'old' };
+  const { at, deliver, read } = folderWith(before);
+  fs.chmodSync(at(name), mode);
+  await expect(deliver(out, { [`${out}+first`]: 'new', [name]: 'new' }, replace)).rejects.toMatchObject({
+    code: 'output_blocked',
+    message: expect.stringContaining(advice),
+  });
+  expect(read()).toEqual(before);
+});
+
+test.each(PROTECTED)('an equal %s keeps its inode (out=%s, mode %d, replace %s)', async (name, out, mode, replace) => {
+  const { at, deliver, read } = folderWith({ 'shop.db': 'db', [name]: '' });
+  fs.chmodSync(at(name), mode);
+  const { ino } = fs.statSync(at(name));
+  expect(await deliver(out, { [name]: '', 'shop.db.csv': 'new' }, replace)).toEqual([]);
+  expect([fs.statSync(at(name)).ino, read()['shop.db.csv']]).toEqual([ino, 'new']);
+});
+
+test.each(['shop', 'link'])('an input that is a link protects %s.db-wal', async (out) => {
+  const { at, deliver } = folderWith({ 'shop.db': 'db', [`${out}.db-wal`]: 'row' });
+  fs.symlinkSync('shop.db', at('link.db'));
+  await expect(deliver(out, { [`${out}.db-wal`]: '' }, true, 'link.db')).rejects.toThrow('may belong to the input');
+});
+
+test('an out that is longer than the input replaces its file, which stays private', async () => {
+  const { at, deliver, read } = folderWith({ 'shop.db': 'db', 'shop.db.gz': 'old' });
+  fs.chmodSync(at('shop.db.gz'), 0o600);
+  expect(await deliver('shop.db.gz', { 'shop.db.gz': 'new' }, true)).toEqual([]);
+  expect([read()['shop.db.gz'], fs.statSync(at('shop.db.gz')).mode & 0o777]).toEqual(['new', 0o600]);
+});
+
+test('without the key, one warning names the files whose bytes have changed', async () => {
+  const long = 'x'.repeat(600_000);
+  const { at, deliver, read } = folderWith({ a1: 'old', a2: `${long}1`, a3: long });
+  fs.utimesSync(at('a3'), 1, 1);
+  const outputs = { a1: 'newer', a2: `${long}2`, a3: long, a4: 'new' };
+  expect(await deliver('a', outputs)).toEqual([expect.stringMatching(/^replaced a1, a2 in .*replace = true/)]);
+  expect(read()).toEqual(outputs);
+  expect(fs.statSync(at('a3')).mtimeMs).toBeGreaterThan(1_000);
+});
+
+test.each([
+  [undefined, 'warned'],
+  [false, 'output_blocked'],
+])('of four jobs that end together with one out and replace = %s, three are %s', async (replace, end) => {
+  const { deliver, read } = folderWith({});
+  const ends = ['1', '2', '3', '4'].map((text) =>
+    deliver('a', { a1: text, a2: text }, replace).then(
+      (warnings) => (warnings.length > 0 ? 'warned' : 'done'),
+      ({ code }) => code,
+    ),
+  );
+  expect((await Promise.all(ends)).sort()).toEqual(['done', end, end, end]);
+  expect(read()['a1']).toBe(read()['a2']);
+});
+
+test.each([
+  ['644', '640', true, '640'],
+  ['600', '644', true, '600'],
+  ['755', '640', true, '750'],
+  ['644', '640', false, '600'],
+  ['644', '604', false, '600'],
+  ['664', '664', false, '644'],
+])('mode %s in place of %s (same group: %s) becomes %s', (mode, replaced, isSameGroup, expected) => {
+  expect(narrowedMode(Number.parseInt(mode, 8), Number.parseInt(replaced, 8), isSameGroup).toString(8)).toBe(expected);
+});

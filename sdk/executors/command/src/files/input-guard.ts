@@ -1,0 +1,26 @@
+/** Recognizes a job's input files, so that no output replaces one or a file that belongs to one. */
+import type { Stats } from 'node:fs';
+import { realpath, stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+
+/** The path of the only input, which is empty without one, or the files and folders that `inputs` names. */
+export type InputGuard = string | InputSet;
+
+export interface InputSet {
+  /** Of the files, and of the links by which the job names them. */
+  readonly paths: ReadonlySet<string>;
+  has(real: string, stats: Stats): boolean;
+  /** Whether this real path is an input folder, or lies inside one. */
+  overlaps(out: string): boolean;
+}
+
+export async function inputSetOf(guard: InputGuard): Promise<InputSet> {
+  if (typeof guard !== 'string') return guard;
+  const found = Promise.all([stat(guard), realpath(guard), realpath(dirname(guard))]);
+  const [input, real, folder] = await found.catch(() => []);
+  return {
+    paths: new Set(real && folder ? [real, join(folder, basename(guard))] : []),
+    has: (_real, { dev, ino }) => input?.dev === dev && input.ino === ino,
+    overlaps: () => false,
+  };
+}

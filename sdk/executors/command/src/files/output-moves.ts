@@ -1,0 +1,129 @@
+/**
+ * Moves finished outputs into the real folder, as `fateOf` decides. It never lists that folder, so the cost does not
+ * grow with the files that are there. Order of events: `plan`, which changes nothing → `apply`.
+ */
+import type { Stats } from 'node:fs';
+import { chmod, constants, type FileHandle, lchown, lstat, open, readdir, rename } from 'node:fs/promises';
+import { TaskError } from '@reelhost/sdk';
+import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules } from './existing-file.js';
+import type { InputSet } from './input-guard.js';
+
+const COMPARED_BYTES = 256 * 1024;
+
+/** Paths that lead to the folder in which the outputs wait, and to the folder of `out`. */
+export interface Places {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** A file, or a new folder with all that it holds. */
+export interface Move {
+  /** Its path below both places, with a leading slash. */
+  readonly name: string;
+  readonly action: 'create' | 'keep' | 'replace' | 'replaceAndWarn';
+  readonly existing: Stats | undefined;
+}
+
+export class OutputMoves {
+  /** @param folder the real path of `places.to` */
+  constructor(
+    private readonly places: Places,
+    private readonly folder: string,
+    private readonly inputs: InputSet,
+    private readonly rules: Omit<ReplaceRules, 'inputPaths'>,
+  ) {}
+
+  /** @throws TaskError `output_blocked` */
+  async plan(inner = ''): Promise<Move[]> {
+    const moves: Move[] = [];
+    for (const name of (await readdir(this.places.from + inner)).sort())
+      moves.push(...(await this.#planEntry(`${inner}/${name}`)));
+    return moves;
+  }
+
+  /** Decides again where another process has taken a name since the plan. @returns what has happened */
+  async apply(moves: readonly Move[]): Promise<Move[]> {
+    const done: Move[] = [];
+    for (const move of moves) {
+      if (await this.#tryMove(move)) done.push(move);
+      else done.push(...(await this.apply(await this.#planEntry(move.name))));
+    }
+    return done;
+  }
+
+  async #planEntry(name: string): Promise<Move[]> {
+    const [from, to, path] = [this.places.from + name, this.places.to + name, this.folder + name];
+    const existing = await entryAt(to);
+    if (existing === undefined) return [{ name, action: 'create', existing }];
+    const output = await lstat(from);
+    const facts = { path, kind: kindOf(existing), mode: existing.mode, isInput: this.inputs.has(path, existing) };
+    const kind = output.isDirectory() ? 'folder' : 'file';
+    const rules = { ...this.rules, inputPaths: this.inputs.paths };
+    const ifSame = fateOf({ ...facts, hasSameBytes: true }, kind, rules);
+    const otherwise = fateOf({ ...facts, hasSameBytes: false }, kind, rules);
+    const mustCompare = ifSame.action !== otherwise.action && existing.size === output.size;
+    const fate = mustCompare && (await haveSameBytes(from, to)) ? ifSame : otherwise;
+    if (fate.action === 'block')
+      throw new TaskError('output_blocked', `an output cannot replace ${path}: ${fate.reason}`);
+    return fate.action === 'merge' ? this.plan(name) : [{ name, action: fate.action, existing }];
+  }
+
+  /** @returns false if the name is no longer free */
+  async #tryMove({ name, action, existing }: Move): Promise<boolean> {
+    if (action === 'keep') return true;
+    const [from, to] = [this.places.from + name, this.places.to + name];
+    if (existing !== undefined) await limitAccess(from, existing);
+    else if ((await entryAt(to)) !== undefined) return false;
+    try {
+      await rename(from, to);
+      return true;
+    } catch (error) {
+      if (existing === undefined && (await entryAt(to)) !== undefined) return false;
+      throw error;
+    }
+  }
+}
+
+/** Undefined if nothing is there. It follows no link. */
+export function entryAt(path: string): Promise<Stats | undefined> {
+  return lstat(path).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? undefined : Promise.reject(error),
+  );
+}
+
+function kindOf(stats: Stats): ExistingFile['kind'] {
+  if (stats.isSymbolicLink()) return 'link';
+  if (stats.isDirectory()) return 'folder';
+  return stats.isFile() ? 'file' : 'special';
+}
+
+/** A file that cannot be read counts as different. */
+async function haveSameBytes(first: string, second: string): Promise<boolean> {
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const [one, other] = await Promise.all([first, second].map((path) => open(path, flags).catch(() => undefined)));
+  try {
+    if (one === undefined || other === undefined) return false;
+    for (;;) {
+      const [ours, theirs] = await Promise.all([nextBytes(one), nextBytes(other)]);
+      if (!ours.equals(theirs)) return false;
+      if (ours.length === 0) return true;
+    }
+  } finally {
+    await Promise.all([one?.close(), other?.close()]);
+  }
+}
+
+async function nextBytes(file: FileHandle): Promise<Buffer> {
+  const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(COMPARED_BYTES) });
+  return buffer.subarray(0, bytesRead);
+}
+
+/** Makes the output readable by no more users than the file that it replaces. */
+async function limitAccess(output: string, replaced: Stats): Promise<void> {
+  // Only a member can give a file to a group.
+  await lchown(output, -1, replaced.gid).catch(() => undefined);
+  const { mode, gid } = await lstat(output);
+  const narrowed = narrowedMode(mode, replaced.mode, gid === replaced.gid);
+  // Some file systems have no modes.
+  if (narrowed !== (mode & 0o777)) await chmod(output, narrowed).catch(() => undefined);
+}
