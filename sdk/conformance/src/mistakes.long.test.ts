@@ -95,6 +95,8 @@ const MISTAKES: readonly (readonly [string, string])[] = [
   ['repeats unreadable reports', 'unreadable-report'],
   ['drops everything at SIGTERM', 'stop'],
   ['fails its jobs at SIGTERM', 'stop'],
+  // That reply is the check's last step.
+  ['ends at a reply', 'unknown-task'],
   ['wrong exit code', 'stop'],
 ];
 

@@ -231,6 +231,7 @@ function greeted(message) {
 
 function replied(message) {
   owed.delete(message.request_id);
+  if (message.type === 'accepted' && is('ends at a reply')) process.exit(1);
   if (message.type === 'accepted') pauseMs = 50;
   for (const [id, job] of jobs) {
     if (job.waits !== message.request_id) continue;
