@@ -145,6 +145,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'broker/src/core/': ['model', 'jobs', 'sharing', 'steps', 'dispatch', 'handlers', 'sessions', 'schedules', 'peers'],
   'broker/cli/src/': ['core', 'terminal', 'config', 'client'],
   'sdk/engine/src/': ['core', 'net', 'gateway', 'files', 'restart', 'session', 'media', 'workspace', 'encode'],
+  'sdk/executors/command/src/': ['files', 'program', 'sandbox', 'task', 'fleet'],
   'sdk/executors/ffmpeg/src/': ['local', 'chunked'],
 };
 

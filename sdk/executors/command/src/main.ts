@@ -6,9 +6,9 @@ import { FLEET_FLAGS, SHARED_FLAG } from '@reelhost/daemon/internal';
 import { NICENESS } from '@reelhost/daemon/platform';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { runExecutor } from '@reelhost/session-ops/internal';
-import { type Invocation, readInvocation, USAGE } from './options.js';
-import { serveShared } from './shared-tasks.js';
-import { TaskProcess } from './task-process.js';
+import { type Invocation, readInvocation, USAGE } from './task/options.js';
+import { serveShared } from './task/shared-tasks.js';
+import { TaskProcess } from './task/task-process.js';
 
 /** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
 export async function run(argv: readonly string[]): Promise<number> {
@@ -35,7 +35,7 @@ export async function checkSandbox(
   env: Readonly<Record<string, string>>,
   cwd: string | undefined,
 ): Promise<CheckResult | undefined> {
-  return (await import('./sandbox/host-checks.js')).checkSandbox(argv, env, cwd);
+  return (await import('./task/host-checks.js')).checkSandbox(argv, env, cwd);
 }
 
 async function serveAlone(invocation: Invocation, log: Logger): Promise<void> {

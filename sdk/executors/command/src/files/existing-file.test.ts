@@ -3,7 +3,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Delivery } from '../fleet/delivery.js';
+import { Delivery } from './delivery.js';
 import { narrowedMode } from './existing-file.js';
 
 type Files = Record<string, string>;

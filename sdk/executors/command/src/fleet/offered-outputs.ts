@@ -5,10 +5,11 @@ import { removeTree } from '@reelhost/daemon/folder-tree';
 import { flushTree, MAX_DEPTH, outputDirOf, readJobWarnings, readOutput, stateDirOf } from '@reelhost/daemon/internal';
 import { type JobOutcome, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignStart, TailBuffer } from '@reelhost/session-ops/core/output-tail';
+import { COPY_FOLDER } from '../files/copy-folder.js';
+import type { Output } from '../files/delivery.js';
+import { shortList, sortOutputs } from '../files/output-rule.js';
 import { changesIn, type InputMarks } from './input-changes.js';
-import { COPY_FOLDER } from './inputs/copy-folder.js';
-import { shortList, sortOutputs } from './output-rule.js';
-import { fieldsOf, type Output, type TaskReply } from './task-op.js';
+import { fieldsOf, type TaskReply } from './task-op.js';
 
 const STDERR_TAIL_BYTES = 16_384;
 

@@ -15,9 +15,9 @@ import {
   refusesWrites,
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
+import { COPY_FOLDER } from '../files/copy-folder.js';
 import type { BlockedTasks } from './blocked-tasks.js';
 import { markInputs } from './input-changes.js';
-import { COPY_FOLDER } from './inputs/copy-folder.js';
 import { prepareInputs } from './inputs/offered-inputs.js';
 import { endOf } from './offered-end.js';
 import { collectOutputs, collectStreams, flushRun } from './offered-outputs.js';

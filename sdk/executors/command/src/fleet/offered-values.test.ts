@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { fillArguments, parseValues } from '../arguments.js';
+import { fillArguments, parseValues } from '../program/arguments.js';
 import { allowedValues } from './offered-values.js';
 
 const offer = {

@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import type { MediaSession } from '@reelhost/engine';
 import type { JsonObject, TaskContext } from '@reelhost/sdk';
 import type { InputGuard } from '../files/input-guard.js';
-import { pathOf } from '../job-paths.js';
+import { pathOf } from '../files/path-arguments.js';
 import { requireFile } from './input-file.js';
 import { type InputTask, SentInputs } from './inputs/sent-inputs.js';
 import { inputName, type TaskRequest } from './task-op.js';

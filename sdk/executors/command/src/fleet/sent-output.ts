@@ -3,9 +3,9 @@ import { Writable } from 'node:stream';
 import { OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
 import type { MediaSession, SessionEvent } from '@reelhost/engine';
 import type { TaskContext } from '@reelhost/sdk';
-import { keepWarnings } from '../job-warnings.js';
-import { StderrLog } from '../stderr-log.js';
-import { checkLeftovers } from './output-rule.js';
+import { checkLeftovers } from '../files/output-rule.js';
+import { keepWarnings } from '../program/job-warnings.js';
+import { StderrLog } from '../program/stderr-log.js';
 import { fieldsOf, type TaskReply } from './task-op.js';
 
 const MAX_DETAIL_CHARS = 300;

@@ -6,13 +6,14 @@ import { basename } from 'node:path';
 import { TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
-import { pathOf } from '../job-paths.js';
-import { Delivery } from './delivery.js';
+import { Delivery } from '../files/delivery.js';
+import { aliasOf, extensionOf, plainName } from '../files/out-name.js';
+import { pathOf } from '../files/path-arguments.js';
 import type { InputTask } from './inputs/sent-inputs.js';
 import type { RemoteRun, Sender } from './send.js';
 import { findFiles, type SentFiles } from './sent-files.js';
 import { SentOutput } from './sent-output.js';
-import { aliasOf, extensionOf, fieldsOf, plainName, TaskReply, type TaskRequest } from './task-op.js';
+import { fieldsOf, TaskReply, type TaskRequest } from './task-op.js';
 
 /** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
 const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';

@@ -13,7 +13,7 @@ import {
   UsageError,
 } from '@reelhost/session-ops/options';
 import { type Opened, serveSessions } from '@reelhost/session-ops/serve';
-import { eventsTo } from '../task-process.js';
+import { eventsTo } from '../task/task-process.js';
 import { BlockedTasks } from './blocked-tasks.js';
 import { runOffered } from './offered-run.js';
 import { JOB_TYPE } from './task-op.js';

@@ -17,8 +17,8 @@ import {
   UsageError,
   wholeNumber,
 } from '@reelhost/session-ops/options';
-import { REPLACE_OPTION } from '../options.js';
-import { eventsTo } from '../task-process.js';
+import { REPLACE_OPTION } from '../task/options.js';
+import { eventsTo } from '../task/task-process.js';
 import { PackShelf } from './inputs/pack-shelf.js';
 import { Sender } from './send.js';
 import { runSent, type SentTask } from './sent-run.js';

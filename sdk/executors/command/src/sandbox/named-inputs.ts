@@ -5,10 +5,10 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { EarlierOutputs } from '../files/earlier-outputs.js';
 import type { InputGuard } from '../files/input-guard.js';
-import { EarlierOutputs } from '../fleet/earlier-outputs.js';
-import { guardOf, scanInputs } from '../fleet/inputs/input-scan.js';
-import type { InputPaths } from '../input-paths.js';
+import { guardOf, scanInputs } from '../files/input-scan.js';
+import type { InputPaths } from '../files/path-arguments.js';
 import type { JobView } from './job-view.js';
 import { type Route, routeOf, routesOf } from './route.js';
 import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './task-view.js';

@@ -6,7 +6,7 @@ import { chmod, rmdir, unlink } from 'node:fs/promises';
 import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
 import { MAX_DEPTH } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import { sortOutputs } from '../fleet/output-rule.js';
+import { sortOutputs } from '../files/output-rule.js';
 
 const SET_ID_BITS = 0o6000;
 

@@ -5,7 +5,7 @@
 import { dirname, isAbsolute } from 'node:path';
 import { parseArgument } from '@reelhost/daemon/command-task';
 import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/internal';
-import type { CommandTemplate } from '../launch.js';
+import type { CommandTemplate } from '../program/launch.js';
 import { installationOf } from './installation.js';
 import { Layout } from './layout.js';
 import { SandboxUnavailable } from './mechanism.js';

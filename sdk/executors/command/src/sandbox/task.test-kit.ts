@@ -7,9 +7,9 @@ import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marke
 import { ResourceWatch, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 import { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import { onTestFinished } from 'vitest';
-import { commandTask } from '../command-task.js';
-import { readInvocation } from '../options.js';
-import { PipePool } from '../output-pipes.js';
+import { PipePool } from '../program/output-pipes.js';
+import { commandTask } from '../task/command-task.js';
+import { readInvocation } from '../task/options.js';
 
 export const SYSTEM_PATH = '/usr/bin:/bin';
 

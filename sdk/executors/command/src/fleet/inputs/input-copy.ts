@@ -9,7 +9,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { hostDiskFull, hostRoom, type SessionBounds } from '@reelhost/session-ops/session/disk-usage';
-import { type InputList, type ListedFile, type ListRules, MAX_LIST_BYTES, parentOf, readList } from './input-list.js';
+import { parentOf } from '../../files/input-limits.js';
+import { type InputList, type ListedFile, type ListRules, MAX_LIST_BYTES, readList } from './input-list.js';
 import { bytesOf } from './pack-plan.js';
 
 const SLICE_MS = 10;

@@ -5,14 +5,11 @@
 import type { InputLimits } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
+import { excessOf, parentOf, pathProblem } from '../../files/input-limits.js';
 
 export const LIST_NAME = 'input-list';
 export const MAX_LIST_BYTES = 32 * 1024 ** 2;
 export const MAX_PACKS = 128;
-/** They leave room for the folders of a session above the copy. */
-const MAX_PATH_BYTES = 3_000;
-const MAX_PATH_DEPTH = 128;
-const MAX_NAME_BYTES = 255;
 /** The years 1970 to 9999. */
 export const MAX_MTIME_MS = 253_402_300_799_000;
 
@@ -85,29 +82,6 @@ export function readList(text: string, rules: ListRules): InputList {
     }
   }
   return list;
-}
-
-/** Says which limit these totals are beyond, and ends with the advice to raise it. */
-export function excessOf(entries: number, bytes: number, { maxFiles, maxBytes }: InputLimits): string | undefined {
-  if (entries > maxFiles) return `the inputs have more than ${maxFiles} files and folders; raise max_input_files`;
-  return bytes > maxBytes ? `the inputs have more than ${maxBytes} bytes; raise max_input_bytes` : undefined;
-}
-
-/** Why a relative path cannot be that of an input. */
-export function pathProblem(path: string): string | undefined {
-  if (Buffer.byteLength(path) > MAX_PATH_BYTES) return `has a path of more than ${MAX_PATH_BYTES} bytes`;
-  const names = path.split('/');
-  if (names.length > MAX_PATH_DEPTH) return `lies more than ${MAX_PATH_DEPTH} folders deep`;
-  if (names.some((name) => Buffer.byteLength(name) > MAX_NAME_BYTES))
-    return `has a name of more than ${MAX_NAME_BYTES} bytes`;
-  // Half of a surrogate pair has no UTF-8, so two such names would be one file.
-  if (/[\0\p{Cs}]/u.test(path) || names.some((name) => /^\.{0,2}$/.test(name))) return 'has an unsafe name';
-  return undefined;
-}
-
-/** Empty for a name at the top. */
-export function parentOf(path: string): string {
-  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
 
 function requireWithin(entries: number, bytes: number, limits: InputLimits): void {

@@ -2,7 +2,7 @@
 import type { BigIntStats } from 'node:fs';
 import { constants, type FileHandle, open } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type FoundFile, inputChanged, readError } from './input-scan.js';
+import { type FoundFile, inputChanged, readError } from '../../files/input-scan.js';
 
 const CHUNK_BYTES = 256 * 1024;
 /** How long a file system may stamp writes with one time. Some count whole seconds, or every second one. */

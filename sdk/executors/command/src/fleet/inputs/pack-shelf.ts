@@ -1,7 +1,7 @@
 /** The packs that this process has in the gateway's store. Each stays while a job uses it, and a little longer for the next. */
 import type { FileStore } from '@reelhost/engine';
 import { SharedInput } from '@reelhost/engine/internal';
-import type { FoundFile } from './input-scan.js';
+import type { FoundFile } from '../../files/input-scan.js';
 import { readPack, versionOf } from './pack-content.js';
 import { bytesOf, type KnownPack, planPacks } from './pack-plan.js';
 

@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Delivery } from '../delivery.js';
+import { Delivery } from '../../files/delivery.js';
 import { copyInputs } from './input-copy.js';
 import { LIST_NAME, packName } from './input-list.js';
 import { PackShelf } from './pack-shelf.js';
 import { SentInputs } from './sent-inputs.js';
 
-vi.mock('../../sandbox/job-origin.js', () => ({ isFromWatch: async (_socket, job) => job.jobId === 'watched' }));
+vi.mock('../../files/job-origin.js', () => ({ isFromWatch: async (_socket, job) => job.jobId === 'watched' }));
 vi.mock('@reelhost/engine/internal', () => ({
   SharedInput: class {
     missingBytes = 0;

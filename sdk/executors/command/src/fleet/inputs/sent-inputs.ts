@@ -2,13 +2,12 @@
 import type { InputLimits } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { EarlierOutputs } from '../../files/earlier-outputs.js';
 import type { InputGuard } from '../../files/input-guard.js';
-import { inputPathsOf } from '../../input-paths.js';
-import { pathOf } from '../../job-paths.js';
-import { isFromWatch } from '../../sandbox/job-origin.js';
-import { EarlierOutputs } from '../earlier-outputs.js';
+import { type FoundInputs, guardOf, scanInputs } from '../../files/input-scan.js';
+import { isFromWatch } from '../../files/job-origin.js';
+import { inputPathsOf, pathOf } from '../../files/path-arguments.js';
 import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
-import { type FoundInputs, guardOf, scanInputs } from './input-scan.js';
 import { versionOf } from './pack-content.js';
 import type { Pack, PackShelf } from './pack-shelf.js';
 import { checkWatched } from './watched-inputs.js';

@@ -3,7 +3,7 @@ import { realpath } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import type { NamedPath } from './input-scan.js';
+import type { NamedPath } from '../../files/input-scan.js';
 
 /** @param isFromWatch asked only if the answer matters @throws TaskError `invalid_args` */
 export async function checkWatched(

@@ -3,9 +3,9 @@ import { type CheckResult, fail, pass } from '@reelhost/daemon/host-check';
 import { runScript } from '@reelhost/daemon/internal';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { ownerMarker } from '@reelhost/session-ops/process/marker';
-import { readInvocation } from '../options.js';
-import { JobSandbox } from './job-sandbox.js';
-import { SandboxUnavailable } from './mechanism.js';
+import { JobSandbox } from '../sandbox/job-sandbox.js';
+import { SandboxUnavailable } from '../sandbox/mechanism.js';
+import { readInvocation } from './options.js';
 
 const CODE = 'task_sandbox';
 const TIMEOUT_MS = 20_000;

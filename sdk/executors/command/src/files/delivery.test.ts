@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Delivery } from './delivery.js';
-import { plainName } from './task-op.js';
+import { plainName } from './out-name.js';
 
 const session = {
   async publish(_path, to) {

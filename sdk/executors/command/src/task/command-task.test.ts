@@ -9,13 +9,13 @@ import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker } from '@reelhost/session-ops/process/marker';
 import { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
-import { Capture } from './capture.js';
+import { Capture } from '../program/capture.js';
+import { dependencyText } from '../program/dependency-values.js';
+import { launchOf } from '../program/launch.js';
+import { PipePool } from '../program/output-pipes.js';
+import { openStdin } from '../program/stdin.js';
 import { commandTask } from './command-task.js';
-import { dependencyText } from './dependency-values.js';
-import { launchOf } from './launch.js';
 import { readInvocation } from './options.js';
-import { PipePool } from './output-pipes.js';
-import { openStdin } from './stdin.js';
 
 const owner = ownerMarker();
 const host = {

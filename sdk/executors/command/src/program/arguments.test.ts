@@ -2,8 +2,8 @@ import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { sessionTaskKey } from '@reelhost/sdk';
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
+import { readInvocation } from '../task/options.js';
 import { fillArguments, PathList, parseValues } from './arguments.js';
-import { readInvocation } from './options.js';
 import { StderrLog } from './stderr-log.js';
 
 const fill = (template, json) => fillArguments([template], parseValues(json), '/in');

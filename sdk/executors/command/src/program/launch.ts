@@ -10,9 +10,9 @@ import {
   TWO_INPUTS,
 } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { fillArguments, fillPaths, type Negatives, parseValues, type Values } from './arguments.js';
-import { copyFolderOf } from './fleet/inputs/copy-folder.js';
-import { type JobFiles, jobPaths } from './job-files.js';
+import { copyFolderOf } from '../files/copy-folder.js';
+import { type JobFiles, jobPaths } from '../files/job-files.js';
+import { fillArguments, fillPaths, type Negatives, PathList, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
 
@@ -102,7 +102,8 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const given = { ...task.defaults, ...parseValues(job.rawArgs), ...ofJob };
   const { values: paths, files, start } = await jobPaths(task, given, directory, job.signal, copyFolderOf(job));
   const cwd = task.workingDir ?? start ?? directory;
-  const values = { ...given, ...paths };
+  const filled = Object.entries(paths).map(([name, path]) => [name, Array.isArray(path) ? new PathList(path) : path]);
+  const values: Values = { ...given, ...Object.fromEntries(filled) };
   const argv = fillArguments(templates, values, directory, task.negatives);
   const outputs = task.outputs && fillPaths(task.outputs, values, directory, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];

@@ -10,11 +10,11 @@ import { removeTree } from '@reelhost/daemon/folder-tree';
 import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { type InputGuard, inputSetOf } from '../files/input-guard.js';
-import { entryAt, type Move, OutputMoves, type Places } from '../files/output-moves.js';
 import { recordOutputs } from './earlier-outputs.js';
-import { shortList } from './output-rule.js';
-import { aliasOf, extensionOf, MAX_OUTPUTS, type Output } from './task-op.js';
+import { type InputGuard, inputSetOf } from './input-guard.js';
+import { aliasOf, extensionOf } from './out-name.js';
+import { entryAt, type Move, OutputMoves, type Places } from './output-moves.js';
+import { MAX_OUTPUTS, shortList } from './output-rule.js';
 
 /** The runner sends one file while this host fetches the ones before it. */
 const FILES_AT_ONCE = 8;
@@ -22,6 +22,14 @@ const FILES_AT_ONCE = 8;
 const PROCESS_ID = randomUUID();
 /** The end of the latest commit into each folder. */
 const turns = new Map<string, Promise<unknown>>();
+
+/** A file or folder that another host has made. */
+export interface Output {
+  /** What follows the name of `out`. */
+  readonly suffix: string;
+  /** Its place in the session. A folder has none. */
+  readonly file?: { readonly path: string; readonly bytes: number } | undefined;
+}
 
 export class Delivery {
   #folder: string;

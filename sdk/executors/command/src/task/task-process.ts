@@ -7,10 +7,10 @@ import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
 import { ResourceWatch, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 import { WorkHold } from '@reelhost/session-ops/process/work-hold';
+import { PipePool } from '../program/output-pipes.js';
 import { commandTask } from './command-task.js';
 import type { TaskHost } from './limited-run.js';
 import type { Invocation } from './options.js';
-import { PipePool } from './output-pipes.js';
 
 /** Meant for the executor alone: the program may itself be `reelhost`, or use an SDK. */
 const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;

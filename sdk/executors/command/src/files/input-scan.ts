@@ -8,11 +8,11 @@ import { lstat, readdir, realpath } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { type InputLimits, isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import type { InputGuard } from '../../files/input-guard.js';
-import type { InputPaths } from '../../input-paths.js';
-import { type EarlierOutputs, OUTPUT_RECORD } from '../earlier-outputs.js';
-import { excessOf, type InputList, parentOf, pathProblem } from './input-list.js';
+import { type EarlierOutputs, OUTPUT_RECORD } from './earlier-outputs.js';
+import type { InputGuard } from './input-guard.js';
+import { excessOf, parentOf, pathProblem } from './input-limits.js';
 import { commonFolder, placeOf, type WrittenPath, withoutDots } from './input-place.js';
+import type { InputPaths } from './path-arguments.js';
 
 const AT_ONCE = 64;
 /** The outputs of other jobs wait in such a folder, see delivery.ts. */
@@ -37,7 +37,11 @@ export interface FoundFile {
   readonly under: NamedPath;
 }
 
-export interface FoundInputs extends Pick<InputList, 'args' | 'folders'> {
+export interface FoundInputs {
+  /** The paths of each argument, from the common folder. */
+  readonly args: Record<string, string | string[]>;
+  /** Each comes after its parent. */
+  readonly folders: string[];
   readonly files: readonly FoundFile[];
   readonly named: readonly NamedPath[];
 }

@@ -6,8 +6,10 @@ import { isUtf8 } from 'node:buffer';
 import { type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
 import { MAX_DEPTH } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import { extensionOf, MAX_OUTPUTS } from './task-op.js';
+import { extensionOf } from './out-name.js';
 
+/** Files and folders that one job may return. */
+export const MAX_OUTPUTS = 10_000;
 const MAX_NAMES_SHOWN = 20;
 
 export interface Written extends TreeEntry {

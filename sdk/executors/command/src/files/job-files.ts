@@ -3,9 +3,7 @@ import { basename, dirname } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
 import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import { PathList, type Values } from './arguments.js';
-import { type InputPaths, inputPathsOf } from './input-paths.js';
-import { pathOf } from './job-paths.js';
+import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';
 
 /** As on a fleet, outputs begin in an empty folder of their own, which hides no input. */
 const OUT_FOLDER = '/reelhost/out';
@@ -24,7 +22,7 @@ export interface JobFiles {
 
 export interface JobPaths {
   /** They replace the job's own values. */
-  readonly values: Values;
+  readonly values: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly files: JobFiles;
   /** Where the program starts, unless the task has a `working_dir`. */
   readonly start?: string | undefined;
@@ -43,7 +41,7 @@ interface PathKeys {
  */
 export async function jobPaths(
   task: PathKeys,
-  given: Values,
+  given: Readonly<Record<string, unknown>>,
   directory: string,
   signal: AbortSignal,
   copy?: string,
@@ -62,9 +60,7 @@ export async function jobPaths(
       ? inputPathsOf(name, given[name], directory)
       : { paths: [pathOf(name, given[name], directory)], isArray: false };
   const entries = names.filter((name) => Object.hasOwn(given, name)).map((name) => [name, read(name)] as const);
-  const values = Object.fromEntries(
-    entries.map(([name, { paths, isArray }]) => [name, isArray ? new PathList(paths) : paths[0]]),
-  );
+  const values = Object.fromEntries(entries.map(([name, { paths, isArray }]) => [name, isArray ? paths : paths[0]]));
   if (!isSandboxed) return { values, files: {} };
   const named = Object.fromEntries(entries);
   const [file] = named['file']?.paths ?? [];

@@ -1,4 +1,4 @@
-/** Reads the value of an argument that `inputs` names, for a task on a fleet and for one in a sandbox. */
+/** Reads the values of `file`, `out` and the arguments in `inputs`, for a task on a fleet and for one in a sandbox. */
 import { isAbsolute } from 'node:path';
 import { TaskError } from '@reelhost/sdk';
 
@@ -7,6 +7,19 @@ export interface InputPaths {
   readonly paths: readonly string[];
   /** The value was an array, so the task gets one. */
   readonly isArray: boolean;
+}
+
+/** The value as an absolute path. @throws TaskError `invalid_args` */
+export function pathOf(name: string, value: unknown, cwd = process.cwd()): string {
+  const text = typeof value === 'string' || typeof value === 'number' ? String(value) : '';
+  if (text.includes('\0') || /(?:^|\/)\.{0,2}$/.test(text)) {
+    const example = name === 'file' ? 'file=scans/a.png' : 'out=done/a';
+    throw new TaskError('invalid_args', `args.${name} must be a path that ends with a name, such as ${example}`, {
+      final: true,
+    });
+  }
+  // Not normalized: `link/..` keeps its meaning.
+  return isAbsolute(text) ? text : `${cwd}/${text}`;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { inputPathsOf } from './input-paths.js';
+import { inputPathsOf } from './path-arguments.js';
 
 test.each([
   ['textures/', ['/w/textures/'], false],

@@ -6,10 +6,10 @@ import type { TaskContext, TaskError } from '@reelhost/sdk';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
 import { yieldSessions } from '@reelhost/session-ops/process/kernel-limits';
 import type { ProgramLimits, ResourceWatch } from '@reelhost/session-ops/process/resource-watch';
-import { limitError } from './job-limits.js';
-import type { Launch } from './launch.js';
-import { type CommandHost, type ProgramOutcome, priorityOf, runProgram } from './program-run.js';
-import type { JobSandbox } from './sandbox/job-sandbox.js';
+import { limitError } from '../program/job-limits.js';
+import type { Launch } from '../program/launch.js';
+import { type CommandHost, type ProgramOutcome, priorityOf, runProgram } from '../program/program-run.js';
+import type { JobSandbox } from '../sandbox/job-sandbox.js';
 
 export interface TaskHost extends CommandHost {
   readonly resources: ResourceWatch;

@@ -12,15 +12,15 @@ import {
   TaskError,
 } from '@reelhost/sdk';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
-import { Capture } from './capture.js';
-import { keepWarnings } from './job-warnings.js';
-import { type CommandTemplate, type Launch, launchOf } from './launch.js';
+import { Capture } from '../program/capture.js';
+import { keepWarnings } from '../program/job-warnings.js';
+import { type CommandTemplate, type Launch, launchOf } from '../program/launch.js';
+import { flushRun } from '../program/output-flush.js';
+import { runProgram } from '../program/program-run.js';
+import { ScriptPool } from '../program/script-pool.js';
+import { NO_DIRECTORY } from '../program/start-command.js';
+import type { JobSandbox } from '../sandbox/job-sandbox.js';
 import { runLimited, type TaskHost } from './limited-run.js';
-import { flushRun } from './output-flush.js';
-import { runProgram } from './program-run.js';
-import type { JobSandbox } from './sandbox/job-sandbox.js';
-import { ScriptPool } from './script-pool.js';
-import { NO_DIRECTORY } from './start-command.js';
 
 export interface CommandTask extends CommandTemplate {
   readonly maxTimeoutMs: number | undefined;
@@ -80,7 +80,7 @@ async function runJob(task: CommandTask, host: TaskHost, scripts: ScriptPool, gi
   const run = { task, host, scripts, capture, launch };
   if (task.sandbox === undefined) return runLaunched(run, undefined);
   // Imported on use: each job forks this process, in a time that grows with its memory.
-  const { JobSandbox } = await import('./sandbox/job-sandbox.js');
+  const { JobSandbox } = await import('../sandbox/job-sandbox.js');
   const limits = task.limits ?? host.resources.bounds;
   const sandbox = new JobSandbox({ ...task, sandbox: task.sandbox }, limits, launch, job, scripts.run);
   try {
@@ -142,7 +142,7 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
 
 /** @returns warnings about what stays in the sandbox @throws TaskError */
 async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun): Promise<string[]> {
-  const { checkLeftovers } = await import('./fleet/output-rule.js');
+  const { checkLeftovers } = await import('../files/output-rule.js');
   // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.
   const given: unknown = launch.files?.out ?? JSON.parse(job.rawArgs).out;
   const out = typeof given === 'string' ? basename(given) : undefined;

@@ -22,9 +22,9 @@ import {
   UsageError,
   wholeNumber,
 } from '@reelhost/session-ops/options';
-import { type Negatives, parseValues, type Values } from './arguments.js';
+import { type Negatives, parseValues, type Values } from '../program/arguments.js';
+import { limitsOf } from '../program/job-limits.js';
 import type { CommandTask } from './command-task.js';
-import { limitsOf } from './job-limits.js';
 
 /** Fits into a result even if JSON escapes every byte. */
 const MAX_STDOUT_BYTES = 524_288;
