@@ -6,19 +6,40 @@ import { TaskError } from '@reelhost/sdk';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';
 
 /** As on a fleet, outputs begin in an empty folder of their own, which hides no input. */
-const OUT_FOLDER = '/reelhost/out';
+export const OUT_FOLDER = '/reelhost/out';
 
-/** The absolute paths that a job's values open to its sandbox. */
-export interface JobFiles {
-  readonly inputs?: readonly string[];
-  readonly out?: string | undefined;
-  /** Set if the task has the key `inputs`. The same paths by argument, which may then be folders. */
-  readonly named?: Readonly<Record<string, InputPaths>>;
-  /** Where the program sees the folder of `out`. Default: at its own path. */
-  readonly outFolder?: string;
-  /** An offered job's own copies of its inputs, which it may change. `inputs` leaves out the paths in there. */
-  readonly copy?: string | undefined;
+/** What a job's values open to its sandbox. All paths are absolute. */
+export type JobFiles = (OneFile | NamedInputs | FleetCopy) & { readonly out: JobOut | undefined };
+
+/** The task lacks the key `inputs`. */
+interface OneFile {
+  readonly kind: 'oneFile';
+  readonly file: string | undefined;
 }
+
+/** A local job of a task with `inputs`. */
+interface NamedInputs {
+  readonly kind: 'namedInputs';
+  /** Files and folders, by argument. */
+  readonly named: Readonly<Record<string, InputPaths>>;
+}
+
+/** An offered job of a task with `inputs`. */
+interface FleetCopy {
+  readonly kind: 'fleetCopy';
+  /** It holds the job's own copies of its inputs, which the program may change. */
+  readonly folder: string;
+  /** The inputs outside it, from the task's `defaults`. */
+  readonly others: readonly string[];
+}
+
+export interface JobOut {
+  readonly path: string;
+  /** The program sees the folder of `out` at {@link OUT_FOLDER}, and not at its own path. */
+  readonly isApart: boolean;
+}
+
+export const NO_FILES: JobFiles = { kind: 'oneFile', file: undefined, out: undefined };
 
 export interface JobPaths {
   /** They replace the job's own values. */
@@ -36,7 +57,7 @@ interface PathKeys {
 
 /**
  * @param directory the base of relative paths
- * @param copy see {@link JobFiles}
+ * @param copy the folder of a {@link FleetCopy}
  * @throws TaskError `invalid_args`
  */
 export async function jobPaths(
@@ -51,8 +72,8 @@ export async function jobPaths(
   const plain = (name: string): string | undefined =>
     isSandboxed && used.includes(name) && Object.hasOwn(given, name) ? pathOf(name, given[name], directory) : undefined;
   if (task.inputs.length === 0) {
-    const [file, out] = [plain('file'), plain('out')];
-    return { values: { ...(file && { file }), ...(out && { out }) }, files: { inputs: file ? [file] : [], out } };
+    const [file, out] = [plain('file'), outOf(plain('out'), task)];
+    return { values: { ...(file && { file }), ...outValue(out) }, files: { kind: 'oneFile', file, out } };
   }
   const names = [...new Set([...(isSandboxed ? ['file'] : []), ...task.inputs])];
   const read = (name: string): InputPaths =>
@@ -61,19 +82,40 @@ export async function jobPaths(
       : { paths: [pathOf(name, given[name], directory)], isArray: false };
   const entries = names.filter((name) => Object.hasOwn(given, name)).map((name) => [name, read(name)] as const);
   const values = Object.fromEntries(entries.map(([name, { paths, isArray }]) => [name, isArray ? paths : paths[0]]));
-  if (!isSandboxed) return { values, files: {} };
+  if (!isSandboxed) return { values, files: NO_FILES };
   const named = Object.fromEntries(entries);
   const [file] = named['file']?.paths ?? [];
-  const out = plain('out');
-  const inputs = entries.flatMap(([, { paths }]) => paths).filter((path) => !copy || !isWithin(path, copy));
+  const out = outOf(plain('out'), task);
+  const others = entries.flatMap(([, { paths }]) => paths).filter((path) => !copy || !isWithin(path, copy));
   const isInFile = file !== undefined && (await isFolder(file, signal));
   if (isInFile && !task.inputs.includes('file'))
     throw new TaskError('invalid_args', `${file} is not a regular file; for a folder, add "file" to inputs`);
   return {
-    values: { ...values, ...(out && { out: `${OUT_FOLDER}/${basename(out)}` }) },
-    files: { inputs, out, named, outFolder: OUT_FOLDER, copy },
+    values: { ...values, ...outValue(out) },
+    files: copy === undefined ? { kind: 'namedInputs', named, out } : { kind: 'fleetCopy', folder: copy, others, out },
     start: file && (isInFile ? file : dirname(file)),
   };
+}
+
+/** The inputs that are the user's own files and not copies. */
+export function originalsOf(files: JobFiles): readonly string[] {
+  switch (files.kind) {
+    case 'oneFile':
+      return files.file === undefined ? [] : [files.file];
+    case 'namedInputs':
+      return Object.values(files.named).flatMap(({ paths }) => paths);
+    case 'fleetCopy':
+      return files.others;
+  }
+}
+
+function outOf(path: string | undefined, task: PathKeys): JobOut | undefined {
+  return path === undefined ? undefined : { path, isApart: task.inputs.length > 0 };
+}
+
+function outValue(out: JobOut | undefined): { out?: string } {
+  if (out === undefined) return {};
+  return { out: out.isApart ? `${OUT_FOLDER}/${basename(out.path)}` : out.path };
 }
 
 /** A shell asks, because on a mount that hangs a call of this process would hold up other jobs. */

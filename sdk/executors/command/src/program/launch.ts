@@ -11,7 +11,7 @@ import {
 } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { copyFolderOf } from '../files/copy-folder.js';
-import { type JobFiles, jobPaths } from '../files/job-files.js';
+import { type JobFiles, jobPaths, NO_FILES } from '../files/job-files.js';
 import { fillArguments, fillPaths, type Negatives, PathList, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
@@ -55,8 +55,8 @@ export interface Launch {
   readonly words: readonly string[];
   /** Absolute paths. Undefined if none are declared. */
   readonly outputs: readonly string[] | undefined;
-  /** Only for a task with a sandbox. */
-  readonly files?: JobFiles;
+  /** Empty without a sandbox. */
+  readonly files: JobFiles;
 }
 
 type Program = Omit<Launch, 'env' | 'stdin'>;
@@ -115,5 +115,5 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
 /** Nothing is filled in. */
 function asOrdered({ argv: [program = '', ...argv], ...command }: OrderedCommand): Program {
   const { cwd, umask, oomScore, outputs, mergeOutput } = command;
-  return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs, mergeOutput };
+  return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs, mergeOutput, files: NO_FILES };
 }

@@ -82,9 +82,10 @@ async function runJob(task: CommandTask, host: TaskHost, scripts: ScriptPool, gi
   // Imported on use: each job forks this process, in a time that grows with its memory.
   const { JobSandbox } = await import('../sandbox/job-sandbox.js');
   const limits = task.limits ?? host.resources.bounds;
-  const sandbox = new JobSandbox({ ...task, sandbox: task.sandbox }, limits, launch, job, scripts.run);
+  const confined = { ...task, sandbox: task.sandbox };
+  const sandbox = await JobSandbox.build({ task: confined, limits, launch, job, host, run: scripts.run });
+  if (sandbox === undefined) throw startError(launch, NO_DIRECTORY);
   try {
-    if (!(await sandbox.prepare(host))) throw startError(launch, NO_DIRECTORY);
     return await runLaunched({ ...run, task: { ...task, limits } }, sandbox);
   } finally {
     await sandbox.close();
@@ -144,7 +145,7 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
 async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun): Promise<string[]> {
   const { checkLeftovers } = await import('../files/output-rule.js');
   // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.
-  const given: unknown = launch.files?.out ?? JSON.parse(job.rawArgs).out;
+  const given: unknown = launch.files.out?.path ?? JSON.parse(job.rawArgs).out;
   const out = typeof given === 'string' ? basename(given) : undefined;
   const { warnings, ...files } = await sandbox.deliver();
   const losses = [...checkLeftovers({ out, ...files }, 'sandbox'), ...warnings];

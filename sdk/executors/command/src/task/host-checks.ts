@@ -3,6 +3,7 @@ import { type CheckResult, fail, pass } from '@reelhost/daemon/host-check';
 import { runScript } from '@reelhost/daemon/internal';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { ownerMarker } from '@reelhost/session-ops/process/marker';
+import { NO_FILES } from '../files/job-files.js';
 import { JobSandbox } from '../sandbox/job-sandbox.js';
 import { SandboxUnavailable } from '../sandbox/mechanism.js';
 import { readInvocation } from './options.js';
@@ -21,10 +22,19 @@ export async function checkSandbox(
   const { name, task } = invocation;
   if (task.sandbox === undefined || task.limits === undefined) return undefined;
   const job = { jobId: '', task: name, signal: AbortSignal.timeout(TIMEOUT_MS) };
-  const launch = { cwd: '/', env, outputs: undefined };
-  const sandbox = new JobSandbox({ ...task, sandbox: task.sandbox }, task.limits, launch, job, runScript);
+  const launch = { cwd: '/', env, outputs: undefined, files: NO_FILES };
+  const confined = { ...task, sandbox: task.sandbox };
+  let sandbox: JobSandbox | undefined;
   try {
-    await sandbox.prepare({ env });
+    sandbox = await JobSandbox.build({
+      task: confined,
+      limits: task.limits,
+      launch,
+      job,
+      host: { env },
+      run: runScript,
+    });
+    if (sandbox === undefined) throw new Error('the root folder cannot be entered');
     let stderr = '';
     const onStderr = (chunk: Buffer): void => {
       stderr += chunk.toString();
@@ -38,6 +48,6 @@ export async function checkSandbox(
     if (!job.signal.aborted) throw error;
     return fail(CODE, `task ${name}: its paths did not answer in ${TIMEOUT_MS / 1_000} s`, 'check their mounts');
   } finally {
-    await sandbox.close();
+    await sandbox?.close();
   }
 }

@@ -1,0 +1,37 @@
+/** Shows a job's inputs in its sandbox, for each of the three cases of `JobFiles`. */
+import { dirname } from 'node:path';
+import type { TaskContext } from '@reelhost/sdk';
+import type { InputGuard } from '../files/input-guard.js';
+import { type JobFiles, originalsOf } from '../files/job-files.js';
+import type { JobView } from './job-view.js';
+import { checkInputs, type NamedInputs, type StartFolders, showNamedInputs } from './named-inputs.js';
+
+export interface ShownInputs extends StartFolders {
+  readonly guard: InputGuard;
+  /** The real folder of a single `file`. */
+  readonly fileFolder?: string | undefined;
+}
+
+/** @throws TaskError `invalid_args`, `input_changed` */
+export async function showInputs(
+  view: JobView,
+  files: JobFiles,
+  options: Omit<NamedInputs, 'paths'>,
+  job: Pick<TaskContext, 'task' | 'signal'>,
+): Promise<ShownInputs> {
+  const paths = originalsOf(files);
+  switch (files.kind) {
+    case 'oneFile': {
+      const fileFolder = files.file && dirname(await view.addInput(files.file, options.mayFollowLinks));
+      return { overlays: [], readOnly: [], guard: files.file ?? '', fileFolder };
+    }
+    case 'namedInputs': {
+      const folders = await showNamedInputs(view, { ...options, paths });
+      return { ...folders, guard: await checkInputs(files.named, options.cwd, files.out?.path, job) };
+    }
+    case 'fleetCopy':
+      // The sender has checked these inputs before they travelled.
+      await view.addCopy(files.folder);
+      return { ...(await showNamedInputs(view, { ...options, paths })), guard: paths[0] ?? '' };
+  }
+}

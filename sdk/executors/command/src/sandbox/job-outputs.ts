@@ -1,0 +1,69 @@
+/** The outputs of a sandboxed job. Order of events: `open` → the program runs → `commit` after a success → `discard`. */
+import { basename, relative } from 'node:path';
+import { flushTree, MAX_DEPTH } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
+import type { Delivery } from '../files/delivery.js';
+import { type JobOut, OUT_FOLDER } from '../files/job-files.js';
+import { isAt, type JobView, type StandIn } from './job-view.js';
+import type { Layout } from './layout.js';
+import { type Pruned, prune } from './stand-in.js';
+
+export interface Committed extends Pruned {
+  /** Where the program has seen the names in `ignored`. */
+  readonly folder: string;
+  readonly warnings: readonly string[];
+}
+
+export class JobOutputs {
+  private constructor(
+    private readonly out: JobOut,
+    private readonly delivery: Delivery,
+    private readonly standIn: StandIn,
+    private readonly layout: Layout,
+  ) {}
+
+  /** Adds the stand-in to the view. @throws TaskError `invalid_args`, `output_blocked` */
+  static async open(
+    view: JobView,
+    out: JobOut,
+    delivery: Delivery,
+    mayFollowLinks: () => Promise<boolean>,
+  ): Promise<JobOutputs> {
+    try {
+      await delivery.prepare();
+      const at = out.isApart ? OUT_FOLDER : undefined;
+      const standIn = await view.addStandIn(out.path, await delivery.open(), mayFollowLinks, at);
+      return new JobOutputs(out, delivery, standIn, view.layout);
+    } catch (error) {
+      await delivery.discard().catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** Puts the outputs on the disk and into their place. @throws TaskError */
+  async commit(mustFlush: boolean, signal: AbortSignal): Promise<Committed> {
+    const { folder, from, path } = this.standIn;
+    const scaffold = new Set([...this.layout.scaffoldIn(folder)].map((each) => relative(folder, each)));
+    const { hasOutputs, ignored } = await prune(`${from}/.`, basename(this.out.path), scaffold);
+    if (!(await isAt(from, path)))
+      throw new TaskError(
+        'output_blocked',
+        `the outputs waited in ${folder}, but were moved or removed while the job ran`,
+      );
+    if (hasOutputs && mustFlush)
+      await flushTree(path, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true).catch(flushFailed);
+    signal.throwIfAborted();
+    return { hasOutputs, ignored, folder, warnings: hasOutputs ? await this.delivery.commit(this.standIn) : [] };
+  }
+
+  /** Call it while the view is open. Never rejects. */
+  async discard(): Promise<void> {
+    await this.delivery.discard(this.standIn.to).catch(() => undefined);
+  }
+}
+
+function flushFailed(cause: Error): never {
+  throw new TaskError('flush_failed', `the program succeeded, but its files may not be on disk: ${cause.message}`, {
+    cause,
+  });
+}
