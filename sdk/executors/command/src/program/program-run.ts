@@ -4,6 +4,7 @@ import type { TaskContext } from '@reelhost/sdk';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
 import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { CapturedJob } from './capture.js';
 import type { Launch } from './launch.js';
@@ -24,6 +25,18 @@ export interface CommandHost {
 /** `warnings` say what was cut off. They are in the job's log already. */
 export type ProgramOutcome = ChildOutcome & { readonly warnings: string[] };
 
+export type Ended = Extract<ChildOutcome, { kind: 'ended' }>;
+
+/** What limits and a sandbox add to a run. */
+export interface Enclosure {
+  /** The fields of the request that start this command inside. */
+  wrap?(command: readonly string[]): Partial<ChildRequest>;
+  /** Takes the wrapper out of an outcome. */
+  unwrap?(outcome: Ended): Ended;
+  /** @returns a function that ends the watch */
+  watch?(tree: ProcessTree, stop: () => void): () => void;
+}
+
 const KILL_AFTER_MS = 5_000;
 /** The SDK gives a handler 3 s once the executor's grace period is over. */
 const KILL_AFTER_STOPPING_MS = 2_000;
@@ -37,14 +50,14 @@ export function priorityOf(host: CommandHost, job: TaskContext): Priority | unde
   return wanted === 'normal' ? undefined : wanted;
 }
 
-/** With `mergeOutput`, `onStderr` gets both streams. `run` may add limits and a sandbox to the request. */
+/** With `mergeOutput`, `onStderr` gets both streams. */
 export async function runProgram(
   host: CommandHost,
   job: CapturedJob,
   progress: TaskContext['progress'],
   launch: Launch,
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
-  run: typeof runChild = runChild,
+  { wrap, unwrap, watch }: Enclosure = {},
 ): Promise<ProgramOutcome> {
   const { cwd, env, umask, oomScore } = launch;
   const priority = priorityOf(host, job);
@@ -57,6 +70,7 @@ export async function runProgram(
     readers.onStderr(chunk);
   };
   let release: (() => void) | undefined;
+  let endWatch: (() => void) | undefined;
   let isHeld = false;
   let leftoversSince: number | undefined;
   let signalled: number | undefined;
@@ -76,6 +90,7 @@ export async function runProgram(
     marker: host.nextMarker(),
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
+    ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
     },
@@ -89,11 +104,12 @@ export async function runProgram(
         signalled = Date.now();
       },
     },
-    onStarted(pid, _stop, tree) {
+    onStarted(pid, stop, tree) {
       if (priority !== undefined) {
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);
       }
+      endWatch = watch?.(tree, () => stop('bound'));
       if (job.stepRules?.ignore_pause === true) return;
       release = host.hold.attend(tree, {
         timeLimitMs: Number.POSITIVE_INFINITY,
@@ -105,7 +121,9 @@ export async function runProgram(
       });
     },
   };
-  const outcome = await run(request, host.guardian);
+  const child = await runChild(request, host.guardian);
+  const outcome = unwrap !== undefined && child.kind === 'ended' ? unwrap(child) : child;
+  endWatch?.();
   release?.();
   await stdin?.close();
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
@@ -124,7 +142,7 @@ export async function runProgram(
   return { ...outcome, warnings };
 }
 
-function warningsOf(name: string, outcome: Extract<ChildOutcome, { kind: 'ended' }>, isRead: boolean): string[] {
+function warningsOf(name: string, outcome: Ended, isRead: boolean): string[] {
   const { killed = [], killedAfterMs, treeGone, isOutputCut } = outcome;
   const warnings: string[] = [];
   if (killedAfterMs !== undefined)

@@ -3,12 +3,18 @@ import { createReadStream } from 'node:fs';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import type { TaskContext, TaskError } from '@reelhost/sdk';
-import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
-import { yieldSessions } from '@reelhost/session-ops/process/kernel-limits';
+import { type Priority, yieldSessions } from '@reelhost/session-ops/process/kernel-limits';
 import type { ProgramLimits, ResourceWatch } from '@reelhost/session-ops/process/resource-watch';
 import { limitError } from '../program/job-limits.js';
 import type { Launch } from '../program/launch.js';
-import { type CommandHost, type ProgramOutcome, priorityOf, runProgram } from '../program/program-run.js';
+import {
+  type CommandHost,
+  type Enclosure,
+  type Ended,
+  type ProgramOutcome,
+  priorityOf,
+  runProgram,
+} from '../program/program-run.js';
 import type { JobSandbox } from '../sandbox/job-sandbox.js';
 
 export interface TaskHost extends CommandHost {
@@ -21,8 +27,6 @@ export interface Confinement {
   readonly limits: ProgramLimits;
   readonly sandbox: JobSandbox | undefined;
 }
-
-type Ended = Extract<ChildOutcome, { kind: 'ended' }>;
 
 const FIRST_WORDS = 1_000;
 /** The kernel ends the program first when memory runs out. */
@@ -40,42 +44,42 @@ export async function runLimited(
   const priority = priorityOf(host, job) ?? 'normal';
   let breach: TaskError | undefined;
   let firstWords = '';
-
-  async function run(request: ChildRequest): Promise<ChildOutcome> {
-    let endWatch: (() => void) | undefined;
-    const onStarted: ChildRequest['onStarted'] = (pid, stop, tree) => {
-      request.onStarted?.(pid, stop, tree);
-      endWatch = host.resources.watch(
+  const bounds = { ...limits, ...(sandbox && { fileBytes: sandbox.fileBytes }) };
+  const enclosure: Enclosure = {
+    ...(sandbox && inside(sandbox, priority)),
+    watch: (tree, stop) =>
+      host.resources.watch(
         tree,
         (found) => {
           breach = limitError(basename(launch.program), found, limits);
-          stop('bound');
+          stop();
         },
         priority,
-        { ...limits, ...(sandbox && { fileBytes: sandbox.fileBytes }) },
-      );
-    };
-    // The sandbox has a session of its own. Its processes may exist before this one could change their score.
-    const inside = sandbox && {
-      ...sandbox.wrap([request.program, ...request.argv], (pid) => yieldSessions([pid], priority)),
-      ...(priority !== 'normal' && { oomScore: EXPENDABLE }),
-    };
-    const outcome = await runChild(Object.assign(Object.create(request), { onStarted }, inside), host.guardian);
-    endWatch?.();
-    return sandbox !== undefined && outcome.kind === 'ended' ? asOfProgram(outcome) : outcome;
-  }
-
+        bounds,
+      ),
+  };
   const onStderr = (chunk: Buffer): void => {
     if (firstWords.length < FIRST_WORDS) firstWords += chunk.toString('utf8', 0, FIRST_WORDS);
     readers.onStderr(chunk);
   };
   // Through /dev/stdin a program could write to the stored file, so a confined one gets a copy.
   const stdin = sandbox !== undefined && typeof launch.stdin === 'string' ? bytesOf(launch.stdin) : launch.stdin;
-  const outcome = await runProgram(host, job, progress, { ...launch, stdin }, { ...readers, onStderr }, run);
+  const outcome = await runProgram(host, job, progress, { ...launch, stdin }, { ...readers, onStderr }, enclosure);
   if (breach !== undefined && !job.signal.aborted) throw breach;
   if (!job.signal.aborted && !(outcome.kind === 'not_started' && outcome.code === 'E2BIG'))
     sandbox?.requireBuilt(outcome.kind === 'not_started' ? outcome.message : firstWords);
   return outcome;
+}
+
+function inside(sandbox: JobSandbox, priority: Priority | 'normal'): Enclosure {
+  return {
+    // The sandbox has a session of its own. Its processes may exist before this one could change their score.
+    wrap: (command) => ({
+      ...sandbox.wrap(command, (pid) => yieldSessions([pid], priority)),
+      ...(priority !== 'normal' && { oomScore: EXPENDABLE }),
+    }),
+    unwrap: asOfProgram,
+  };
 }
 
 /** Takes bubblewrap out of an outcome. Like a shell, it reports the signal N as the exit code 128 + N. */
