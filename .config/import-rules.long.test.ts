@@ -121,6 +121,12 @@ describe('the reader of imports', () => {
       'must not import another one',
     ],
     [
+      'a local job that uses code of the fleet',
+      'sdk/executors/command/src/task/a.ts',
+      `import '../fleet/b.js';`,
+      'task must not import from fleet',
+    ],
+    [
       'a higher layer of the CLI',
       'broker/cli/src/config/a.ts',
       `import '../client/b.js';`,

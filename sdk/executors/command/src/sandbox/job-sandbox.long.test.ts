@@ -81,7 +81,10 @@ echo >done/stray; echo >scratch; echo >"$1.bak"`;
     const desk = await makeDesk();
     desk.write('project/lib/data', 'data');
     desk.write('project/a.txt', 'earlier');
-    const options = { args: { out: '../project/a' }, flags: ['--working-dir', desk.path('project')] };
+    const options = {
+      args: { out: '../project/a' },
+      flags: ['--replace', 'true', '--working-dir', desk.path('project')],
+    };
     expect(await desk.run(sh('cp lib/data "$1.txt"', '{out}'), options)).toMatchObject({ log: [], result: {} });
     expect(filesIn(desk.path('project'))).toEqual(['a.txt', 'lib', 'lib/data']);
     expect(readFileSync(desk.path('project/a.txt'), 'utf8')).toBe('data');
