@@ -2,14 +2,11 @@
  * Finds what a program needs to start: it follows `PATH`, each link and each `#!` line. Where one of them lies in
  * `PREFIX/bin`, that prefix's programs, libraries and data belong to it, which covers venvs, conda and nvm.
  */
-import { access, constants, open, readdir } from 'node:fs/promises';
+import { access, constants, open } from 'node:fs/promises';
 import { basename, dirname, isAbsolute } from 'node:path';
-import { isWithin } from '@reelhost/daemon/internal';
-import { type Route, routeOf, routesOf } from './route.js';
+import { partsOf } from './prefix.js';
+import { type Route, routeOf } from './route.js';
 
-const PREFIX_PARTS = /^(?:bin|lib.*|share|fonts|pyvenv\.cfg)$/;
-/** Without it, conda's fontconfig picks other fonts. The rest of a prefix's `etc` may hold keys. */
-const FONT_RULES = 'etc/fonts';
 const HEAD_BYTES = 4_096;
 /** Their launchers need a daemon, or a sandbox of their own. */
 const PACKAGES = {
@@ -28,7 +25,6 @@ export interface Installation {
 export async function installationOf(program: string, path: string, home: string): Promise<Installation> {
   const routes: Route[] = [];
   let packaging: string | undefined;
-  const prefixes = new Set<string>();
   // A set also visits what is added while it is walked.
   const programs = new Set([program]);
   for (const name of programs) {
@@ -39,11 +35,13 @@ export async function installationOf(program: string, path: string, home: string
     const script = await scriptIn(route.real);
     packaging ??= packagingOf(places, script);
     for (const interpreter of interpretersOf(script)) programs.add(interpreter);
-    for (const folder of places.map((place) => dirname(place))) {
+    const fileKind = name !== program ? 'interpreter' : script === '' ? 'binary' : 'script';
+    for (const place of places) {
+      const folder = dirname(place);
+      if (basename(folder) !== 'bin') continue;
       const prefix = dirname(folder);
-      if (basename(folder) !== 'bin' || prefixes.has(prefix)) continue;
-      prefixes.add(prefix);
-      const parts = await partsOf(prefix, home);
+      const kind = place === route.real ? fileKind : 'link';
+      const parts = await partsOf(prefix, { name: basename(place), kind }, home);
       routes.push(...parts);
       // Where a venv's path is long or has a space, pip's launchers are shell scripts that start its Python.
       if (parts.some(({ real }) => real === `${prefix}/pyvenv.cfg`)) programs.add(`${folder}/python`);
@@ -92,13 +90,4 @@ function interpretersOf(script: string): string[] {
   if (basename(interpreter) !== 'env') return [interpreter];
   const program = words.find((word, at) => !/^-|=/.test(word) && !/^-[uC]$/.test(words[at - 1] ?? ''));
   return program === undefined ? [interpreter] : [interpreter, program];
-}
-
-/** The home is no prefix, and `~/.local/share` holds keyrings and mail. `/usr` is shown anyway. */
-async function partsOf(prefix: string, home: string): Promise<Route[]> {
-  if (isWithin(home, prefix) || isWithin(prefix, '/usr')) return [];
-  const names = (await readdir(prefix).catch(() => [])).filter((name) => PREFIX_PARTS.test(name));
-  const personal = [home, (await routeOf(`${home}/.local/share`))?.real ?? home];
-  const parts = await routesOf([...names, FONT_RULES].map((name) => `${prefix}/${name}`));
-  return parts.filter(({ real }) => !personal.some((folder) => isWithin(folder, real)));
 }
