@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-LICENSE = next(path for path in (HERE / "LICENSE", HERE.parents[1] / "LICENSE") if path.exists())
+LICENSE = HERE / "LICENSE"
 FACTS = (HERE / "METADATA").read_text()
 VERSION = next(line.split()[1] for line in FACTS.splitlines() if line.startswith("Version: "))
 NAME = f"reelhost-{VERSION}"

@@ -1,6 +1,6 @@
 /** The wheel and the source archive install into empty environments without a network, and run there. */
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -38,6 +38,15 @@ describe.runIf(requires('python'))('the Python package', () => {
     run(python, pip, 'install', '--quiet', '-e', HERE);
     const file = run(python, '-B', '-c', 'import reelhost; print(reelhost.__file__)');
     expect(file.trim()).toBe(join(HERE, 'src/reelhost/__init__.py'));
+  });
+
+  it('installs from a copy of its folder, with the licence of the project', () => {
+    const python = join(folder, 'copied/bin/python');
+    cpSync(HERE, join(folder, 'copy'), { recursive: true, filter: (path) => !path.endsWith('__pycache__') });
+    run('python3', '-m', 'venv', '--without-pip', 'copied');
+    run(python, pip, 'install', '--quiet', './copy');
+    const show = 'import importlib.metadata as m; print(m.distribution("reelhost").read_text("licenses/LICENSE"))';
+    expect(run(python, '-c', show)).toBe(`${readFileSync(join(HERE, '../../LICENSE'), 'utf8')}\n`);
   });
 
   it.each([
