@@ -78,6 +78,71 @@ class Requests(unittest.TestCase):
         self.assertEqual(codes, ["client_closed"] * 3)
 
 
+class LargeRequests(unittest.TestCase):
+    def test_the_frame_limit_is_exact(self) -> None:
+        core, broker = client()
+        broker.connect()
+        core.ask("enqueue", {"args": ""}, 0.0, wait=30, job_id=JOB)
+        room = core.terms.max_frame_bytes - (len(core.outgoing) - 4)
+        over = core.ask("enqueue", {"args": "x" * (room + 1)}, 0.0, wait=30, job_id=JOB)
+        core.ask("enqueue", {"args": "x" * room}, 0.0, wait=30, job_id=JOB)
+        self.assertEqual([(one.request, one.error.code) for one in broker.happened()], [(over, "frame_too_large")])
+        self.assertEqual([len(request["args"]) for request in broker.sent()], [0, room])
+
+    def queue(self) -> tuple[ClientCore, Broker]:
+        core, broker = client()
+        broker.connect()
+        for number in range(4):
+            core.ask("enqueue", {"args": "x" * 600_000}, 0.0, wait=30, job_id=f"{number:032x}")
+        return core, broker
+
+    def test_they_leave_one_by_one_and_time_out_only_when_the_broker_stops_replying(self) -> None:
+        _, broker = self.queue()
+        for _ in range(2):
+            (request,) = broker.sent()
+            broker.wait(25)
+            broker.send("enqueued", request["request_id"])
+        broker.wait(29)
+        self.assertEqual([reply.error for reply in broker.happened()], [None, None])
+        broker.wait(1)
+        self.assertEqual([reply.error.code for reply in broker.happened()], ["request_timeout"] * 2)
+
+    def test_a_cancel_overtakes_them_but_not_its_own_job(self) -> None:
+        core, broker = self.queue()
+        core.ask("cancel", {"job_id": f"{1:032x}"}, 0.0, wait=30)
+        core.ask("cancel", {"job_id": JOB}, 0.0, wait=30)
+        first, cancel = broker.sent()
+        self.assertEqual(cancel["job_id"], JOB)
+        broker.send("enqueued", first["request_id"])
+        self.assertEqual(broker.types(), ["enqueue", "cancel"])
+
+
+class OtherJobs(unittest.TestCase):
+    # [sdk:own-reply]
+    def test_a_reply_about_another_job_fails_its_request_unless_that_is_a_step(self) -> None:
+        other = "1" * 32
+        for type, fields, named, code in (
+            ("enqueue", {}, {"job_id": other}, "protocol_violation"),
+            ("status", {"job_id": JOB}, {"job": {"id": other}}, "protocol_violation"),
+            ("status", {"job_id": JOB.upper()}, {"job": {"id": JOB}}, None),
+            ("enqueue", {"options": {"step": "a"}}, {"job_id": other}, None),
+        ):
+            core, broker = client()
+            broker.connect()
+            core.ask(type, fields, 0.0, wait=30, job_id=JOB if type == "enqueue" else None)
+            broker.send("enqueued" if type == "enqueue" else type, broker.sent()[0]["request_id"], **named)
+            (reply,) = broker.happened()
+            self.assertEqual(reply.error and reply.error.code, code)
+
+    def test_a_polled_result_of_another_job_is_no_outcome(self) -> None:
+        core, broker = client()
+        broker.connect(extension=False)
+        core.follow(JOB, 0.0)
+        broker.wait(1)
+        broker.send("result", broker.sent()[0]["request_id"], job_id="1" * 32, result=1)
+        self.assertEqual([event.error.code for event in broker.happened()], ["protocol_violation"])
+
+
 class Outcomes(unittest.TestCase):
     def enqueue(self, broker: Broker, core: ClientCore) -> str:
         core.ask("enqueue", {"task": "t"}, broker.now, wait=30, job_id=JOB)

@@ -325,5 +325,24 @@ def _farewell(code: str, message: str) -> bytes:
     return len(payload).to_bytes(4, "big") + payload
 
 
+class LargeResults(unittest.TestCase):
+    def test_a_pong_waits_only_for_the_one_that_is_being_written(self) -> None:
+        core, broker = executor(3)
+        broker.connect()
+        broker.register()
+        for number in range(3):
+            broker.order(number)
+        broker.sent()
+        for number in range(3):
+            core.finished(f"e{number}", Report("succeeded", f'"{"x" * 100_000}"'), 0.0)
+        written = b""
+        for count in (10, 150_000):
+            written += core.outgoing[:count]
+            del core.outgoing[:count]
+            broker.send("ping", ping_id="p")
+        core.outgoing[:0] = written
+        self.assertEqual(broker.types(), ["succeeded", "pong", "succeeded", "pong", "succeeded"])
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -16,7 +16,8 @@ from typing import Any, Final
 from ..errors import BrokerError
 from . import limits
 from .link import Link
-from .wire import Message, tay_excess, write_message
+from .request import Request, other_job
+from .wire import Message
 
 CONNECT_WITHIN: Final = 5.0
 """How long requests wait for the first connection."""
@@ -24,6 +25,8 @@ FIRST_POLL: Final = 0.02
 LONGEST_POLL: Final = 1.0
 UNSERVED_AFTER: Final = 2.0
 """A job that has waited so long may have no executor."""
+MAX_UNANSWERED_BYTES: Final = 524_288
+"""With so much on its way, only a cancel is sent before the broker replies."""
 
 
 @dataclass(frozen=True)
@@ -61,29 +64,6 @@ class Unfollowed:
     error: BrokerError
 
 
-@dataclass
-class _Request:
-    number: int
-    type: str
-    fields: Mapping[str, Any]
-    repeatable: bool
-    extended: bool
-    patient: bool
-    wait: float
-    deadline: float
-    job_id: str | None
-    """The job of an `enqueue`, until its outcome is known."""
-
-
-def _beyond_tay(request: _Request) -> BrokerError | None:
-    """Why a broker without the extension cannot take a request."""
-    if request.extended:
-        return BrokerError("not_supported", f"the broker does not speak {limits.EXTENSION}, which {request.type} needs")
-    text = write_message(request.type, "x", request.fields)[4:].decode()
-    excess = tay_excess(text, limits.TAY_FRAME_LEVELS, limits.TAY_FRAME_VALUES)
-    return None if excess is None else BrokerError("value_limit", f"{request.type} cannot be sent: {excess}")
-
-
 class ClientCore(Link):
     """The client's side of the protocol."""
 
@@ -97,9 +77,13 @@ class ClientCore(Link):
     ) -> None:
         super().__init__(chance)
         self._identity = {"mode": "client", "runtime_id": runtime_id, "pid": pid, "software": software}
-        self._requests: dict[int, _Request] = {}
-        self._unsent: dict[int, _Request] = {}
-        self._sent: dict[str, _Request] = {}
+        self._requests: dict[int, Request] = {}
+        self._unsent: dict[int, Request] = {}
+        self._cancels: list[Request] = []
+        """Cancels that may still be unsent."""
+        self._moved_at = float("-inf")
+        """When the broker last replied to a request."""
+        self._sent: dict[str, Request] = {}
         """Requests without a reply, by request id."""
         self._deadlines: list[tuple[float, int]] = []
         """A heap. It may still have requests that have ended."""
@@ -140,7 +124,7 @@ class ClientCore(Link):
             self._unserved.clear()
         while self._deadlines and self._deadlines[0][0] <= now:
             request = self._requests.get(heapq.heappop(self._deadlines)[1])
-            if request is not None and request.deadline <= now:
+            if request is not None and request.deadline <= now and not self._extend(request, now):
                 error = BrokerError("request_timeout", f"no reply to {request.type} within {request.wait:g} s")
                 if self.phase != "up" and isinstance(self._last_failure, BrokerError):
                     error = self._last_failure
@@ -166,11 +150,15 @@ class ClientCore(Link):
         """
         self._last_number += 1
         deadline = now + (wait if self._was_up else min(wait, CONNECT_WITHIN))
-        request = _Request(self._last_number, type, fields, repeatable, extended, patient, wait, deadline, job_id)
+        request = Request(self._last_number, type, fields, repeatable, extended, patient, wait, deadline, job_id)
         self._requests[request.number] = self._unsent[request.number] = request
         heapq.heappush(self._deadlines, (deadline, request.number))
         if self.phase == "ended":
             self._finish(request, None, BrokerError("client_closed", "the client was closed"))
+        elif self.phase == "up" and (error := request.too_large(self.terms, self._next_id())) is not None:
+            self._finish(request, None, error)
+        elif type == "cancel":
+            self._cancels.append(request)
         self._transmit()
         return request.number
 
@@ -180,6 +168,8 @@ class ClientCore(Link):
             self._followed[job_id] = None
             if self.phase == "up":
                 self._ask_for([job_id], now)
+            elif self.phase == "ended":
+                self._unfollow(job_id, BrokerError("client_closed", "the client was closed"))
 
     # The link.
 
@@ -204,6 +194,7 @@ class ClientCore(Link):
                 self._finish(request, None, BrokerError("unknown_outcome", words))
         self._sent.clear()
         self._unsent = dict(self._requests)
+        self._cancels = [request for request in self._unsent.values() if request.type == "cancel"]
         self._questions.clear()
         self._polls.clear()
 
@@ -228,6 +219,8 @@ class ClientCore(Link):
             self._answered(self._questions.pop(message.request_id), message, error, now)
         elif message.request_id in self._sent:
             request = self._sent.pop(message.request_id)
+            self._moved_at = now
+            error = error or request.mismatch(message, self.terms)
             if error is None and request.job_id is not None:
                 # The reply to a step may name an earlier job.
                 self._enqueued(message.fields.get("job_id", request.job_id), message, now)
@@ -238,25 +231,46 @@ class ClientCore(Link):
 
     def _transmit(self) -> None:
         """Sends what waits, the oldest first. One place always stays free for requests with a quick reply."""
-        if self.phase != "up":
-            return
         most = self.terms.max_outstanding_requests
-        patient = sum(request.patient for request in self._sent.values())
-        while len(self._sent) + len(self._questions) < most:
-            waiting = (one for one in self._unsent.values() if not one.patient or patient < most - 1)
-            request = next(waiting, None)
+        while self.phase == "up" and self._unsent and len(self._sent) + len(self._questions) < most:
+            request = self._next_request()
             if request is None:
                 return
             del self._unsent[request.number]
-            error = None if self.terms.extension else _beyond_tay(request)
+            error = None if self.terms.extension else request.beyond_tay()
+            error = error or request.too_large(self.terms, self._next_id())
             if error is not None:
                 self._finish(request, None, error)
                 continue
-            watch = {"watch": True} if request.job_id is not None and self.terms.extension else {}
-            patient += request.patient
+            self._extend(request, request.deadline)
+            request.was_sent = True
+            watch = {"watch": True} if request.watches(self.terms) else {}
             self._sent[self._send(request.type, {**request.fields, **watch})] = request
 
-    def _finish(self, request: _Request, message: Message | None, error: BrokerError | None) -> None:
+    def _next_request(self) -> Request | None:
+        patient = size = 0
+        for request in self._sent.values():
+            patient += request.patient
+            size += request.size
+        while self._cancels and self._cancels[0].number not in self._unsent:
+            del self._cancels[0]
+        waiting = self._unsent.values() if size < MAX_UNANSWERED_BYTES else filter(self._may_overtake, self._cancels)
+        has_place = patient < self.terms.max_outstanding_requests - 1
+        return next((one for one in waiting if has_place or not one.patient), None)
+
+    def _may_overtake(self, cancel: Request) -> bool:
+        """The requests about one job keep their order."""
+        return next((one for one in self._unsent.values() if one.about == cancel.about), None) is cancel
+
+    def _extend(self, request: Request, beyond: float) -> bool:
+        """The time of a request does not run out while the queue before it moves. Returns whether it has more now."""
+        if request.was_sent or self._moved_at + request.wait <= beyond:
+            return False
+        request.deadline = self._moved_at + request.wait
+        heapq.heappush(self._deadlines, (request.deadline, request.number))
+        return True
+
+    def _finish(self, request: Request, message: Message | None, error: BrokerError | None) -> None:
         self._unsent.pop(request.number, None)
         if self._requests.pop(request.number, None) is not None:
             self.events.append(Reply(request.number, message, error))
@@ -293,6 +307,7 @@ class ClientCore(Link):
                 self._unfollow(job_id, BrokerError("not_found", "the broker does not know this job, or not any more"))
             return
         for job_id in about:
+            error = error or other_job(message, job_id)
             if error is None:
                 self._settled(Settled(job_id, "completed", result=message.raw("result")))
             elif error.code == "task_failed":

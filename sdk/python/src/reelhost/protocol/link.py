@@ -10,6 +10,7 @@ handshake, because our own messages may be the reason.
 from __future__ import annotations
 
 import logging
+from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, Literal
@@ -22,6 +23,8 @@ FIRST_REST: Final = 0.05
 LONGEST_REST: Final = 2.0
 HANDSHAKE: Final = 30.0
 REPEAT_LOG_AFTER: Final = 60.0
+LARGE_BYTES: Final = 65_536
+"""A pong waits behind at most one message of this size."""
 
 Phase = Literal["idle", "dialing", "greeting", "preparing", "up", "resting", "ended"]
 PASSING_REFUSALS: Final = frozenset({"unavailable", "connection_closed", "capacity", "disk_full", "request_timeout"})
@@ -85,6 +88,10 @@ class Link:
         """What the driver must do, in order. The driver empties the list."""
         self.outgoing = bytearray()
         """What must be written to the socket. The driver removes what it has written."""
+        self._queued = 0
+        """How many bytes `outgoing` has ever got."""
+        self._large_ends: deque[int] = deque()
+        """Where the large messages end, as `_queued` counts."""
         self._chance = chance
         self._attempts = 0
         self._alarm: float | None = None
@@ -181,11 +188,26 @@ class Link:
         self.phase = "up"
         self._alarm = now + LONGEST_REST
 
+    def _next_id(self) -> str:
+        return f"x{self._last_request + 1}"
+
     def _send(self, type: str, fields: Mapping[str, Any]) -> str:
         """Sends a request. Returns its id."""
+        request_id = self._next_id()
         self._last_request += 1
-        request_id = f"x{self._last_request}"
-        self.outgoing += write_message(type, request_id, fields)
+        frame = write_message(type, request_id, fields)
+        written = self._queued - len(self.outgoing)
+        while self._large_ends and self._large_ends[0] < written:
+            self._large_ends.popleft()
+        self._queued += len(frame)
+        if type == "pong" and self._large_ends:
+            at = self._large_ends[0] - written
+            self.outgoing[at:at] = frame
+            self._large_ends = deque(end + len(frame) for end in self._large_ends)
+        else:
+            self.outgoing += frame
+            if len(frame) >= LARGE_BYTES:
+                self._large_ends.append(self._queued)
         return request_id
 
     def _log_once(self, level: int, text: str, now: float) -> None:
@@ -209,6 +231,7 @@ class Link:
     def _drop(self, phase: Phase) -> None:
         self.phase = phase
         self._reader = FrameReader()
+        self._large_ends.clear()
         self.outgoing = bytearray()
 
     def _message(self, message: Message, now: float) -> None:
