@@ -174,7 +174,7 @@ class Writing(unittest.TestCase):
         deep: Any = 0
         for _ in range(40):
             deep = [deep]
-        for value in (float("nan"), "\ud800", {1: 2}, deep, 10**5000, b"bytes"):
+        for value in (float("nan"), "\ud800", {None: 2}, deep, 10**5000, b"bytes"):
             with self.subTest(type(value)), self.assertRaises(BrokerError) as caught:
                 requests.enqueue("task", {"value": value}, timeout=1).result()
             self.assertEqual(caught.exception.code, "invalid_enqueue")

@@ -7,6 +7,13 @@ from collections.abc import Mapping
 from typing import Any
 
 
+def _unpickle(kind: type[BaseException], args: tuple[Any, ...]) -> BaseException:
+    """By default the constructor would get only the message, and a `multiprocessing.Pool` hangs when that fails."""
+    error = kind.__new__(kind)
+    error.args = args
+    return error
+
+
 class TaskError(Exception):
     """A failure that the task expects. `type` is for programs, `message` for people.
 
@@ -36,6 +43,9 @@ class TaskError(Exception):
     def __repr__(self) -> str:
         return f"TaskError({self.type!r}, {self.message!r})"
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _unpickle, (type(self), self.args), self.__dict__
+
 
 class JobCancelled(asyncio.CancelledError):
     """The job must stop. `except Exception` does not catch it. `reason` is that of the job."""
@@ -43,6 +53,9 @@ class JobCancelled(asyncio.CancelledError):
     def __init__(self, reason: str) -> None:
         super().__init__(f"the job must stop: {reason}")
         self.reason = reason
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _unpickle, (type(self), self.args), self.__dict__
 
 
 class BrokerError(Exception):
@@ -62,3 +75,6 @@ class BrokerError(Exception):
         """Narrows the code down, where the broker gives a reason."""
         self.job_error = job_error
         """The error of the job, for `task_failed` and `job_cancelled`."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _unpickle, (type(self), self.args), self.__dict__

@@ -7,11 +7,14 @@ kept can always be sent.
 from __future__ import annotations
 
 import dataclasses
+import enum
 import json
 import math
+import os
 import re
 import traceback
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from json.encoder import encode_basestring
 from typing import Any, Literal
 
 from ..errors import JobCancelled, TaskError
@@ -35,59 +38,103 @@ class Report:
     leftovers: tuple[Mapping[str, Any], ...] = ()
 
 
+class _Unsendable(Exception):
+    """`words` has the path of a value that JSON cannot carry, and what is wrong with it."""
+
+    def __init__(self, words: str) -> None:
+        self.words = words
+
+
 def json_text(value: Any) -> str:
-    """The JSON text of a value. Dataclasses become objects.
+    """The JSON text of a value. Dataclasses become objects; paths, enums and numpy's values become plain values.
 
     Raises `ValueError` with the path of what cannot be sent.
     """
-    if isinstance(value, RawJson):
-        try:
-            read_json(value.text)
-        except ProtocolFault as error:
-            raise ValueError(f"$ has a text that cannot be sent: {error}") from None
-        return value.text
-    fault = _fault(value, 1)
-    if fault is not None:
-        raise ValueError(f"${fault}")
-    return _write(value)
+    try:
+        return _text(value, 1)
+    except _Unsendable as fault:
+        raise ValueError(f"${fault.words}") from None
 
 
-def _members(value: Any) -> dict[str, Any]:
-    return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-
-
-_write = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_members).encode
-
-
-def _fault(value: Any, level: int) -> str | None:
-    """The path of the first value that JSON cannot carry, and what is wrong with it."""
+def _text(value: Any, level: int, is_converted: bool = False) -> str:
     if level > MAX_VALUE_LEVELS:
-        return " is nested too deeply, or contains itself"
-    if value is None or value is True or value is False:
-        return None
+        raise _Unsendable(" is nested too deeply, or contains itself")
+    if value is None:
+        return "null"
+    if value is True or value is False:
+        return "true" if value else "false"
     if isinstance(value, str):
-        return None if _is_text(value) else " has half a surrogate pair, as undecodable file names do"
+        if not _is_text(value):
+            raise _Unsendable(" has half a surrogate pair, as undecodable file names do")
+        return encode_basestring(value)
     if isinstance(value, float):
-        return None if math.isfinite(value) else f" is {value}"
+        if not math.isfinite(value):
+            raise _Unsendable(f" is {value}")
+        return float.__repr__(value)
     if isinstance(value, int):
-        return None if value.bit_length() < 14_000 else " has too many digits"
+        if value.bit_length() >= 14_000:
+            raise _Unsendable(" has too many digits")
+        return int.__repr__(value)
     if isinstance(value, (list, tuple)):
-        for at, member in enumerate(value):
-            fault = _fault(member, level + 1)
-            if fault is not None:
-                return f"[{at}]{fault}"
-        return None
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        value = _members(value)
-    if not isinstance(value, dict):
-        return f" is a {type(value).__name__}"
-    for key, member in value.items():
-        if not isinstance(key, str) or not _is_text(key):
-            return f" has the key {key!r}, which is no text"
-        fault = _fault(member, level + 1)
-        if fault is not None:
-            return f".{key}{fault}" if _PLAIN_KEY.fullmatch(key) else f"[{key!r}]{fault}"
-    return None
+        return _array_text(value, level)
+    if isinstance(value, dict):
+        return _object_text(value, level)
+    if isinstance(value, RawJson):
+        return _raw_text(value, level)
+    if is_converted:
+        raise _Unsendable(f" is a {type(value).__name__}")
+    return _text(_converted(value), level, True)
+
+
+def _converted(value: Any) -> Any:
+    if isinstance(value, type):
+        return value
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, enum.Enum):
+        return value.value
+    if isinstance(value, os.PathLike):
+        return os.fsdecode(value)
+    return value.tolist() if callable(getattr(value, "tolist", None)) else value
+
+
+def _array_text(members: Iterable[Any], level: int) -> str:
+    texts: list[str] = []
+    try:
+        for member in members:
+            texts.append(_text(member, level + 1))
+    except _Unsendable as fault:
+        raise _Unsendable(f"[{len(texts)}]{fault.words}") from None
+    return f"[{','.join(texts)}]"
+
+
+def _object_text(members: Mapping[Any, Any], level: int) -> str:
+    texts: dict[str, str] = {}
+    for key, member in members.items():
+        name = key if isinstance(key, str) else _converted(key)
+        if type(name) is int:
+            name = _text(name, level)
+        if not isinstance(name, str) or not _is_text(name):
+            raise _Unsendable(f" has the key {key!r}, which is no text")
+        if name in texts:
+            raise _Unsendable(f" has two keys that both become {name!r}")
+        try:
+            texts[name] = f"{encode_basestring(name)}:{_text(member, level + 1)}"
+        except _Unsendable as fault:
+            place = f".{name}" if _PLAIN_KEY.fullmatch(name) else f"[{name!r}]"
+            raise _Unsendable(place + fault.words) from None
+    return f"{{{','.join(texts.values())}}}"
+
+
+def _raw_text(raw: RawJson, level: int) -> str:
+    try:
+        value = read_json(raw.text)
+    except ProtocolFault as error:
+        raise _Unsendable(f" has a text that cannot be sent: {error}") from None
+    if level > 1:
+        # Its levels count together with those around it.
+        _text(value, level)
+    return raw.text
 
 
 def _is_text(text: str) -> bool:
@@ -133,8 +180,7 @@ def failure(error: BaseException, max_bytes: int, extension: bool, folder: str |
         # A thousand jobs may end at once, and a traceback takes half a millisecond.
         members = {"type": type(error).__name__, "message": str(error)}
     else:
-        trace = "".join(traceback.format_exception(error))
-        members = {"type": type(error).__name__, "message": _words(error), "traceback": trace}
+        members = {"type": type(error).__name__, "message": _words(error), "traceback": _trace(error)}
     if folder is not None:
         members |= {name: text.replace(folder + "/", "") for name, text in members.items() if isinstance(text, str)}
     most = _MAX_TEXT
@@ -148,6 +194,15 @@ def failure(error: BaseException, max_bytes: int, extension: bool, folder: str |
             return Report("failed", text)
         members.pop("details", None)
         most //= 2
+
+
+def _trace(error: BaseException) -> str:
+    """A long traceback loses outer frames before it loses its start, where the first cause is."""
+    for frames in (None, -16, -8, -4, -2, -1):
+        trace = "".join(traceback.format_exception(error, limit=frames))
+        if len(trace) <= _MAX_TEXT:
+            return trace
+    return "".join(traceback.format_exception(error))
 
 
 def _words(error: BaseException) -> str:
