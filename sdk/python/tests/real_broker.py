@@ -16,6 +16,7 @@ from typing import Any
 from corpus import CHECKOUT, need
 
 from reelhost import BrokerError, Client
+from reelhost.stop_requests import SAME_SIGNAL
 
 SOURCES = Path(__file__).resolve().parents[1] / "src"
 
@@ -90,6 +91,14 @@ class BrokerCase(unittest.TestCase):
             process.kill()
             process.wait()
             raise AssertionError(f"{process.args!r} did not end") from None
+
+    def signal_twice(self, executor: subprocess.Popen[bytes]) -> None:
+        """The second signal comes late enough to be no repeat of the first."""
+        stops = self.log().count("INFO stopping, ")
+        executor.send_signal(signal.SIGTERM)
+        until(lambda: self.log().count("INFO stopping, ") > stops)
+        time.sleep(SAME_SIGNAL)
+        executor.send_signal(signal.SIGINT)
 
     def log(self) -> str:
         return (self.folder / "log").read_text()

@@ -55,9 +55,10 @@ class Deaths(BrokerCase):
             job = client.enqueue("count.v1", {"file": str(file)}, timeout=60)
             until(file.exists)
             second = self.start_executor(COUNT.format(idempotent=True))
-            first.send_signal(number)
             if number == signal.SIGTERM:
-                first.send_signal(signal.SIGINT)  # The second signal does not wait for the job.
+                self.signal_twice(first)  # The second signal does not wait for the job.
+            else:
+                first.send_signal(number)
             self.assertEqual(first.wait(20), 0 if number == signal.SIGTERM else -9)
             until_text(file, "began\nbegan\n")
             Path(f"{file}.go").touch()
@@ -146,8 +147,7 @@ def forks(args, job):
         job = self.client().enqueue("deaf.v1", timeout=60)
         assert executor.stdout is not None
         executor.stdout.readline()
-        executor.send_signal(signal.SIGTERM)
-        executor.send_signal(signal.SIGINT)
+        self.signal_twice(executor)
         self.assertEqual(executor.wait(10), 0)
         executor.stdout.close()
         self.assertRegex(self.log(), r"job \w{32} \(deaf.v1\) still runs 3 s after its cancel, in <string>, line \d+")

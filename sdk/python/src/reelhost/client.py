@@ -12,7 +12,7 @@ import json
 import os
 import queue
 import uuid
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from concurrent import futures
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -20,6 +20,8 @@ from typing import Any, Concatenate, Generic, Literal, ParamSpec, TypedDict, Typ
 
 from .connection import Connection, chance, check_names
 from .errors import BrokerError, TaskError
+from .own_process import ProcessLock
+from .pending_reply import PendingReply
 from .protocol import ClientCore, Message, Progress, RawJson, Reply, Settled, Unfollowed, json_text
 from .protocol.limits import DEFAULT_CLOSE_GRACE, MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES
 
@@ -28,6 +30,7 @@ R = TypeVar("R")
 H = TypeVar("H")
 REPLY_WITHIN = 30.0
 """How long a request waits for its reply, reconnects included, in seconds."""
+_RECONNECTING = ProcessLock()
 
 
 class JobInfo(TypedDict, total=False):
@@ -92,7 +95,10 @@ class _Followed:
 
     def __init__(self, id: str) -> None:
         self.id = id
+        self.pid = os.getpid()
         self.outcome: Future[Outcome] = Future()
+        self.known: Outcome | None = None
+        """The outcome for a forked child, in which the future's lock may be held for ever."""
         self.listeners: list[Callable[[Mapping[str, Any]], None]] = []
 
 
@@ -108,7 +114,39 @@ class _Requests(Generic[H]):
         self._replies: dict[int, Future[Message]] = {}
         self._jobs: dict[str, _Followed] = {}
         self.connection: Connection[ClientCore] = Connection(core, socket, self._perform)
+        self._again: Callable[[], _Requests[H]] = lambda: _Requests(socket, name, software, handle)
+        self._of_child: _Requests[H] | None = None
+        self._is_closed = False
         self.connection.start()
+
+    def here(self) -> _Requests[H]:
+        """The requests of this process. A forked child gets a connection of its own."""
+        if not self.connection.is_inherited:
+            return self
+        with _RECONNECTING.lock:
+            if self._of_child is None or self._of_child.connection.is_inherited:
+                self._of_child = self._again()
+                if self._is_closed:
+                    self._of_child.close()
+            return self._of_child
+
+    def followed_here(self, followed: _Followed) -> _Followed:
+        """A forked child follows an inherited job on its own connection."""
+        if followed.pid == os.getpid():
+            return followed
+        if followed.known is None:
+            return self.here()._follow(followed.id)
+        copy = _Followed(followed.id)
+        copy.known = followed.known
+        copy.outcome.set_result(followed.known)
+        return copy
+
+    def close(self) -> Connection[ClientCore]:
+        """Ends the connection of this process, and returns it."""
+        self._is_closed = True
+        connection = (self._of_child or self).connection
+        connection.call(lambda core, now: core.end())
+        return connection
 
     def enqueue(
         self,
@@ -181,18 +219,25 @@ class _Requests(Generic[H]):
                 self._jobs.pop(job_id, None)
             return self._handle(self._jobs.setdefault(named, _Followed(named)))
 
+        def forget_if_refused(done: Future[H]) -> None:
+            if not done.cancelled() and done.exception():
+                self._jobs.pop(job_id, None)
+
         made = self._ask("enqueue", fields, accept, extended=needs, job_id=job_id)
         if is_new:
-            made.add_done_callback(lambda done: self._jobs.pop(job_id, None) if done.exception() else None)
+            made.add_done_callback(forget_if_refused)
         return made
 
     def job(self, id: str) -> Future[H]:
         """Follows a job that was made before. `id` is the `id` of its handle."""
+        done: Future[H] = Future()
+        done.set_result(self._handle(self._follow(id)))
+        return done
+
+    def _follow(self, id: str) -> _Followed:
         followed = self._jobs.setdefault(id, _Followed(id))
         self.connection.call(lambda core, now: core.follow(id, now))
-        done: Future[H] = Future()
-        done.set_result(self._handle(followed))
-        return done
+        return followed
 
     def status(self, job_id: str) -> Future[JobInfo]:
         """A job as it is now."""
@@ -337,7 +382,8 @@ class _Requests(Generic[H]):
             if followed is None:
                 return
             if isinstance(event, Settled):
-                followed.outcome.set_result(outcome_of(event))
+                followed.known = outcome_of(event)
+                followed.outcome.set_result(followed.known)
             else:
                 followed.outcome.set_exception(event.error)
 
@@ -426,7 +472,12 @@ class ClientJob:
     def __init__(self, client: Client, followed: _Followed) -> None:
         self.id = followed.id
         self._client = client
-        self._followed = followed
+        self._last_followed = followed
+
+    @property
+    def _followed(self) -> _Followed:
+        self._last_followed = self._client._requests.followed_here(self._last_followed)
+        return self._last_followed
 
     def outcome(self, timeout: float | None = None) -> Outcome:
         """Waits for the end of the job. Raises `TimeoutError`, or `BrokerError` when the outcome cannot be known."""
@@ -457,7 +508,12 @@ class AsyncClientJob:
     def __init__(self, client: AsyncClient, followed: _Followed) -> None:
         self.id = followed.id
         self._client = client
-        self._followed = followed
+        self._last_followed = followed
+
+    @property
+    def _followed(self) -> _Followed:
+        self._last_followed = self._client._requests.followed_here(self._last_followed)
+        return self._last_followed
 
     async def outcome(self) -> Outcome:
         """Waits for the end of the job. Raises `BrokerError` when the outcome cannot be known."""
@@ -489,7 +545,7 @@ def _blocking(
 ) -> Callable[Concatenate[Client, P], R]:
     def call(client: Client, /, *args: P.args, **options: P.kwargs) -> R:
         try:
-            return request(client._requests, *args, **options).result()
+            return request(client._requests.here(), *args, **options).result()
         except BrokerError as error:
             # Where the answer came in is of no interest to the caller.
             raise error.with_traceback(None) from None
@@ -500,9 +556,9 @@ def _blocking(
 
 def _awaitable(
     request: Callable[Concatenate[_Requests[AsyncClientJob], P], Future[R]],
-) -> Callable[Concatenate[AsyncClient, P], Awaitable[R]]:
-    def call(client: AsyncClient, /, *args: P.args, **options: P.kwargs) -> Awaitable[R]:
-        return asyncio.wrap_future(request(client._requests, *args, **options))
+) -> Callable[Concatenate[AsyncClient, P], PendingReply[R]]:
+    def call(client: AsyncClient, /, *args: P.args, **options: P.kwargs) -> PendingReply[R]:
+        return PendingReply(request(client._requests.here(), *args, **options))
 
     functools.update_wrapper(call, request)
     return call
@@ -512,6 +568,7 @@ class Client:
     """Makes jobs and learns their outcomes. It connects at once, and again by itself. Threads may share it.
 
     Requests raise `BrokerError`. They wait 5 s for the first connection, and 30 s for their reply.
+    A forked child may use the client and its jobs, and gets a connection of its own for that.
     """
 
     def __init__(self, socket: str | None = None, *, name: str | None = None, software: str | None = None) -> None:
@@ -531,8 +588,7 @@ class Client:
 
     def close(self) -> None:
         """Disconnects. The jobs go on."""
-        self._requests.connection.call(lambda core, now: core.end())
-        self._requests.connection.join()
+        self._requests.close().join()
 
     def __enter__(self) -> Client:
         return self
@@ -561,8 +617,7 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Disconnects. The jobs go on."""
-        self._requests.connection.call(lambda core, now: core.end())
-        await asyncio.to_thread(self._requests.connection.join)
+        await asyncio.to_thread(self._requests.close().join)
 
     async def __aenter__(self) -> AsyncClient:
         return self

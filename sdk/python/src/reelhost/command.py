@@ -17,6 +17,7 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import IO, ClassVar, Protocol
 
@@ -130,6 +131,10 @@ class _Program:
         return self._process.wait(), late
 
 
+# The exit of a forked child must not end its parent's programs.
+os.register_at_fork(after_in_child=_Program.running.clear)
+
+
 @atexit.register
 def _end_all() -> None:
     for program in list(_Program.running):
@@ -145,10 +150,11 @@ def run(
     env: Mapping[str, str] | None,
     check: bool,
     max_output: int,
+    cut_off: Future[None],
     keep_daemons: bool = False,
     output: Sink | None = None,
 ) -> Completed:
-    """See `Job.run`."""
+    """See `Job.run`. `cut_off` ends the program, because its handler has ended."""
     job.check()
     name = os.path.basename(argv[0])
     # The broker would keep the resources of a dead executor for as long as a daemon's marker begins with its id.
@@ -204,6 +210,7 @@ def run(
         threads.append(threading.Thread(target=write, args=(process.stdin, input), daemon=True))
     for thread in threads:
         thread.start()
+    cut_off.add_done_callback(lambda _: program.terminate(KILL_AFTER))
     with job.on_cancel(lambda: program.terminate(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
         code, killed = program.wait()
     if program.leftovers_since is not None:
@@ -215,6 +222,8 @@ def run(
         process.stdout.close()
         process.stderr.close()
     job.check()
+    if cut_off.done():
+        raise TaskError("cancelled", f"{name} was ended, because its handler had ended")
     if killed:
         job.log.warning("killed %s, still running %g s after %s had exited", ", ".join(killed), LEFTOVER_GRACE, name)
     if any(thread.is_alive() for thread in threads[:2]):

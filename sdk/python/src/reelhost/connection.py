@@ -2,17 +2,20 @@
 
 Any thread may use the link through `call`, which also sends what the link has to say. One lock guards link and socket.
 Nothing of the user runs in this thread or under the lock, except log handlers, which run after it.
+A forked child has neither the thread nor the socket. It can only `tell_parent`.
 """
 
 from __future__ import annotations
 
 import contextlib
 import logging
+import os
 import random
 import select
 import socket
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
@@ -27,6 +30,8 @@ chance = random.Random().random
 
 _MAX_POLL_MS = 2**31 - 1
 _READ_BYTES = 262_144
+_MAX_NOTE_BYTES = 16_384
+_WAKE = b"x"
 _LIVE = ("greeting", "preparing", "up")
 _FLUSH_WITHIN = 1.0
 """How long the last bytes of an ended link may take."""
@@ -44,14 +49,22 @@ def check_names(*names: str | None) -> None:
 class Connection(Generic[L]):
     """A link with a socket. `perform` gets the events of the link and returns what to log.
 
-    It must be quick and must not call back.
+    It must be quick and must not call back. The same holds for `from_child`, which gets the notes of `tell_parent`.
     """
 
-    def __init__(self, link: L, path: str | None, perform: Callable[[Any], Log | None]) -> None:
+    def __init__(
+        self,
+        link: L,
+        path: str | None,
+        perform: Callable[[Any], Log | None],
+        from_child: Callable[[L, bytes, float], None] = lambda link, note, now: None,
+    ) -> None:
         socket_path(path)
         self.link = link
         self._path = path
         self._perform = perform
+        self._from_child = from_child
+        self._pid: int | None = os.getpid()
         self._lock = threading.Lock()
         self._socket: socket.socket | None = None
         self._logs: list[Log] = []
@@ -59,12 +72,23 @@ class Connection(Generic[L]):
         """While the thread is awake, it sends what others have to say, all at once."""
         self._alarm: float | None = None
         """Until when it sleeps."""
-        self._bell, self._ring = socket.socketpair()
+        self._bell, self._ring = socket.socketpair(type=socket.SOCK_DGRAM)
         self._bell.setblocking(False)
         self._ring.setblocking(False)
         self._thread = threading.Thread(target=self._run, name="reelhost-connection", daemon=True)
         self.ended = threading.Event()
         self.error: BrokerError | None = None
+        _connections.add(self)
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether this process is a fork of the one that owns the connection."""
+        return self._pid != os.getpid()
+
+    def tell_parent(self, note: bytes) -> None:
+        """Passes a short note from a forked child to `from_child`. It is dropped if the parent is behind, or gone."""
+        with contextlib.suppress(OSError):
+            self._ring.send(note)
 
     def start(self) -> None:
         """Begins to dial, and returns."""
@@ -74,8 +98,10 @@ class Connection(Generic[L]):
     def call(self, action: Callable[[L, float], Any], may_wait: Callable[[], bool] = lambda: False) -> Any:
         """Does something with the link, now. Sends the messages that come of it.
 
-        If they may wait, the caller sees to it that somebody calls `flush` soon.
+        If they may wait, the caller sees to it that somebody calls `flush` soon. In a forked child it does nothing.
         """
+        if self.is_inherited:
+            return None
         with self._lock:
             result = action(self.link, time.monotonic())
             self._perform_events()
@@ -94,7 +120,7 @@ class Connection(Generic[L]):
 
         It returns at once in a log handler that this connection calls, and in a forked child, which lacks the thread.
         """
-        if threading.current_thread() is not self._thread:
+        if threading.current_thread() is not self._thread and not self.is_inherited:
             self._thread.join()
 
     def flush(self) -> None:
@@ -105,7 +131,7 @@ class Connection(Generic[L]):
     def _wake(self) -> None:
         self._is_asleep = False
         with contextlib.suppress(OSError):
-            self._ring.send(b"x")
+            self._ring.send(_WAKE)
 
     def _run(self) -> None:
         poll = select.poll()
@@ -133,7 +159,8 @@ class Connection(Generic[L]):
                     self._is_asleep = False
                     if self._bell.fileno() in ready:
                         with contextlib.suppress(BlockingIOError):
-                            self._bell.recv(4096)
+                            if (note := self._bell.recv(_MAX_NOTE_BYTES)) != _WAKE:
+                                self._from_child(self.link, note, time.monotonic())
                     if self._socket is not None and self._socket.fileno() in ready:
                         self._read(time.monotonic())
         except Exception as error:
@@ -197,6 +224,20 @@ class Connection(Generic[L]):
             self._ring.close()
         _say(self._logs)
         self.ended.set()
+
+
+_connections: weakref.WeakSet[Connection[Any]] = weakref.WeakSet()
+
+
+def _close_sockets_in_fork() -> None:
+    """A child's copy of a socket would hide the parent's death from the broker."""
+    for connection in _connections:
+        connection._pid = None
+        if connection._socket is not None:
+            connection._socket.close()
+
+
+os.register_at_fork(after_in_child=_close_sockets_in_fork)
 
 
 def _say(logs: list[Log]) -> None:

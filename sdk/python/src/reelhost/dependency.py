@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import functools
-import threading
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from .client import REPLY_WITHIN, Client, Outcome, outcome_of
 from .errors import TaskError
+from .own_process import ProcessLock
 from .protocol import Settled
 
-_FETCHING = threading.Lock()
+_FETCHING = ProcessLock()
 """One outcome at a time, so that an executor takes one more connection at most."""
 
 
@@ -55,7 +55,7 @@ def read_dependency(entry: Mapping[str, Any], socket: str | None) -> Dependency:
     def outcome() -> Outcome:
         if "result_json" in entry or "error" in entry:
             return outcome_of(Settled(id, state, entry.get("result_json", "null"), entry.get("error")))
-        with _FETCHING, Client(socket) as client:
+        with _FETCHING.lock, Client(socket) as client:
             return client.job(id).outcome(REPLY_WITHIN)
 
     return Dependency(id, state, outcome, failed=entry.get("failed") is True, skipped=entry.get("skipped") is True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import itertools
+import json
 import logging
 import os
 import sys
@@ -14,8 +15,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Literal, TypeVar
 
-from . import host_settings, job_log, job_output, own_process, stop_requests
-from .arguments import reader_of
+from . import crash_stack, host_settings, job_log, job_output, job_work, own_process, stop_requests
+from .arguments import reader_of, warn_of_annotations
 from .connection import LOG, Connection, chance, check_names
 from .dependency import read_dependency
 from .errors import TaskError
@@ -32,8 +33,6 @@ Handler = TypeVar("Handler", bound=Callable[..., Any])
 _numbers = itertools.count(1)
 _RESTART_EXIT_CODE = 75
 """EX_TEMPFAIL: asks the supervisor for a new process."""
-_ENDED, _PARENT_GONE = b"\xff", b"\xfe"
-"""Words for the main thread, beside the numbers of signals."""
 
 
 @dataclass(frozen=True)
@@ -78,7 +77,6 @@ class Executor:
         self._max_silence = max_silence
         self._on_stuck = on_stuck
         self._keep_output = keep_output
-        self._pid = 0
         self._socket = socket
         self._max_concurrency = max_concurrency
         self._name = name
@@ -138,6 +136,8 @@ class Executor:
             raise ValueError(f"{key} is served twice")
         json_text(declaration)
         self._tasks[key, op] = _Task(handler, reader_of(handler))
+        if not stop_requests.is_imported_by_worker():
+            warn_of_annotations(handler)
         self._declarations[key] = declaration
         return handler
 
@@ -147,25 +147,22 @@ class Executor:
         """Runs until SIGTERM, SIGINT, or the end of a parent that holds the other end of standard input.
 
         Then it takes no more jobs, gives the running ones `grace` seconds, and cancels them. The default is `stop_sec`
-        under `reelhost up`, else 10. Idempotent jobs that it could not finish run again. A second signal cancels at once.
-        Raises `BrokerError` when the broker refuses this executor for good.
+        under `reelhost up`, else 10. Idempotent jobs that it could not finish run again. A second signal cancels at once,
+        unless it follows within 0.5 s. Raises `BrokerError` when the broker refuses this executor for good.
         """
+        crash_stack.enable()
         if stop_requests.is_imported_by_worker():
             return
         job_log.configure()
         pipe = stop_requests.parent_pipe()
         with stop_requests.words() as (listen, say):
             connection = self.start()
-            spawn("reelhost-end", lambda: connection.ended.wait() and say(_ENDED))
+            spawn("reelhost-end", lambda: connection.ended.wait() and say(stop_requests.ENDED))
             if pipe is not None:
-                spawn("reelhost-stdin", lambda: stop_requests.wait_for_end(pipe) and say(_PARENT_GONE))
-            grace = host_settings.stop_grace() if grace is None else grace
-            is_stopping = False
-            while (word := listen()) != _ENDED:
-                if word != _PARENT_GONE or not is_stopping:
-                    LOG.info("stopping, %d jobs run", len(self._jobs))
-                    connection.call(partial(ExecutorCore.stop, grace=0 if is_stopping else grace))
-                    is_stopping = True
+                spawn("reelhost-stdin", lambda: stop_requests.wait_for_end(pipe) and say(stop_requests.PARENT_GONE))
+            for left in stop_requests.graces(listen, host_settings.stop_grace() if grace is None else grace):
+                LOG.info("stopping, %d jobs run", len(self._jobs))
+                connection.call(partial(ExecutorCore.stop, grace=left))
         self.stop()
 
     def start(self) -> Connection[ExecutorCore]:
@@ -175,7 +172,6 @@ class Executor:
                 raise ValueError("the executor has no tasks: add some with @executor.task")
             if self._keep_output:
                 job_output.install()
-            self._pid = os.getpid()
             number = next(_numbers)
             name = host_settings.executor_name() + (f"-{number}" if number > 1 else "")
             core = ExecutorCore(
@@ -190,7 +186,7 @@ class Executor:
                 on_stuck=self._on_stuck,
                 max_silence=self._max_silence,
             )
-            self._connection = Connection(core, self._socket, self._perform)
+            self._connection = Connection(core, self._socket, self._perform, _progress_of_child)
             self._connection.start()
             if self._on_stuck == "restart":
                 spawn("reelhost-restart", partial(_exit_for_restart, self._connection))
@@ -199,7 +195,7 @@ class Executor:
     def stop(self, grace: float | None = None) -> None:
         """Takes no more jobs, cancels the running ones after `grace` seconds, and returns when all is reported."""
         connection = self._connection
-        if connection is None:
+        if connection is None or connection.is_inherited:
             return
         if not connection.ended.is_set():
             connection.call(partial(ExecutorCore.stop, grace=host_settings.stop_grace() if grace is None else grace))
@@ -260,7 +256,7 @@ class Executor:
             f"{core.terms.sessions_dir}/{order.session_id}" if order.session_id and core.terms.sessions_dir else None
         )
         spec: Any = None
-        if "ops" in self._declarations[order.task]:
+        if order.task.startswith("reelbolt."):
             session = _args_of(order).get("session")
             spec = session.get("spec") if isinstance(session, dict) else None
         may_have_after = core.terms.extension and order.session_id is None
@@ -277,14 +273,18 @@ class Executor:
             folder=folder,
             spec=spec if isinstance(spec, dict) else None,
             raw_args=lambda: order.message.raw("args"),
-            report=lambda progress: self._tell(lambda core, now: core.progress(order.execution_id, progress, now)),
+            report=partial(self._report, order),
             output=partial(self._print, order) if keeps_output else None,
         )
 
     def _print(self, order: Order, stream: Stream, data: bytes) -> None:
-        # A forked child shares the socket, and its messages would be mixed into ours.
-        if os.getpid() == self._pid:
-            self._tell(lambda core, _: core.output(order.execution_id, stream, data))
+        self._tell(lambda core, _: core.output(order.execution_id, stream, data))
+
+    def _report(self, order: Order, progress: Mapping[str, Any]) -> None:
+        if self._connection is not None and self._connection.is_inherited:
+            self._connection.tell_parent(json_text([order.execution_id, progress]).encode())
+        else:
+            self._tell(lambda core, now: core.progress(order.execution_id, progress, now))
 
     def _tell(self, action: Callable[[ExecutorCore, float], None]) -> None:
         """A finalizer may print while this thread holds the connection's lock. Copying that would deadlock."""
@@ -299,15 +299,17 @@ class Executor:
     async def _work_async(self, order: Order, job: Job, task: _Task) -> None:
         async def work() -> Any:
             job_output.current.set(job._output)
+            job_work.current.set(job._work)
             return await self._handler(order, job, task)()
 
         running = asyncio.ensure_future(work())
         with job.on_cancel(lambda: self._loop.call(running.cancel)):
             await asyncio.wait([running])
-        if job.reason is not None:
-            # A hook may need this loop.
-            await asyncio.to_thread(job._await_hooks)
-        self._end(order, job, running.result)
+        if job.reason is None and job._work.close_if_idle():
+            self._end(order, job, running.result)
+        else:
+            # A hook or the remaining work may need this loop, and its pool may be full.
+            self._threads.submit(partial(self._end, order, job, running.result))
 
     def _handler(self, order: Order, job: Job, task: _Task | None) -> Callable[[], Any]:
         """The handler with its arguments. Raises `TaskError` when they do not fit."""
@@ -330,12 +332,13 @@ class Executor:
             report = success(value, terms.max_result_bytes, terms.extension)
             if "ops" in self._declarations[order.task] and not report.content.startswith("{"):
                 raise TaskError("result_invalid", "the result of an op must be an object")
-            if job._leftovers:
-                report = replace(report, leftovers=job._leftovers)
         except BaseException as error:
             if not isinstance(error, (TaskError, asyncio.CancelledError)):
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)
             report = failure(error, terms.max_error_bytes, terms.extension, job._folder)
+        job._end_work(report.type == "succeeded", order.holds_resources)
+        if report.type == "succeeded" and job._leftovers:
+            report = replace(report, leftovers=job._leftovers)
         job._await_hooks()
         job_output.current.set(None)
         # The reports of quick jobs leave together.
@@ -347,6 +350,11 @@ class Executor:
     def _flush(self) -> None:
         if self._connection is not None:
             self._connection.flush()
+
+
+def _progress_of_child(core: ExecutorCore, note: bytes, now: float) -> None:
+    execution_id, progress = json.loads(note)
+    core.progress(execution_id, progress, now)
 
 
 def _exit_for_restart(connection: Connection[ExecutorCore]) -> None:

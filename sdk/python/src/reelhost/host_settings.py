@@ -31,3 +31,8 @@ def keeps_daemons() -> bool:
 
 def logs_json() -> bool:
     return os.environ.get("REELHOST_LOG_FORMAT") == "json"
+
+
+def is_supervised() -> bool:
+    """Whether `reelhost up` has started this process."""
+    return bool(os.environ.get("REELHOST_EXECUTOR_NAME"))

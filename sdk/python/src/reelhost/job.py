@@ -16,6 +16,7 @@ from . import command, host_settings
 from .dependency import Dependency
 from .errors import JobCancelled, TaskError
 from .job_output import JobLog, Sink
+from .job_work import JobWork
 from .protocol import Reason
 from .protocol.limits import MAX_LEFTOVER_PERIODS, MAX_PROGRESS_BYTES
 from .protocol.redaction import well_formed
@@ -55,7 +56,7 @@ class Job:
         """The units that the job holds, for each resource that names its units: `{"gpu": ["1"]}`."""
         self._after = after
         self.spec = spec or {}
-        """What the gateway says about the session, for an op."""
+        """What the gateway says about the session. It is empty for a job that is no op."""
         self.reason: Reason | None = None
         """Why the job must stop: `cancel`, `timeout`, `session_closed` or `stopping`."""
         self._thread: int | None = None
@@ -67,6 +68,7 @@ class Job:
         self._hooks: list[Callable[[], object]] = []
         self._hook_thread: threading.Thread | None = None
         self._leftovers: tuple[Mapping[str, Any], ...] = ()
+        self._work = JobWork()
         self._lock = threading.Lock()
 
     @functools.cached_property
@@ -146,17 +148,20 @@ class Job:
         `REELHOST_KEEP_DAEMONS` is 1.
         """
         own = {"REELHOST_JOB_ID": self.id} if self.session_id is None else {}
-        return command.run(
-            self,
-            argv,
-            input=input,
-            cwd=cwd or self._folder,
-            env={**os.environ, **own} if env is None else {**own, **env},
-            check=check,
-            max_output=max_output,
-            keep_daemons=host_settings.keeps_daemons() if keep_daemons is None else keep_daemons,
-            output=self._output,
-        )
+        self.check()
+        with self._work.program(os.path.basename(argv[0])) as cut_off:
+            return command.run(
+                self,
+                argv,
+                input=input,
+                cwd=cwd or self._folder,
+                env={**os.environ, **own} if env is None else {**own, **env},
+                check=check,
+                max_output=max_output,
+                cut_off=cut_off,
+                keep_daemons=host_settings.keeps_daemons() if keep_daemons is None else keep_daemons,
+                output=self._output,
+            )
 
     @contextlib.contextmanager
     def on_cancel(self, hook: Callable[[], object]) -> Iterator[None]:
@@ -203,6 +208,11 @@ class Job:
                 hook()
             except Exception:
                 self.log.exception("a cancel hook of job %s failed", self.id)
+
+    def _end_work(self, succeeded: bool, holds_resources: bool = False) -> None:
+        """Waits for what the handler has left running."""
+        succeeded = succeeded and self.reason is None
+        self._work.end(succeeded=succeeded, holds_resources=holds_resources, warn=lambda text: self.log.warning(text))
 
     def _await_hooks(self) -> None:
         with self._lock:

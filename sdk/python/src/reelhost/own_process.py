@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import os
+import threading
 import uuid
 from pathlib import Path
 
@@ -18,6 +19,17 @@ def instance_id() -> str:
 
 
 os.register_at_fork(after_in_child=instance_id.cache_clear)
+
+
+class ProcessLock:
+    """A module's lock. It is free in a forked child, which lacks the thread that may have held it."""
+
+    def __init__(self) -> None:
+        self._renew()
+        os.register_at_fork(after_in_child=self._renew)
+
+    def _renew(self) -> None:
+        self.lock = threading.Lock()
 
 
 def pid_namespace() -> str | None:

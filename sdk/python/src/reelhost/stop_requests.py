@@ -10,8 +10,15 @@ import socket
 import stat
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 
+from . import host_settings
+
+ENDED, PARENT_GONE = b"\xff", b"\xfe"
+"""Words for the main thread, beside the numbers of signals."""
+SAME_SIGNAL = 0.5
+"""A launcher may forward the signal that the terminal has also sent. Within so many seconds, both count as one."""
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 # While `words` listens: puts the program's own signal handlers back.
 _restore: Callable[[], None] | None = None
@@ -52,6 +59,24 @@ def words() -> Iterator[tuple[Callable[[], bytes], Callable[[bytes], None]]]:
             yield lambda: ours.recv(1), say
         finally:
             restore()
+
+
+def graces(listen: Callable[[], bytes], grace: float) -> Iterator[float]:
+    """The grace period of each request to stop, until the executor has ended. Only the first request gives any."""
+    requests = iter(listen, ENDED)
+    first = next(requests, None)
+    if first is None:
+        return
+    same_until = time.monotonic() + SAME_SIGNAL
+    yield grace
+    for word in requests:
+        # `reelhost stop --now` sends two in quick succession.
+        is_from_host = word[0] == signal.SIGTERM and host_settings.is_supervised()
+        if word != PARENT_GONE and (is_from_host or time.monotonic() >= same_until):
+            yield 0
+    if first[0] == signal.SIGINT:
+        # An idle executor may end before the repeat, which would then interrupt the program's cleanup.
+        time.sleep(max(0.0, same_until - time.monotonic()))
 
 
 def _before_fork() -> None:

@@ -46,10 +46,12 @@ def run(
     reason: Reason = "cancel",
     units: Mapping[str, Sequence[str]] | None = None,
     after: Sequence[Any] = (),
+    cwd: str | os.PathLike[str] | None = None,
 ) -> TestOutcome:
     """Runs a handler as an executor does. `workspace` is the directory of the session, `cancel_after` are seconds.
 
     `after` has the results of its dependencies; a `TaskError` stands for one that has failed.
+    `cwd` becomes `job.cwd`, as the option of `enqueue` does.
 
     A declared failure is the `error` of the outcome. Any other exception is a bug, so it is raised here.
     """
@@ -60,6 +62,7 @@ def run(
         getattr(handler, "__name__", "task"),
         folder=None if workspace is None else os.path.abspath(workspace),
         session_id=None if workspace is None else "test",
+        cwd=None if cwd is None else os.path.abspath(cwd),
         raw_args=lambda: text,
         report=progress.append,
         units=units,
@@ -87,11 +90,18 @@ def _dependency(id: str, end: Any) -> Dependency:
 
 def _call(handler: Callable[..., Any], args: Any, job: Job) -> Any:
     if not inspect.iscoroutinefunction(handler):
-        return handler(args, job)
+        succeeded = False
+        try:
+            value, succeeded = handler(args, job), True
+            return value
+        finally:
+            job._end_work(succeeded)
 
     async def work() -> Any:
         loop, running = asyncio.get_running_loop(), asyncio.ensure_future(handler(args, job))
         with job.on_cancel(lambda: loop.call_soon_threadsafe(running.cancel)):
-            return await running
+            await asyncio.wait([running])
+        await asyncio.to_thread(job._end_work, not running.cancelled() and running.exception() is None)
+        return running.result()
 
     return asyncio.run(work())

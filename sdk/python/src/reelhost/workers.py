@@ -13,6 +13,8 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any
 
+from .job_work import JobThreadPool
+
 
 def spawn(name: str, work: Callable[[], Any]) -> None:
     """Does something in a thread of its own."""
@@ -114,6 +116,7 @@ class Loop:
         """Runs a coroutine. It must not raise."""
         if self._loop is None:
             self._loop = asyncio.new_event_loop()
+            self._loop.set_default_executor(JobThreadPool(thread_name_prefix="asyncio"))
             spawn("reelhost-loop", partial(_run_loop, self._loop))
         self._loop.call_soon_threadsafe(self._begin, work)
 

@@ -68,6 +68,10 @@ class Order:
     message: Message = field(repr=False)
     """Has the arguments."""
 
+    @property
+    def holds_resources(self) -> bool:
+        return bool(self.message.fields.get("uses") or self.message.fields.get("exclusive"))
+
 
 @dataclass(slots=True)
 class Run:
@@ -408,9 +412,7 @@ class ExecutorCore(Link):
     def _stuck(self, execution: _Execution, reason: Reason, now: float) -> None:
         """A report frees the job's resources at the broker, so it waits for the handler if there are any."""
         after = LAST_GRACE if reason == "stopping" else CANCEL_GRACE
-        fields = execution.order.message.fields
-        holds_resources = fields.get("uses") or fields.get("exclusive")
-        if not holds_resources and (self._on_stuck == "abandon" or reason == "stopping"):
+        if not execution.order.holds_resources and (self._on_stuck == "abandon" or reason == "stopping"):
             self.events.append(Abandoned(execution.order, after))
             self._settle(execution, _cancelled(reason, f", and did not end within {after:g} s"))
             self._fill(now)

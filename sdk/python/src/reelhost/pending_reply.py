@@ -1,0 +1,47 @@
+"""What a request of `AsyncClient` returns: a future that `asyncio.create_task` accepts too."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Coroutine
+from concurrent import futures
+from typing import Any, TypeVar
+
+R = TypeVar("R")
+
+
+class _Reply(asyncio.Future[R]):
+    def __init__(self, request: futures.Future[R]) -> None:
+        super().__init__()
+        source = asyncio.wrap_future(request)
+        source.add_done_callback(self._copy)
+        self.add_done_callback(lambda _: source.cancel())
+
+    def _copy(self, source: asyncio.Future[R]) -> None:
+        error = None if source.cancelled() else source.exception()
+        if self.done():
+            return
+        if error is None:
+            self.set_result(source.result())
+        else:
+            self.set_exception(error)
+
+
+class PendingReply(_Reply[R], Coroutine[Any, Any, R]):
+    """The request is on its way, whether or not anybody awaits this."""
+
+    def send(self, value: Any, /) -> Any:
+        return next(self.__await__())
+
+    def throw(self, error: Any, value: Any = None, traceback: Any = None, /) -> Any:
+        self.cancel()
+        raise error if value is None else value
+
+    def close(self) -> None:
+        self.cancel()
+
+    def __hash__(self) -> int:
+        # `create_task` takes only coroutines, and `asyncio.wait` refuses them by the same test. But `wait` first puts
+        # its futures in a set, so a reply in a set becomes a plain future.
+        self.__class__ = _Reply  # type: ignore[assignment]
+        return hash(self)

@@ -1,0 +1,107 @@
+"""A job keeps its slot until the programs and the threads that its handler has started have ended."""
+
+import asyncio
+import logging
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from real_broker import BrokerCase, until
+
+from reelhost import ClientJob, Executor, Job, TaskError
+
+
+class Work(BrokerCase):
+    def submit(self, handler: Any, **options: Any) -> ClientJob:
+        executor = Executor(self.socket, keep_output=False)
+        executor.task(self.id())(handler)
+        executor.task("next")(lambda args, job: self.release.is_set())
+        executor.start()
+        self.addCleanup(executor.stop)
+        self.addCleanup(self.release.set)
+        return self.client().enqueue(self.id(), timeout=600, **options)
+
+    def setUp(self) -> None:
+        self.began, self.release = threading.Event(), threading.Event()
+        self.addCleanup(mock.patch.stopall)
+        mock.patch("reelhost.command.LEFTOVER_GRACE", 0.1).start()
+        mock.patch("reelhost.job_work.FAILED_GRACE", 0.1).start()
+        self.logged = mock.patch.object(logging.getLogger("reelhost.job"), "handle").start()
+
+    def infer(self) -> None:
+        self.began.set()
+        self.release.wait()
+
+    def assert_next_job_waits(self) -> None:
+        following = self.client().enqueue("next", timeout=60)
+        until(lambda: "waits for a call of to_thread" in str(self.logged.call_args_list))
+        self.assertRaises(TimeoutError, following.outcome, 0.2)
+        self.release.set()
+        self.assertIs(following.outcome(60).result, True)
+
+    # [sdk:outlives]
+    def test_a_cancelled_coroutine_keeps_its_slot_until_its_thread_has_ended(self) -> None:
+        async def handler(args: Any, job: Job) -> None:
+            await asyncio.to_thread(self.infer)
+
+        job = self.submit(handler)
+        until(self.began.is_set)
+        job.cancel()
+        self.assert_next_job_waits()
+
+    def test_a_success_keeps_its_slot_for_a_thread_that_it_has_given_up(self) -> None:
+        async def handler(args: Any, job: Job) -> None:
+            inference = asyncio.create_task(asyncio.to_thread(self.infer))
+            await asyncio.to_thread(self.began.wait)
+            inference.cancel()
+
+        self.submit(handler)
+        until(self.began.is_set)
+        self.assert_next_job_waits()
+
+    async def leave_thread(self, args: Any, job: Job) -> str:
+        asyncio.get_running_loop().run_in_executor(None, self.infer)
+        return "started"
+
+    def test_a_success_keeps_its_resources_for_a_thread(self) -> None:
+        job = self.submit(self.leave_thread, exclusive=True)
+        until(self.began.is_set)
+        self.assert_next_job_waits()
+        self.assertEqual(job.outcome(60).result, "started")
+
+    def test_a_success_without_resources_may_leave_a_thread_for_good(self) -> None:
+        self.assertEqual(self.submit(self.leave_thread).outcome(60).result, "started")
+
+    def sleeper(self) -> tuple[list[str], Path]:
+        file = self.folder / self.id()
+        return ["sh", "-c", 'echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 600', str(file)], file
+
+    def test_the_second_program_of_a_failed_coroutine_ends_before_the_report(self) -> None:
+        sleep, file = self.sleeper()
+        fail = ["sh", "-c", 'until [ -e "$0" ]; do sleep 0.02; done; exit 3', str(file)]
+
+        async def handler(args: Any, job: Job) -> None:
+            await asyncio.gather(asyncio.to_thread(job.run, sleep), asyncio.to_thread(job.run, fail))
+
+        self.assertIn("ended with code 3", str(self.submit(handler).outcome(60).error))
+        self.assertFalse(Path("/proc", file.read_text().strip()).exists())
+
+    def test_a_program_of_another_thread_ends_with_the_job_and_no_later_one_starts(self) -> None:
+        sleep, file = self.sleeper()
+        pool, calls = ThreadPoolExecutor(1), []
+
+        def handler(args: Any, job: Job) -> None:
+            calls.extend(pool.submit(job.run, sleep, check=False) for _ in range(2))
+            until(file.exists)
+
+        self.assertEqual(self.submit(handler).outcome(60).state, "completed")
+        self.assertFalse(Path("/proc", file.read_text().strip()).exists())
+        self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
+        self.assertRaisesRegex(TaskError, "sh was not started", calls[1].result, 60)
+
+
+if __name__ == "__main__":
+    unittest.main()
