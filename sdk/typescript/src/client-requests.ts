@@ -1,8 +1,8 @@
 /** The requests of a client in the SDK's names, and their fields on the wire. */
 
-import { type JsonObject, MAX_JOB_TIMEOUT_MS_EXTENSION, type MessageFields, RawJson } from '@reelhost/protocol';
+import { MAX_JOB_TIMEOUT_MS_EXTENSION, type MessageFields, RawJson } from '@reelhost/protocol';
 import { type JobLabels, labelsOf } from '@reelhost/protocol/internal';
-import { jsonTextOf } from './core/json-text.js';
+import { type JsonInput, jsonTextOf } from './core/json-text.js';
 import { BrokerError } from './errors.js';
 
 /** Options of jobs and schedules that need a reelhost broker. */
@@ -39,7 +39,7 @@ export interface EnqueueRequest extends JobTerms {
   readonly fingerprint?: string | undefined;
   readonly task: string;
   /** An object, or its JSON text. The text arrives byte for byte. */
-  readonly args: JsonObject | RawJson;
+  readonly args: JsonInput | RawJson;
   /** The session the job belongs to. */
   readonly sessionId?: string | undefined;
   /** 32 lower-case hex digits; not together with `submissionId`. */
@@ -63,7 +63,7 @@ export interface EnqueueRequest extends JobTerms {
 /** A schedule with either `cron` or `everyMs`. */
 export interface ScheduleRequest extends JobTerms {
   readonly task: string;
-  readonly args?: JsonObject | RawJson | undefined;
+  readonly args?: JsonInput | RawJson | undefined;
   /** Five fields: minute, hour, day, month, weekday. */
   readonly cron?: string | undefined;
   readonly everyMs?: number | undefined;
@@ -109,7 +109,7 @@ function finite(timeoutMs: number | undefined): number | undefined {
   return timeoutMs === Number.POSITIVE_INFINITY ? MAX_JOB_TIMEOUT_MS_EXTENSION : timeoutMs;
 }
 
-function rawArgs(args: JsonObject | RawJson): RawJson {
+function rawArgs(args: JsonInput | RawJson): RawJson {
   if (args instanceof RawJson) return args;
   const written = jsonTextOf(args);
   if ('fault' in written) throw new BrokerError('invalid_enqueue', `args cannot be sent: ${written.fault}`);

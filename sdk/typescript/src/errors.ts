@@ -6,7 +6,8 @@ import {
   MAX_ERROR_DETAILS_BYTES,
   redactLine,
 } from '@reelhost/protocol';
-import { writeJson } from './core/json-text.js';
+import { describeCauses, messageOf } from './core/error-causes.js';
+import { type JsonInput, writeJson } from './core/json-text.js';
 import { toWellFormed } from './core/unicode.js';
 
 /** More about a `TaskError`. */
@@ -16,7 +17,7 @@ export interface TaskErrorOptions {
   /** Fails the job now, even if it has retries left; default false. */
   readonly final?: boolean;
   /** Further facts for the producer, at most 16 KiB of JSON. */
-  readonly details?: JsonObject;
+  readonly details?: JsonInput;
   readonly cause?: unknown;
 }
 
@@ -146,10 +147,17 @@ function failureFields(thrown: unknown, withDetails: boolean, extension: boolean
       ...(withDetails ? detailsOf(thrown) : {}),
     };
   }
-  if (!(thrown instanceof Error)) return { type: 'Error', message: clip(String(thrown), characters) };
+  const traceback = tracebackOf(thrown, characters);
   return {
-    type: clip(thrown.name === '' ? 'Error' : thrown.name, 120),
-    message: clip(thrown.message, characters),
-    ...(thrown.stack === undefined ? {} : { traceback: clip(thrown.stack, characters) }),
+    type: clip(thrown instanceof Error && thrown.name !== '' ? thrown.name : 'Error', 120),
+    message: clip(messageOf(thrown), characters),
+    ...(traceback === '' ? {} : { traceback }),
   };
+}
+
+/** The stack and each cause get an equal share, so that a long message cannot push out the root cause. */
+function tracebackOf(thrown: unknown, characters: number): string {
+  const { stack } = Object(thrown) as { stack?: unknown };
+  const parts = [...(typeof stack === 'string' ? [stack] : []), ...describeCauses(thrown)];
+  return parts.map((part) => clip(part, Math.ceil(characters / parts.length))).join('\n');
 }

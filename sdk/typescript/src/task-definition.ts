@@ -1,5 +1,6 @@
 /** A task of an executor: its handler, and its declaration for the broker. */
-import type { JsonObject, JsonValue, RawJson } from '@reelhost/protocol';
+import type { JsonObject } from '@reelhost/protocol';
+import type { JsonInput } from './core/json-text.js';
 import { TaskError } from './errors.js';
 import type { TaskContext } from './task-context.js';
 
@@ -11,15 +12,13 @@ import type { TaskContext } from './task-context.js';
  * The connection shares the handler's thread. A handler that computes for seconds without `await` delays cancels and
  * answers to the broker: use a worker thread.
  */
-export type TaskHandler = (
-  args: JsonObject,
-  context: TaskContext,
-) => JsonValue | RawJson | undefined | Promise<JsonValue | RawJson | undefined>;
+// biome-ignore lint/suspicious/noExplicitAny: results are checked at run time, and callers of a handler read them as JSON
+export type TaskHandler = (args: JsonObject, context: TaskContext) => any;
 
 /** What the broker learns of a task. */
 export interface TaskDeclaration {
   /** Any facts about the task on this executor, at most 16 KiB of JSON. */
-  readonly attributes?: JsonObject;
+  readonly attributes?: JsonInput;
   /**
    * The only values of `args.op` that this executor serves. The broker gives these ops to nobody else. Default: all that
    * no other executor lists.

@@ -1,9 +1,9 @@
 /** Runs a handler without a broker, for its tests. */
 import { basename, dirname, resolve } from 'node:path';
-import { type Execute, type JsonObject, type JsonValue, type ProgressReport, RawJson } from '@reelhost/protocol';
+import { type Execute, type JsonValue, type ProgressReport, RawJson } from '@reelhost/protocol';
 import { completed, type JobOutcome, type OutcomeError } from './client-views.js';
 import type { AbortReason, Report } from './core/execution-table.js';
-import { jsonTextOf } from './core/json-text.js';
+import { type JsonInput, jsonTextOf } from './core/json-text.js';
 import { describeFailure, TaskError } from './errors.js';
 import { DEFAULT_ABORT_GRACE_MS } from './local-executor.js';
 import { NO_LIMITS_YET, Run } from './run.js';
@@ -21,7 +21,7 @@ export interface TestJob {
   /** The units that the job holds: `{ gpu: ['1'] }`. */
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The results of its dependencies. A `TaskError` stands for one that has failed. */
-  readonly after?: readonly (JsonValue | TaskError)[] | undefined;
+  readonly after?: readonly (JsonValue | JsonInput | TaskError)[] | undefined;
 }
 
 /** How a handler ended, with everything that it reported as progress. */
@@ -35,7 +35,7 @@ const IDS = { request_id: 'test', reservation_id: 'test', execution_id: 'test', 
  */
 export async function runTask(
   given: TaskHandler | TaskDefinition,
-  args: JsonObject | RawJson = {},
+  args: JsonInput | RawJson = {},
   job: TestJob = {},
 ): Promise<TestOutcome> {
   const written = args instanceof RawJson ? args : jsonTextOf(args);
@@ -80,7 +80,7 @@ export async function runTask(
   return { ...outcomeOf(report), progress };
 }
 
-function dependencyOutcome(end: JsonValue | TaskError): JobOutcome {
+function dependencyOutcome(end: JsonValue | JsonInput | TaskError): JobOutcome {
   if (!(end instanceof TaskError)) return completed(JSON.stringify(end));
   return outcomeOf({ type: 'failed', error: describeFailure(end, true, Number.POSITIVE_INFINITY) });
 }

@@ -1,4 +1,5 @@
 /** Values that can be sent as JSON, and the name of the part that cannot. */
+import { raw } from '@reelhost/protocol';
 import { expect, test } from 'vitest';
 import { jsonTextOf } from './json-text.js';
 
@@ -31,4 +32,15 @@ test('a value that contains itself', () => {
 test('half a surrogate pair in a text, as after cutting one', () => {
   expect(jsonTextOf({ log: 'a\ud800b', whole: '😀' })).toEqual({ text: '{"log":"a\ufffdb","whole":"😀"}' });
   expect(jsonTextOf(undefined)).toEqual({ text: 'null' });
+});
+
+test('raw JSON keeps its text at any depth, and nothing else is taken for it', () => {
+  const value = { a: ['\ud800', '"\\ud800"', raw('1.0')], b: { text: '1' }, c: raw('"$&"') };
+  expect(jsonTextOf(value)).toEqual({ text: '{"a":["\ufffd","\\"\\\\ud800\\"",1.0],"b":{"text":"1"},"c":"$&"}' });
+});
+
+test('a typed array of numbers is an array, and a Buffer keeps its own form', () => {
+  const text = '[[0.5,1],{"type":"Buffer","data":[7]}]';
+  expect(jsonTextOf([Float32Array.of(0.5, 1), Buffer.of(7)])).toEqual({ text });
+  expect(jsonTextOf(Float32Array.of(Number.NaN))).toEqual({ fault: '$[0] is NaN' });
 });

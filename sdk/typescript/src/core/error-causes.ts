@@ -1,0 +1,42 @@
+/**
+ * Describes thrown values and what caused them. It shows no property but the name, message, code and stack, because
+ * the errors of HTTP clients carry whole requests with their credentials.
+ */
+
+const MAX_CAUSES = 10;
+const FRAMES_PER_CAUSE = 3;
+
+/** The message of any thrown value. */
+export function messageOf(thrown: unknown): string {
+  const { message } = Object(thrown) as { message?: unknown };
+  if (typeof message === 'string') return message;
+  const text = String(thrown);
+  if (text !== '[object Object]') return text;
+  return `an object without a message, with the keys [${Object.keys(Object(thrown)).join(', ')}]`;
+}
+
+/** Describes each `cause` and each member of an `AggregateError`, the nearest first. */
+export function describeCauses(thrown: unknown): string[] {
+  const found = new Set([thrown]);
+  const texts: string[] = [];
+  try {
+    for (const error of found) {
+      if (error !== thrown) texts.push(describeCause(error));
+      if (texts.length === MAX_CAUSES) break;
+      const { cause, errors } = Object(error) as { cause?: unknown; errors?: unknown };
+      if (cause !== undefined && cause !== null) found.add(cause);
+      if (Array.isArray(errors)) for (const member of errors.slice(0, MAX_CAUSES)) found.add(member);
+    }
+  } catch {
+    texts.push('Caused by: a value that cannot be described');
+  }
+  return texts;
+}
+
+function describeCause(cause: unknown): string {
+  const { name, code, stack } = Object(cause) as { name?: unknown; code?: unknown; stack?: unknown };
+  const title = typeof name === 'string' ? `${name}: ${messageOf(cause)}` : messageOf(cause);
+  const addsCode = (typeof code === 'string' || typeof code === 'number') && !title.includes(String(code));
+  const frames = typeof stack === 'string' ? (stack.match(/^ {4}at .*/gm) ?? []) : [];
+  return [`Caused by: ${title}${addsCode ? ` (${code})` : ''}`, ...frames.slice(0, FRAMES_PER_CAUSE)].join('\n');
+}
