@@ -51,7 +51,7 @@ const KILL_AFTER_MS = 5_000;
 /** An executor that stops has less time, see local-executor.ts. */
 const KILL_AFTER_STOPPING_MS = 2_000;
 /** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
-const LEFTOVER_GRACE_MS = 5_000;
+export const LEFTOVER_GRACE_MS = 5_000;
 const DRAIN_MS = 1_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 ** 2;
 const MAX_STDERR_BYTES = 256 * 1024;

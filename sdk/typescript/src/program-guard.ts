@@ -55,7 +55,7 @@ export function createProgramGuard(...sweeper: readonly string[]): ProgramGuard 
     started.on('error', () => undefined).unref();
     if (started.pid === undefined) return;
     child = started;
-    (started.stdin as Socket).on('error', () => undefined).unref();
+    (started.stdin as Socket).on('error', () => undefined).unref?.();
     started.once('exit', (_code, signal) => {
       child = undefined;
       // One that failed by itself would fail again, in a loop.

@@ -15,11 +15,13 @@ import {
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
 import { awakeClock } from '@reelhost/protocol/internal';
+import { LEFTOVER_GRACE_MS } from './command.js';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
+import { JobPrograms } from './job-programs.js';
 import { type OutputSink, printingTo } from './printed-output.js';
 import { type JobLog, type TaskContext, taskContext } from './task-context.js';
 import type { TaskDefinition } from './task-definition.js';
@@ -49,6 +51,8 @@ export interface RunHooks {
  * its grace period. This and the last replies must fit in.
  */
 export const STOPPING_GRACE_MS = 3_000;
+/** How long the programs of a handler that has failed may go on: enough for a cleanup that it has not awaited. */
+const FAILED_GRACE_MS = 1_000;
 /** Progress is sent at most this often, in milliseconds. */
 const PROGRESS_INTERVAL_MS = 100;
 
@@ -80,6 +84,8 @@ export class Run {
   /** The latest report, once the work has been held. */
   #sinceHeld: ProgressReport | undefined;
   #leftovers: Succeeded['leftovers'];
+  #programs: JobPrograms | undefined;
+  #hasHandlerEnded = false;
   #ended = false;
   #giveUpTimer: NodeJS.Timeout | undefined;
 
@@ -89,7 +95,7 @@ export class Run {
     this.#hooks = hooks;
   }
 
-  /** Runs the handler to its end. */
+  /** Runs the handler and its programs to their end. */
   async start(definition: TaskDefinition): Promise<void> {
     this.#limit(Math.min(this.#order.timeout_ms, definition.maxTimeoutMs ?? Number.POSITIVE_INFINITY));
     let report: Report;
@@ -102,7 +108,11 @@ export class Run {
     } catch (error) {
       report = this.#failure(error);
     }
-    this.#end(report);
+    this.#hasHandlerEnded = true;
+    if (this.#programs !== undefined) {
+      await this.#programs.end(report.type === 'succeeded' ? LEFTOVER_GRACE_MS : FAILED_GRACE_MS);
+    }
+    this.#end(report.type === 'succeeded' && this.#leftovers ? { ...report, leftovers: this.#leftovers } : report);
   }
 
   #limit(ms: number): void {
@@ -137,7 +147,7 @@ export class Run {
     const [code, message] = REASONS[cause];
     const graceMs = cause === 'stopping' ? Math.min(this.#graceMs, STOPPING_GRACE_MS) : this.#graceMs;
     this.#giveUpTimer = setTimeout(() => {
-      if (this.#hooks.stuck(cause, graceMs) === 'wait') return;
+      if (this.#hasHandlerEnded || this.#hooks.stuck(cause, graceMs) === 'wait') return;
       this.#end(abortReport(cause, `${message}, and did not end within ${graceMs} ms`));
     }, graceMs);
     printingTo(this.#hooks.output, () => this.#abortController().abort(new TaskError(code, message)));
@@ -148,12 +158,19 @@ export class Run {
     return this.#controller;
   }
 
+  #jobPrograms(): JobPrograms {
+    this.#programs ??= new JobPrograms(this.#abortController().signal, (text) => this.#log('warn', redactLine(text)));
+    if (this.#ended) this.#programs.close();
+    return this.#programs;
+  }
+
   #context(): TaskContext {
     return taskContext({
       order: this.#order,
       terms: this.#hooks.limits(),
       fetchOutcome: this.#hooks.fetchOutcome,
       signal: () => this.#abortController().signal,
+      programs: () => this.#jobPrograms(),
       reason: () => (this.#cause === 'not_wanted' ? 'cancel' : this.#cause),
       progress: (report) => this.#noteProgress(report),
       log: (level, message) => this.#log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),
@@ -180,7 +197,7 @@ export class Run {
     }
     const excess = checkJson(result, limits.json);
     if (excess !== undefined) throw new TaskError('result_invalid', `the result is ${excess.replaceAll('_', ' ')}`);
-    return { type: 'succeeded', result, ...(this.#leftovers && { leftovers: this.#leftovers }) };
+    return { type: 'succeeded', result };
   }
 
   #failure(error: unknown): Report {

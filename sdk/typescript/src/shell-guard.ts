@@ -86,7 +86,8 @@ export function startGuard(marker: string): ShellGuard {
   });
   shell.on('error', () => undefined).unref();
   if (shell.pid === undefined) return { watch() {}, stop() {} };
-  (shell.stdin as Socket).on('error', () => undefined).unref();
+  // Bun's pipes have no unref().
+  (shell.stdin as Socket).on('error', () => undefined).unref?.();
   return {
     watch: (group, keepDaemons) => void shell.stdin.write(`${group}${keepDaemons ? ` ${group}` : ''}\n`),
     stop: () => void shell.kill('SIGKILL'),

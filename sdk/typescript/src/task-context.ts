@@ -6,6 +6,7 @@ import type { AbortReason } from './core/execution-table.js';
 import { type Dependency, dependencyOf, type OutcomeFetcher } from './dependency.js';
 import { TaskError } from './errors.js';
 import type { ConnectionTerms } from './hello-reply.js';
+import type { JobPrograms } from './job-programs.js';
 import type { OutputSink } from './printed-output.js';
 import { Workspace } from './workspace.js';
 
@@ -75,6 +76,7 @@ export interface ContextSource {
   readonly order: Execute;
   readonly terms: ConnectionTerms;
   signal(): AbortSignal;
+  programs(): JobPrograms;
   log(level: keyof JobLog, message: string): void;
   readonly output?: OutputSink | undefined;
   reason(): AbortReason | undefined;
@@ -131,14 +133,16 @@ export function taskContext(source: ContextSource): TaskContext {
     },
     progress,
     run: (argv, { cwd = sessionDir, env, ...options } = {}) =>
-      runCommand(
-        argv,
-        { ...options, cwd, env: sessionId === undefined ? withJobId(env, order.job_id) : env },
-        signal(),
-        () => reason() === 'stopping',
-        (text) => log('warn', text),
-        output,
-        noteLeftovers,
+      source.programs().run(String(argv[0]), (ending) =>
+        runCommand(
+          argv,
+          { ...options, cwd, env: sessionId === undefined ? withJobId(env, order.job_id) : env },
+          ending,
+          () => reason() === 'stopping',
+          (text) => log('warn', text),
+          output,
+          noteLeftovers,
+        ),
       ),
     noteLeftovers,
     rawArgs: order.args.text,

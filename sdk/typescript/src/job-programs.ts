@@ -1,0 +1,75 @@
+/**
+ * The programs that one job starts with `run`. None outlives the job: after the handler has ended, they get a grace
+ * period, are then terminated, and no more can start. The rejections that this causes must not end the executor.
+ */
+import { basename } from 'node:path';
+import type { CommandResult } from './command.js';
+import { TaskError } from './errors.js';
+
+/** What a call of `run` rejects with when its job has ended first. */
+class JobEnded extends TaskError {}
+
+/** The calls of `run` of one job. */
+export class JobPrograms {
+  /** Not the handler's signal, which fires only when the job is stopped from outside. */
+  readonly #controller = new AbortController();
+  /** The name of each running program, by a promise that resolves when it is gone. */
+  readonly #running = new Map<Promise<void>, string>();
+  readonly #warn: (message: string) => void;
+  #phase: 'open' | 'ending' | 'closed' = 'open';
+
+  constructor(jobSignal: AbortSignal, warn: (message: string) => void) {
+    this.#warn = warn;
+    const abort = (): void => this.#controller.abort(jobSignal.reason);
+    if (jobSignal.aborted) abort();
+    else jobSignal.addEventListener('abort', abort);
+  }
+
+  /** Calls `start` with the signal that ends the program. */
+  run(program: string, start: (signal: AbortSignal) => Promise<CommandResult>): Promise<CommandResult> {
+    const { signal } = this.#controller;
+    const name = basename(program);
+    if (this.#phase === 'closed') this.#cutOff(`${name} was not started, because its handler had ended`);
+    const result = start(signal);
+    const gone: Promise<void> = result.then(
+      () => void this.#running.delete(gone),
+      (error: Error) => {
+        this.#running.delete(gone);
+        if (this.#phase === 'ending' && !signal.aborted) this.#warn(`after the handler had ended, ${error.message}`);
+      },
+    );
+    this.#running.set(gone, name);
+    return result;
+  }
+
+  /** The handler has ended. Resolves when all programs are gone. */
+  async end(graceMs: number): Promise<void> {
+    this.#phase = 'ending';
+    const timer = setTimeout(() => {
+      const names = [...this.#running.values()].join(', ');
+      this.#cutOff(`killed ${names}, still running ${graceMs / 1_000} s after the handler had ended`);
+    }, graceMs);
+    while (this.#running.size > 0) await Promise.all(this.#running.keys());
+    clearTimeout(timer);
+    this.close();
+  }
+
+  /** No program starts from now on. */
+  close(): void {
+    this.#phase = 'closed';
+  }
+
+  #cutOff(warning: string): void {
+    if (this.#controller.signal.aborted) return;
+    this.#warn(warning);
+    process.off('unhandledRejection', ignoreJobEnded).on('unhandledRejection', ignoreJobEnded);
+    this.#controller.abort(new JobEnded('cancelled', 'the job has ended; await each run() in its handler'));
+  }
+}
+
+/** A promise such as `run(…).then(…)` is out of our reach. Any other rejection goes back to Node's own handling. */
+function ignoreJobEnded(reason: unknown): void {
+  if (reason instanceof JobEnded || process.listenerCount('unhandledRejection') > 1) return;
+  process.off('unhandledRejection', ignoreJobEnded);
+  void Promise.reject(reason);
+}
