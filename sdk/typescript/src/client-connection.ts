@@ -3,22 +3,15 @@
  * sends repeatable requests again. All others end as `unknown_outcome`. The owner decides what a message means.
  */
 
-import {
-  checkJson,
-  type Envelope,
-  EXTENSION,
-  encode,
-  type MessageFields,
-  type Push,
-  readPush,
-  readWireError,
-} from '@reelhost/protocol';
-import { isOlderThan, TAY_JSON_LIMITS } from '@reelhost/protocol/internal';
+import { type Envelope, EXTENSION, encode, type MessageFields, type Push, readPush } from '@reelhost/protocol';
+import { isOlderThan } from '@reelhost/protocol/internal';
+import type { Outgoing } from './core/outbox.js';
 import { type RequestEffect, type RequestKind, RequestTable } from './core/request-table.js';
 import { Deferred } from './deferred.js';
 import { BrokerError, PASSING_REFUSALS } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS, readHelloOk } from './hello-reply.js';
 import { Link, type LinkOwner } from './link.js';
+import { refusal, replyError, sendError } from './request-errors.js';
 
 /** The fields of `hello`, and how long to wait for replies. */
 export interface ConnectionOptions {
@@ -48,6 +41,10 @@ export interface ConnectionOwner {
 export interface RequestManner extends RequestKind {
   /** How much longer than usual the reply may take, in milliseconds. */
   readonly extraMs?: number | undefined;
+  /** The job that the request is about; default: its field `job_id`. */
+  readonly jobId?: string | undefined;
+  /** The broker chooses the job, so the reply may name another one. */
+  readonly acceptsOtherJob?: boolean | undefined;
   /** Gets a successful reply before the next message is read. The request's promise resolves only later. */
   readonly onReply?: ((reply: Envelope) => void) | undefined;
 }
@@ -56,11 +53,12 @@ export interface RequestManner extends RequestKind {
  * A request without a reply. Its time runs while it waits for the broker or a connection, but not while it waits for
  * other requests.
  */
-interface Waiting {
+interface Waiting extends Outgoing {
+  readonly type: string;
   readonly reply: Deferred<Envelope>;
   readonly limitMs: number;
   readonly late: () => void;
-  readonly onReply: RequestManner['onReply'];
+  readonly manner: RequestManner;
   timer: NodeJS.Timeout | undefined;
 }
 
@@ -121,12 +119,22 @@ export class ClientConnection implements LinkOwner {
     const id = this.#requestId();
     const reply = new Deferred<Envelope>();
     const limitMs = this.#options.requestTimeoutMs + (manner.extraMs ?? 0);
-    const late = (): void =>
-      this.#fail(id, new BrokerError('request_timeout', `no reply to ${type} within ${limitMs} ms`));
-    const waiting: Waiting = { reply, limitMs, late, onReply: manner.onReply, timer: undefined };
+    const text = encode(type, id, fields);
+    const waiting: Waiting = {
+      type,
+      text,
+      jobId: typeof fields['job_id'] === 'string' ? fields['job_id'] : manner.jobId,
+      isUrgent: type === 'cancel',
+      advancedAt: undefined,
+      reply,
+      limitMs,
+      late: () => this.#late(id, waiting),
+      manner,
+      timer: undefined,
+    };
     this.#waiting.set(id, waiting);
     startTimer(waiting);
-    this.#perform(this.#requests.add(id, encode(type, id, fields), manner));
+    this.#perform(this.#requests.add(id, text, manner));
     return reply.promise;
   }
 
@@ -151,6 +159,11 @@ export class ClientConnection implements LinkOwner {
       'not_supported',
       `${what} need a broker from 0.5.0 on, and the running one is ${brokerVersion}; restart the host after an upgrade`,
     );
+  }
+
+  /** From now on only a request keeps the process alive. */
+  unref(): void {
+    this.#link.unref();
   }
 
   /** Disconnects for good. */
@@ -214,7 +227,7 @@ export class ClientConnection implements LinkOwner {
   message(envelope: Envelope): void {
     const push = readPush(envelope);
     if (push === undefined) this.#replied(envelope);
-    else if (push.type === 'ping') this.#link.send(encode('pong', this.#requestId(), { ping_id: push.ping_id }));
+    else if (push.type === 'ping') this.#link.pong(this.#requestId(), push.ping_id);
     else this.#owner.pushed(push, envelope);
   }
 
@@ -228,9 +241,10 @@ export class ClientConnection implements LinkOwner {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
     clearTimeout(waiting?.timer);
-    if (envelope.type === 'error') waiting?.reply.reject(refusal(envelope));
+    const error = replyError(envelope, waiting?.manner.acceptsOtherJob === true ? undefined : waiting?.jobId);
+    if (error !== undefined) waiting?.reply.reject(error);
     else {
-      waiting?.onReply?.(envelope);
+      waiting?.manner.onReply?.(envelope);
       waiting?.reply.resolve(envelope);
     }
     this.#perform(this.#requests.close(id));
@@ -252,6 +266,13 @@ export class ClientConnection implements LinkOwner {
     this.close();
   }
 
+  #late(requestId: string, waiting: Waiting): void {
+    const { type, limitMs, advancedAt } = waiting;
+    const leftMs = advancedAt === undefined ? 0 : advancedAt + limitMs - performance.now();
+    if (leftMs > 0) startTimer(waiting, leftMs);
+    else this.#fail(requestId, new BrokerError('request_timeout', `no reply to ${type} within ${limitMs} ms`));
+  }
+
   #fail(requestId: string, error: unknown): void {
     const waiting = this.#waiting.get(requestId);
     this.#waiting.delete(requestId);
@@ -263,19 +284,9 @@ export class ClientConnection implements LinkOwner {
   #perform(effects: readonly RequestEffect[]): void {
     for (const effect of effects) {
       switch (effect.type) {
-        case 'send': {
-          // Such a request would be repeated, and end each new connection to Tay.
-          const excess = this.terms.extension ? undefined : checkJson(effect.text, TAY_JSON_LIMITS);
-          if (excess !== undefined) {
-            const message = `the request cannot be sent to a Tay v1 broker: ${excess.replaceAll('_', ' ')}`;
-            this.#fail(effect.requestId, new BrokerError('value_limit', message));
-            break;
-          }
-          this.#link.send(effect.text);
-          const waiting = this.#waiting.get(effect.requestId);
-          if (waiting !== undefined && waiting.timer === undefined) startTimer(waiting);
+        case 'send':
+          this.#send(effect.requestId);
           break;
-        }
         case 'hold': {
           const waiting = this.#waiting.get(effect.requestId);
           clearTimeout(waiting?.timer);
@@ -292,6 +303,15 @@ export class ClientConnection implements LinkOwner {
     }
   }
 
+  #send(requestId: string): void {
+    const waiting = this.#waiting.get(requestId);
+    if (waiting === undefined) return;
+    const error = sendError(waiting.text, this.terms);
+    if (error !== undefined) return this.#fail(requestId, error);
+    this.#link.send(waiting);
+    if (waiting.timer === undefined) startTimer(waiting);
+  }
+
   #requestId(): string {
     this.#lastRequest += 1;
     return `c${this.#lastRequest}`;
@@ -303,15 +323,7 @@ function isDialFailure(reason: unknown): boolean {
   return reason instanceof BrokerError && (reason.code === 'not_running' || reason.code === 'socket_forbidden');
 }
 
-function startTimer(waiting: Waiting): void {
+function startTimer(waiting: Waiting, ms: number = waiting.limitMs): void {
   // A limit beyond what a timer can count means no limit.
-  waiting.timer = setTimeout(waiting.late, Math.min(waiting.limitMs, 2 ** 31 - 1));
-}
-
-function refusal(envelope: Envelope): BrokerError {
-  const { code, message, reason, error } = readWireError(envelope);
-  return new BrokerError(code, message ?? reason ?? error?.message ?? code, {
-    ...(reason === undefined ? {} : { reason }),
-    ...(error === undefined ? {} : { jobError: error }),
-  });
+  waiting.timer = setTimeout(waiting.late, Math.min(ms, 2 ** 31 - 1));
 }

@@ -37,8 +37,9 @@ import { BrokerError } from './errors.js';
 import { stderrLog } from './event-log.js';
 import type { EventListener } from './executor.js';
 import type { ConnectionTerms } from './hello-reply.js';
-import type { CancelReply, JobHandle, WatchedJob } from './job-handle.js';
+import { type CancelReply, Handle, type JobHandle, type WatchedJob } from './job-handle.js';
 import { JobWatches } from './job-watches.js';
+import { type OpenClient, openClients } from './open-clients.js';
 import { processFields } from './own-process.js';
 import { RegistryWatch } from './registry-watch.js';
 import { UnservedTasks } from './unserved-tasks.js';
@@ -140,6 +141,10 @@ export class BrokerClient implements ConnectionOwner {
   readonly #jobs: JobWatches;
   readonly #registry: RegistryWatch;
   readonly #unserved: UnservedTasks;
+  readonly #open: OpenClient = {
+    unref: () => this.#connection.unref(),
+    isAwaited: () => this.#jobs.isAwaited || this.#registry.isAwaited || this.#onEnds !== undefined,
+  };
   #onEnds: ((ended: EndedJobs) => void) | undefined;
   #process: ReturnType<typeof processFields> | undefined;
 
@@ -185,7 +190,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /**
    * Makes a job, or returns the one with this id, or the recorded one of a step.
-   * @throws BrokerError `step_rejected` with a reason …
+   * @throws BrokerError `frame_too_large`, `step_rejected` with a reason …
    */
   async enqueue(request: EnqueueRequest): Promise<JobHandle> {
     const made = request.id ?? (request.submissionId === undefined ? randomJobId() : undefined);
@@ -208,7 +213,10 @@ export class BrokerClient implements ConnectionOwner {
     watched.enqueuing += 1;
     try {
       const fields = enqueueFields(request, made, this.terms.extension);
-      const reply = await this.#connection.request('enqueue', fields, { repeatable: true, onReply });
+      // Tay's specification leaves open how a broker derives the id of a submission.
+      const acceptsOtherJob = request.parent !== undefined || (made === undefined && !this.terms.extension);
+      const manner = { repeatable: true, jobId, acceptsOtherJob, onReply };
+      const reply = await this.#connection.request('enqueue', fields, manner);
       this.#jobs.poll(accepted.jobId);
       this.#unserved.enqueued(request.task, () => accepted.settled);
       return this.#handle(accepted, readJob(reply), reply.value('conflict') === true);
@@ -408,6 +416,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /** @internal */
   connected(): void {
+    openClients.add(this.#open);
     this.#jobs.renewAll();
     this.#registry.renew();
     this.#event('client.connected', { extension: this.terms.extension });
@@ -440,6 +449,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /** @internal */
   ended(error: unknown): void {
+    openClients.delete(this.#open);
     this.#jobs.failAll(error);
     this.#registry.end();
   }
@@ -454,14 +464,7 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   #handle(watched: WatchedJob, job: JobInfo | undefined, conflict: boolean): JobHandle {
-    return {
-      jobId: watched.jobId,
-      job,
-      conflict,
-      outcome: watched.outcome.promise,
-      progress: () => watched.progress,
-      cancel: (options) => this.cancel(watched.jobId, options),
-    };
+    return new Handle(watched, job, conflict, (options) => this.cancel(watched.jobId, options));
   }
 }
 

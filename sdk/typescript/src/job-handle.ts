@@ -30,11 +30,42 @@ export interface JobHandle {
   cancel(options?: { readonly waitMs?: number | undefined }): Promise<CancelReply>;
 }
 
+/** A handle that notes whether its outcome is asked for. All members are its own, so a program may copy them. */
+export class Handle implements JobHandle {
+  /** Shared, because a getter for each handle slows quick jobs down. */
+  static readonly #OUTCOME: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get(this: Handle): Promise<JobOutcome> {
+      this.#watched.isAwaited = true;
+      return this.#watched.outcome.promise;
+    },
+  };
+  declare readonly outcome: Promise<JobOutcome>;
+  readonly jobId: string;
+  readonly progress: JobHandle['progress'];
+  readonly #watched: WatchedJob;
+
+  constructor(
+    watched: WatchedJob,
+    readonly job: JobInfo | undefined,
+    readonly conflict: boolean,
+    readonly cancel: JobHandle['cancel'],
+  ) {
+    this.#watched = watched;
+    this.jobId = watched.jobId;
+    this.progress = () => watched.progress;
+    Object.defineProperty(this, 'outcome', Handle.#OUTCOME);
+  }
+}
+
 /** A watched job. All handles of one client for one id share it. */
 export class WatchedJob {
   readonly outcome = new Deferred<JobOutcome>();
   readonly progress = new LatestValues<ProgressReport>();
   settled = false;
+  /** Whether the program has asked a handle for the outcome. */
+  isAwaited = false;
   /** Whether the client already polls for the outcome, because the broker pushes none. */
   polled = false;
   /** Enqueue requests for this id without a reply. Until the reply, the broker may not know the job. */

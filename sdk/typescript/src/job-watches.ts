@@ -21,6 +21,11 @@ export class JobWatches {
     this.#event = event;
   }
 
+  /** Whether the program waits for an outcome or for progress. */
+  get isAwaited(): boolean {
+    return [...this.#jobs.values()].some((job) => job.isAwaited || job.progress.watched);
+  }
+
   /** Whether a job is watched. */
   has(jobId: string): boolean {
     return this.#jobs.has(jobId);

@@ -1,12 +1,13 @@
 /**
  * Drives one connection to a broker: socket, frames and timers. core/link-machine.ts decides what to do next.
  *
- * Messages of one turn leave in one write. If the broker breaks the protocol, the link disconnects and dials again.
- * A stopped link must not keep the process alive.
+ * Small messages of one turn leave in one write, and a backlog leaves as fast as the broker reads. If the broker breaks
+ * the protocol, the link disconnects and dials again. A stopped link must not keep the process alive.
  */
 import type { Socket } from 'node:net';
 import {
   type Envelope,
+  encode,
   encodeFrames,
   FrameReader,
   JSON_LIMITS_EXTENSION,
@@ -25,6 +26,7 @@ import {
   type LinkTiming,
   stepLink,
 } from './core/link-machine.js';
+import { Outbox, type Outgoing } from './core/outbox.js';
 import { BrokerError } from './errors.js';
 
 /**
@@ -48,7 +50,8 @@ export class Link {
   #state: LinkState = IDLE_LINK;
   #socket: Socket | undefined;
   #reader = new FrameReader();
-  #outgoing: string[] = [];
+  #outbox = new Outbox();
+  #keepsProcess = true;
   #flushing = false;
   #timer: NodeJS.Timeout | undefined;
   readonly #explicitPath: string | undefined;
@@ -76,12 +79,17 @@ export class Link {
   }
 
   /** Sends a message. Drops it when the link is not connected. */
-  send(text: string): void {
+  send(message: string | Outgoing): void {
     if (this.#socket === undefined) return;
-    this.#outgoing.push(text);
+    this.#outbox.add(typeof message === 'string' ? { text: message } : message);
     if (this.#flushing) return;
     this.#flushing = true;
     queueMicrotask(() => this.#flush());
+  }
+
+  /** Answers a `ping`, ahead of any backlog. */
+  pong(requestId: string, pingId: string): void {
+    this.send({ text: encode('pong', requestId, { ping_id: pingId }), isUrgent: true });
   }
 
   /** Raises the frame limit, after hello. */
@@ -89,18 +97,26 @@ export class Link {
     this.#reader.maxFrameBytes = maxFrameBytes;
   }
 
+  /** From now on the link does not keep the process alive, even when it reconnects. */
+  unref(): void {
+    this.#keepsProcess = false;
+    this.#socket?.unref();
+    this.#timer?.unref();
+  }
+
   /** Flushes all messages and ends the link. */
   stop(): void {
-    this.#flush();
+    while (this.#socket !== undefined && !this.#outbox.isEmpty) this.#socket.write(encodeFrames(this.#outbox.take()));
     this.input({ type: 'stopped' });
   }
 
   #flush(): void {
     this.#flushing = false;
-    if (this.#outgoing.length === 0) return;
-    const texts = this.#outgoing;
-    this.#outgoing = [];
-    this.#socket?.write(encodeFrames(texts));
+    const socket = this.#socket;
+    while (socket?.writable === true && !this.#outbox.isEmpty) {
+      if (socket.writableNeedDrain && socket.writableLength > 0) return;
+      socket.write(encodeFrames(this.#outbox.take()));
+    }
   }
 
   #perform(effect: LinkEffect): void {
@@ -131,6 +147,7 @@ export class Link {
         if (this.phase === 'ended') return;
         clearTimeout(this.#timer);
         this.#timer = setTimeout(() => this.input({ type: 'rang' }), effect.ms);
+        if (!this.#keepsProcess) this.#timer.unref();
         return;
       case 'wakeOff':
         clearTimeout(this.#timer);
@@ -151,10 +168,16 @@ export class Link {
       return;
     }
     this.#socket = socket;
+    if (!this.#keepsProcess) socket.unref();
     this.#reader = new FrameReader(MAX_FRAME_BYTES);
     let failure: unknown;
     socket.on('connect', () => this.#socket === socket && this.input({ type: 'opened' }));
     socket.on('data', (chunk) => this.#socket === socket && this.#received(chunk));
+    socket.on('drain', () => {
+      if (this.#socket !== socket) return;
+      this.#outbox.advanced(Math.floor(performance.now()));
+      this.#flush();
+    });
     socket.on('error', (error) => {
       failure = dialError(path, error);
     });
@@ -170,7 +193,7 @@ export class Link {
   #hangUp(): void {
     const socket = this.#socket;
     this.#socket = undefined;
-    this.#outgoing = [];
+    this.#outbox = new Outbox();
     if (socket === undefined) return;
     // Written bytes still leave, but a peer that does not read them cannot keep the process alive.
     socket.end();

@@ -22,7 +22,7 @@ export async function pollOutcome(
       return { state, error: { type: 'cancelled', message: 'the job was cancelled', retryable: false } };
     }
     if (state === 'discarded') return { state, error: await keptError(connection, jobId) };
-    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    await new Promise((resolve) => setTimeout(resolve, pauseMs).unref());
   }
   return undefined;
 }

@@ -18,6 +18,11 @@ export class RegistryWatch {
     this.#event = event;
   }
 
+  /** Whether the program waits for a change. */
+  get isAwaited(): boolean {
+    return this.#values?.watched === true;
+  }
+
   /** Starts to follow. Returns the stream that all readers share. */
   begin(): AsyncIterable<RuntimeInfo[]> {
     if (this.#values === undefined) {

@@ -1,0 +1,26 @@
+/**
+ * Lets a process exit after its executor has stopped, although it has open clients. They stay usable for cleanup code,
+ * and keep the process alive only while somebody waits for one.
+ */
+
+/** A client that is connected, or reconnects. */
+export interface OpenClient {
+  unref(): void;
+  /** Whether somebody waits for a push. A request keeps the process alive by its own timer. */
+  isAwaited(): boolean;
+}
+
+const CHECK_INTERVAL_MS = 100;
+
+/** Each client adds and removes itself. */
+export const openClients: Set<OpenClient> = new Set();
+
+/** Applies to the clients that are open now. */
+export function unrefOpenClients(): void {
+  for (const client of openClients) client.unref();
+  process.off('beforeExit', stayWhileAwaited).on('beforeExit', stayWhileAwaited);
+}
+
+function stayWhileAwaited(): void {
+  if ([...openClients].some((client) => client.isAwaited())) setTimeout(stayWhileAwaited, CHECK_INTERVAL_MS);
+}

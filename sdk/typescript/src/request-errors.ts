@@ -1,0 +1,38 @@
+/** Why one request of a client fails while its connection goes on. */
+import { checkJson, type Envelope, readWireError } from '@reelhost/protocol';
+import { TAY_JSON_LIMITS } from '@reelhost/protocol/internal';
+import { BrokerError } from './errors.js';
+import type { ConnectionTerms } from './hello-reply.js';
+
+/** In UTF-8, for one UTF-16 code unit. */
+const MAX_BYTES_PER_CHARACTER = 3;
+
+/** The error for a request that would end the connection, and each new one on which it is repeated. */
+export function sendError(text: string, { maxFrameBytes, extension }: ConnectionTerms): BrokerError | undefined {
+  if (text.length * MAX_BYTES_PER_CHARACTER > maxFrameBytes && Buffer.byteLength(text) > maxFrameBytes) {
+    const size = `the request has ${Buffer.byteLength(text)} bytes, but max_frame_bytes is ${maxFrameBytes}`;
+    return new BrokerError('frame_too_large', `${size}; put large data in a file and pass its path`);
+  }
+  const excess = extension ? undefined : checkJson(text, TAY_JSON_LIMITS);
+  if (excess === undefined) return undefined;
+  const message = `the request cannot be sent to a Tay v1 broker: ${excess.replaceAll('_', ' ')}`;
+  return new BrokerError('value_limit', message);
+}
+
+/** The error for a reply that is a refusal, or that names another job than `jobId`. */
+export function replyError(reply: Envelope, jobId: string | undefined): BrokerError | undefined {
+  if (reply.type === 'error') return refusal(reply);
+  if (jobId === undefined) return undefined;
+  const named: unknown = reply.value('job_id') ?? Object(reply.value('job')).id;
+  if (typeof named !== 'string' || named === jobId || named === jobId.toLowerCase()) return undefined;
+  return new BrokerError('protocol_violation', `the request was about job ${jobId}, but its reply names job ${named}`);
+}
+
+/** An `error` message as an exception. */
+export function refusal(envelope: Envelope): BrokerError {
+  const { code, message, reason, error } = readWireError(envelope);
+  return new BrokerError(code, message ?? reason ?? error?.message ?? code, {
+    ...(reason === undefined ? {} : { reason }),
+    ...(error === undefined ? {} : { jobError: error }),
+  });
+}
