@@ -15,6 +15,8 @@ const TEXTS: Readonly<Record<string, (fields: Readonly<Record<string, unknown>>)
   'executor.ready': ({ tasks }) => `connected to the broker, tasks: ${tasks}`,
   'executor.disconnected': ({ reason }) => `not connected, trying again: ${reason}`,
   'executor.stopped': () => 'stopped',
+  'executor.lingering': () =>
+    'the process still runs after its executor has stopped; close its servers, timers and workers after run()',
   'job.abandoned': ({ jobId, task, graceMs }) =>
     `job ${jobId} (${task}) still runs ${graceMs} ms after its abort signal; its slot is free again`,
   'job.stuck': ({ jobId, task, graceMs, onStuck }) =>

@@ -113,7 +113,7 @@ export class LocalExecutor implements Executor, LinkOwner {
   }
 
   async run(): Promise<void> {
-    await runWithProcess(this);
+    await runWithProcess(this, this.#event);
     // A handler that ignores its abort signal must not keep the process alive.
     if (this.#runs.abandoned > 0 || this.#runs.table.running > 0)
       setTimeout(() => process.exit(), LEAVE_WITHIN_MS).unref();
@@ -245,7 +245,7 @@ export class LocalExecutor implements Executor, LinkOwner {
         return;
       }
       case 'ping':
-        this.#link.send(encode('pong', this.#requestId(), { ping_id: push.ping_id }));
+        this.#link.pong(this.#requestId(), push.ping_id);
         return;
       case 'job_settled':
       case 'job_progress':

@@ -1,11 +1,17 @@
 /** Stops an executor on SIGTERM and SIGINT, and when the parent at the other end of standard input is gone. */
 import { spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync } from 'node:fs';
-import type { Executor } from './executor.js';
+import type { EventListener, Executor } from './executor.js';
 import { hostSettings } from './host-settings.js';
+import { unrefOpenClients } from './open-clients.js';
 
 /** Exits with 0 at the end of its input. A signal to the whole group is for the executor. */
 const READ_TO_END = "trap '' HUP INT TERM; while read -r _; do :; done";
+
+/** A launcher such as `node --watch` forwards the signal that the terminal has also sent. Both count as one. */
+const SAME_SIGNAL_MS = 500;
+/** How long cleanup code may take before the executor warns that its process is still there. */
+const LINGERING_MS = 3_000;
 
 let isHandedOver = false;
 
@@ -13,16 +19,20 @@ let isHandedOver = false;
  * Starts the executor, and resolves when it has stopped.
  * @throws BrokerError when the broker refuses the executor for good
  */
-export async function runWithProcess(executor: Executor): Promise<void> {
-  let isStopping = false;
-  const stop = (): void => {
-    void executor.stop(isStopping ? { graceMs: 0 } : {});
-    isStopping = true;
+export async function runWithProcess(executor: Executor, event: EventListener): Promise<void> {
+  let stoppedAt: number | undefined;
+  const stop = (signal?: NodeJS.Signals): void => {
+    if (stoppedAt === undefined) {
+      stoppedAt = performance.now();
+      ignoreRepeatedSignal();
+      void executor.stop();
+    } else if (!isRepeat(signal, performance.now() - stoppedAt)) void executor.stop({ graceMs: 0 });
   };
   const parentGone = (): void => {
-    if (!isStopping) stop();
+    if (stoppedAt === undefined) stop();
   };
-  const isWatched = isHandedOver || isPipe(0);
+  // In a worker thread, `process.stdin` is an empty stream of its own.
+  const isWatched = process.getBuiltinModule('node:worker_threads').isMainThread && (isHandedOver || isPipe(0));
   // Outside `up` the program may read data from its standard input. A read that has begun needs its descriptor too.
   if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
@@ -37,7 +47,21 @@ export async function runWithProcess(executor: Executor): Promise<void> {
   } finally {
     process.off('SIGTERM', stop).off('SIGINT', stop);
     if (isWatched) process.stdin.off('end', parentGone).off('error', parentGone).pause();
+    unrefOpenClients();
+    if (stoppedAt !== undefined) setTimeout(() => event('executor.lingering', {}), LINGERING_MS).unref();
   }
+}
+
+/** `reelhost stop --now` sends two SIGTERMs in quick succession, and means both. */
+function isRepeat(signal: NodeJS.Signals | undefined, sinceFirstMs: number): boolean {
+  return sinceFirstMs < SAME_SIGNAL_MS && !(signal === 'SIGTERM' && hostSettings().name !== undefined);
+}
+
+/** An idle executor may have stopped before the repeat arrives, which would then kill the program's cleanup code. */
+function ignoreRepeatedSignal(): void {
+  const ignore = (): void => undefined;
+  process.on('SIGTERM', ignore).on('SIGINT', ignore);
+  setTimeout(() => process.off('SIGTERM', ignore).off('SIGINT', ignore), SAME_SIGNAL_MS).unref();
 }
 
 /**

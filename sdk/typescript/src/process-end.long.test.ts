@@ -1,0 +1,94 @@
+/** Executors as processes: what ends with a job, and what happens after `run()`. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { BrokerHome, repositoryRoot, Scope } from '@reelhost/fixtures/harness';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { BrokerClient } from './index.js';
+
+const SDK = JSON.stringify(join(repositoryRoot(), 'sdk/typescript/dist/index.js'));
+const scope = new Scope();
+const home = scope.use(new BrokerHome());
+let client: BrokerClient;
+beforeAll(async () => {
+  await home.start();
+  client = scope.use(await BrokerClient.connect({ socketPath: home.socket, onEvent: () => undefined }));
+});
+afterAll(() => scope.close());
+
+const outcomeOf = async (task: string) => (await client.enqueue({ task, args: {}, timeoutMs: 600_000 })).outcome;
+
+async function start(source: string) {
+  const cwd = await scope.tempDir('sdk');
+  writeFileSync(join(cwd, 'main.mjs'), `import { BrokerClient, createExecutor } from ${SDK};${source}`);
+  const env = { PATH: process.env.PATH, TAY_SOCKET_PATH: home.socket, REELHOST_EXECUTOR_NAME: cwd.slice(-6) };
+  const child = spawn(process.execPath, ['main.mjs'], { cwd, env });
+  const exitCode = once(child, 'close').then(([code]) => code);
+  scope.defer('executor', async () => {
+    child.kill('SIGKILL');
+    await exitCode;
+  });
+  let log = '';
+  child.stderr.on('data', (chunk) => {
+    log += chunk;
+  });
+  const says = (text: string) => vi.waitFor(() => expect(log).toContain(text), 60_000);
+  await says('connected to the broker');
+  return { cwd, child, exitCode, says };
+}
+
+describe.concurrent('an executor', { timeout: 120_000 }, () => {
+  it('reports a failed job only when its other program is gone [sdk:outlives]', async () => {
+    const { cwd, says } = await start(`
+      const both = (_, { run }) => Promise.all([
+        run(['sh', '-c', 'trap "" TERM; echo $$ >pid; exec sleep 600']).catch(() => run(['touch', 'late'])),
+        run(['sh', '-c', 'until test -s pid; do sleep 0.1; done; exit 3']),
+      ]);
+      await createExecutor({ tasks: { both } }).run();`);
+    expect((await outcomeOf('both')).error.message).toContain('code 3');
+    expect(() => process.kill(Number(readFileSync(join(cwd, 'pid'), 'utf8')), 0)).toThrow('ESRCH');
+    expect(existsSync(join(cwd, 'late'))).toBe(false);
+    await says('killed sh');
+  });
+
+  it('survives a program that nobody awaits, but not a rejection of its own', async () => {
+    const { cwd, exitCode, says } = await start(`
+      function forgets(_, { run }) {
+        run(['touch', 'quick']);
+        run(['sleep', '600']).then(console.log);
+      }
+      const bug = () => void Promise.reject(new Error('a bug'));
+      await createExecutor({ tasks: { forgets, bug } }).run();`);
+    expect((await outcomeOf('forgets')).state).toBe('completed');
+    expect(existsSync(join(cwd, 'quick'))).toBe(true);
+    await client.enqueue({ task: 'bug', args: {} });
+    expect(await exitCode).toBe(1);
+    await says('Error: a bug');
+  });
+
+  it('exits with an open client, after the cleanup that uses it', async () => {
+    const id = 'c'.repeat(32);
+    const { child, exitCode, says } = await start(`
+      const client = await BrokerClient.connect();
+      await client.enqueue({ task: 'never.awaited', args: {} });
+      await createExecutor({ tasks: {} }).run();
+      const job = await client.enqueue({ task: 'cleanup', args: {}, id: '${id}' });
+      console.error('enqueued');
+      console.error('cleanup was', (await job.outcome).state);`);
+    child.kill('SIGTERM');
+    await says('enqueued');
+    await says('the process still runs');
+    await client.cancel(id);
+    expect(await exitCode).toBe(0);
+    await says('cleanup was cancelled');
+  });
+
+  it('serves from a worker thread', async () => {
+    await start(`
+      import { isMainThread, Worker } from 'node:worker_threads';
+      if (isMainThread) new Worker(new URL(import.meta.url));
+      else await createExecutor({ tasks: { threaded: () => isMainThread } }).run();`);
+    expect(await outcomeOf('threaded')).toMatchObject({ result: false });
+  });
+});
