@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -98,6 +99,11 @@ func (c *Client) perform(event core.Event) {
 
 // request sends a request and waits for the reply. `extra` is how much longer than usual it may take.
 func (c *Client) request(ctx context.Context, request *core.Request, extra time.Duration) (*core.Message, error) {
+	// A caller that gets an error may try again, which would make the work twice. Cleanup, such as a deferred Cancel or
+	// CloseSession, is still sent.
+	if ctx.Err() != nil && slices.Contains([]string{"enqueue", "schedule", "retry", "open_session"}, request.Kind) {
+		return nil, context.Cause(ctx)
+	}
 	c.open()
 	reply := make(chan core.Replied, 1)
 	c.link.do(func(now time.Time) {
@@ -130,6 +136,13 @@ func (c *Client) request(ctx context.Context, request *core.Request, extra time.
 				return nil, err
 			}
 		case <-late:
+			c.link.mu.Lock()
+			left := time.Until(request.AdvancedAt.Add(limit))
+			c.link.mu.Unlock()
+			if left > 0 {
+				late = time.After(left)
+				continue
+			}
 			err, wasUp := c.trouble()
 			if err != nil && !wasUp {
 				return nil, err

@@ -54,7 +54,7 @@ func (e *TaskError) Error() string {
 // BrokerError says that a broker refused a request, or did not get it. Decide by the code, never by the message.
 //
 // The codes are those of the protocol, and these: `not_running`, `socket_forbidden`, `request_timeout`,
-// `client_closed`, `not_supported`, `unknown_outcome`.
+// `client_closed`, `not_supported`, `unknown_outcome`, `protocol_violation`.
 type BrokerError struct {
 	Code, Message string
 	// Reason may narrow the code down.

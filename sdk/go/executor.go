@@ -113,13 +113,18 @@ func (e *Executor) Run(ctx context.Context) error {
 	grace := cmp.Or(e.Grace, hostGrace())
 	defer context.AfterFunc(ctx, func() { run.stop(grace) })()
 	run.link.do(run.core.Start)
+	var signalledAt time.Time
 	for {
 		select {
 		case line := <-run.lines:
 			line()
-		case <-e.signals:
-			run.stop(grace)
-			grace = 0
+		case signal := <-e.signals:
+			if signalledAt.IsZero() {
+				signalledAt = time.Now()
+				run.stop(grace)
+			} else if !isRepeat(signal, time.Since(signalledAt)) {
+				run.stop(0)
+			}
 		case reason := <-run.ended:
 			run.leave()
 			if run.isRestarting.Load() {

@@ -164,7 +164,7 @@ func (c *Client) Enqueue(ctx context.Context, task string, args any, options Job
 	}
 	job := c.watched(id)
 	isExtended := hasTerms || options.Session != "" || options.Secrets != nil
-	request := &core.Request{Kind: "enqueue", Fields: fields, IsExtended: isExtended}
+	request := &core.Request{Kind: "enqueue", Fields: fields, IsExtended: isExtended, JobID: id}
 	// The reply to a step may name an earlier job, and that job's outcome follows at once.
 	request.OnReply = func(reply *core.Message) {
 		if reply.JobID != "" && reply.JobID != id {
@@ -227,7 +227,8 @@ func jobOptions(timeout time.Duration, retries int, queue string) map[string]any
 
 // SubmissionJobID returns the id of the job that Enqueue makes with this JobOptions.ID.
 func SubmissionJobID(id string) string {
-	sum := sha256.Sum256([]byte("tay-submission-v1:" + id))
+	// The broker gets U+FFFD for each byte that is not UTF-8.
+	sum := sha256.Sum256([]byte("tay-submission-v1:" + string([]rune(id))))
 	return hex.EncodeToString(sum[:16])
 }
 

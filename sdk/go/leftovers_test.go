@@ -15,6 +15,7 @@ import (
 	"reelhost"
 )
 
+// [sdk:outlives]
 func TestLeftoversMayFinishAndKilledOnesAreNamed(t *testing.T) {
 	b := sharedBroker(t)
 	log := &lockedBuffer{}

@@ -39,7 +39,7 @@ type link struct {
 // line is one connection, and what waits to be written to it.
 type line struct {
 	conn    net.Conn
-	unsent  []byte
+	unsent  core.Outbox
 	hungUp  bool
 	changed chan struct{}
 }
@@ -70,7 +70,7 @@ func (l *link) step(input func(now time.Time)) {
 	input(time.Now())
 	out, events, alarm := l.protocol.Take()
 	if len(out) > 0 && l.line != nil {
-		l.line.unsent = append(l.line.unsent, out...)
+		l.line.unsent.Add(out)
 		l.line.wake()
 	}
 	for _, event := range events {
@@ -134,7 +134,7 @@ func (l *link) read(line *line) {
 	}
 }
 
-// write sends all that waits in one call. After a hang-up it sends the rest and closes the connection.
+// write sends what waits, a batch at a time. After a hang-up it sends the rest and closes the connection.
 func (l *link) write(line *line) {
 	defer l.lines.Done()
 	defer line.conn.Close()
@@ -142,9 +142,12 @@ func (l *link) write(line *line) {
 		// Jobs that end at once then report in the same write.
 		runtime.Gosched()
 		l.mu.Lock()
-		batch, isLast := line.unsent, line.hungUp
-		line.unsent = nil
+		batch, hasMore := line.unsent.Take()
+		isLast := line.hungUp && !hasMore
 		l.mu.Unlock()
+		if hasMore {
+			line.wake()
+		}
 		// The reader learns of a broken connection too.
 		if _, err := line.conn.Write(batch); err != nil || isLast {
 			return

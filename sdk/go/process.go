@@ -8,10 +8,14 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 )
 
 // restartExitCode is EX_TEMPFAIL: it asks the supervisor for a new process.
 const restartExitCode = 75
+
+// sameSignalTime: a launcher may forward the signal that the terminal has also sent. Both count as one.
+const sameSignalTime = 500 * time.Millisecond
 
 // Main runs the executor until SIGTERM or SIGINT, and exits: with 0 after an orderly stop, with 1 when the broker
 // refuses the executor. A second signal ends the grace of running jobs.
@@ -37,6 +41,12 @@ func Main(e *Executor) {
 		os.Exit(1)
 	}
 	os.Exit(0)
+}
+
+// isRepeat tells whether a signal only repeats the first. `reelhost stop --now` sends two SIGTERMs in quick succession,
+// and means both.
+func isRepeat(signal os.Signal, sinceFirst time.Duration) bool {
+	return sinceFirst < sameSignalTime && !(signal == syscall.SIGTERM && os.Getenv("REELHOST_EXECUTOR_NAME") != "")
 }
 
 // isHeld tells whether a parent can hold the other end. That is not so for a file, a terminal or /dev/null.

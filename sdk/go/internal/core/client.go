@@ -20,31 +20,25 @@ type (
 	Forgotten struct{ JobID string }
 )
 
-// Request is a request of a producer. Unless IsOnce, it may be sent twice: one that makes something carries its id.
-type Request struct {
-	Kind string
-	// Fields are those of the message besides its envelope. An empty text is left out.
-	Fields map[string]any
-	// IsPatient: the reply may take long. Other requests do not wait for it.
-	IsPatient bool
-	// IsExtended: the request has no meaning without the extension.
-	IsExtended bool
-	// IsOnce: the request fails as `unknown_outcome` if the connection ends before the reply.
-	IsOnce bool
-	// OnReply is for the driver, which calls it with a successful reply before it performs the next event.
-	OnReply func(*Message)
+// The lines in which requests wait to be sent.
+const (
+	largeLine = iota
+	hastyLine
+	patientLine
+)
 
-	number uint64
-	isDone bool
-}
+// windowBytes paces large requests: the next one waits while this much of them has no reply. Small requests, such as
+// cancels, go on meanwhile.
+const windowBytes = 1 << 20
 
 // Client keeps the requests of a producer until they have their reply, and watches its jobs, over any number of
 // connections.
 type Client struct {
 	connection
 	config  Config
-	lines   [2][]*Request       // those not yet sent: hasty and patient ones
+	lines   [3][]*Request       // those not yet sent
 	sent    map[string]*Request // by request id
+	weight  int                 // of the sent requests
 	made    uint64
 	watched map[string]bool
 	early   map[string]bool // jobs that ended before the reply to their `enqueue`
@@ -65,12 +59,21 @@ func (c *Client) Add(now time.Time, request *Request) {
 	c.now = now
 	c.made++
 	request.number = c.made
+	if id, ok := request.Fields["job_id"].(string); ok {
+		request.JobID = id
+	}
 	c.enqueue(request)
 	c.fill()
 }
 
 // Drop forgets a request whose reply nobody waits for any more.
-func (c *Client) Drop(request *Request) { request.isDone = true }
+func (c *Client) Drop(request *Request) {
+	request.isDone = true
+	// A broker that reads nothing must not make us keep large arguments.
+	if request.weight() > 0 {
+		c.lines[largeLine] = slices.DeleteFunc(c.lines[largeLine], func(other *Request) bool { return other == request })
+	}
+}
 
 // Watch follows a job that was made before: the event Pushed or Forgotten follows. The jobs of `enqueue` are watched by
 // themselves.
@@ -95,18 +98,29 @@ func (c *Client) watch(jobIDs []string) {
 }
 
 func (c *Client) enqueue(request *Request) {
-	line := 0
-	if request.IsPatient {
-		line = 1
+	isSameJob := func(other *Request) bool { return request.JobID != "" && other.JobID == request.JobID }
+	line := hastyLine
+	switch {
+	case c.phase == up && request.weight() > c.terms.MaxFrameBytes:
+		// It fails without waiting for other large requests.
+	case request.weight() > 0, slices.ContainsFunc(c.lines[largeLine], isSameJob):
+		line = largeLine
+	case request.IsPatient:
+		line = patientLine
 	}
 	c.lines[line] = append(c.lines[line], request)
 }
 
 // fill sends what the broker takes. One place stays free of patient requests.
 func (c *Client) fill() {
-	for line, most := range []int{c.terms.MaxOutstandingRequests, c.terms.MaxOutstandingRequests - 1} {
+	places := c.terms.MaxOutstandingRequests
+	for line, most := range []int{largeLine: places, hastyLine: places, patientLine: places - 1} {
 		for c.phase == up && len(c.lines[line]) > 0 && len(c.sent) < most {
 			request := c.lines[line][0]
+			if line == largeLine && request.weight() > 0 && c.weight >= windowBytes {
+				break
+			}
+			c.lines[line][0] = nil
 			c.lines[line] = c.lines[line][1:]
 			if !request.isDone {
 				c.sendRequest(request)
@@ -127,7 +141,16 @@ func (c *Client) sendRequest(request *Request) {
 	if request.Kind == "enqueue" && c.terms.Extension {
 		fields = append(fields, field{"watch", true})
 	}
-	c.sent[c.send(request.Kind, fields...)] = request
+	start := len(c.out)
+	id := c.send(request.Kind, fields...)
+	if size := len(c.out) - start - headerBytes; size > c.terms.MaxFrameBytes {
+		// It would end this connection, and each new one on which it is repeated.
+		c.out = c.out[:start]
+		c.event(Replied{request, &Message{}, request.tooLarge(size, c.terms.MaxFrameBytes)})
+		return
+	}
+	c.sent[id] = request
+	c.weight += request.weight()
 }
 
 // unsendable returns why a broker without the extension cannot take a request, or nil.
@@ -186,6 +209,7 @@ func (c *Client) disconnected(error) {
 		}
 	}
 	clear(c.sent)
+	c.weight = 0
 	clear(c.early)
 }
 
@@ -205,7 +229,13 @@ func (c *Client) received(message *Message) {
 		return
 	}
 	delete(c.sent, message.RequestID)
-	switch {
+	if request.weight() > 0 {
+		c.weight -= request.weight()
+		for _, waiting := range c.lines[largeLine] {
+			waiting.AdvancedAt = c.now
+		}
+	}
+	switch failure := request.replyError(message, c.terms); {
 	case request.Kind == "watch":
 		unknown := message.Unknown
 		if message.Type == "error" {
@@ -216,8 +246,8 @@ func (c *Client) received(message *Message) {
 			c.event(Forgotten{jobID})
 		}
 	case request.isDone:
-	case message.Type == "error":
-		c.event(Replied{request, message, refusal(request.Kind, message)})
+	case failure != nil:
+		c.event(Replied{request, message, failure})
 	default:
 		if message.Type == "enqueued" && c.terms.Extension {
 			if !c.early[message.JobID] {

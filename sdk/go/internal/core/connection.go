@@ -50,9 +50,14 @@ type Refusal struct {
 	Fault
 	// Request is the type of the refused message; empty when the broker ended the connection.
 	Request string
+	// isLocal: this SDK has found the fault, not the broker.
+	isLocal bool
 }
 
 func (r *Refusal) Error() string {
+	if r.isLocal {
+		return r.Message
+	}
 	if r.Request == "" {
 		return "the broker ended the connection: " + cmp.Or(r.Message, r.Code)
 	}
