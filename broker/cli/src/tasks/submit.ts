@@ -2,14 +2,14 @@
 
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { wholeOfQueue } from '@reelhost/protocol';
-import type { JobHandle } from '@reelhost/sdk';
+import { BrokerError, type JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { jobName, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { stepOf } from '../client/step-request.js';
 import type { PathOptions } from '../config/paths.js';
-import { ExitCode } from '../exit-codes.js';
+import { ExitCode, usage } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { defaultJobName } from './default-job-name.js';
 import { type FollowedJob, follow } from './follow.js';
@@ -107,7 +107,7 @@ export function submitTask(
   });
 }
 
-/** Stops at the first refusal, or at an interrupt. */
+/** Stops at an interrupt or at the first refusal, except that a line that is too large fails alone. */
 async function enqueueAll(
   enqueue: (input: Input) => Promise<JobHandle>,
   inputs: readonly Input[],
@@ -115,16 +115,24 @@ async function enqueueAll(
 ): Promise<{ readonly jobs: FollowedJob[]; readonly failure: unknown }> {
   const jobs: FollowedJob[] = [];
   let failure: unknown;
+  let tooLarge: unknown;
   for (let at = 0; at < inputs.length && failure === undefined && !interrupt.aborted; at += AT_ONCE) {
     const sent = inputs
       .slice(at, at + AT_ONCE)
       .map(async (input) => ({ handle: await enqueue(input), line: input.line, lineText: input.lineText }));
-    for (const reply of await Promise.allSettled(sent)) {
+    for (const [index, reply] of (await Promise.allSettled(sent)).entries()) {
+      const line = inputs[at + index]?.line;
       if (reply.status === 'fulfilled') jobs.push(reply.value);
+      else if (line !== undefined && isTooLarge(reply.reason))
+        tooLarge ??= usage(`line ${line}: ${reply.reason.message}`);
       else failure ??= asCommandError(reply.reason);
     }
   }
-  return { jobs, failure };
+  return { jobs, failure: failure ?? tooLarge };
+}
+
+function isTooLarge(error: unknown): error is BrokerError {
+  return error instanceof BrokerError && (error.code === 'frame_too_large' || error.details.reason === 'args_bytes');
 }
 
 /** Tells where to resume. */
