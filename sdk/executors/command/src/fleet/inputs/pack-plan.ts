@@ -8,8 +8,10 @@ const MAX_REUSED = 16;
 const MAX_OWN = 8;
 /** A named path of this size gets a pack of its own, which other jobs can take whatever else they name. */
 const OWN_PACK_BYTES = 1024 ** 2;
-/** A further file starts a new pack, because a store limits the size of one object. */
+/** A further file starts a new pack, because a change to one file sends its whole pack again. */
 const FULL_PACK_BYTES = 1024 ** 3;
+/** The most that S3 takes in one PUT. Only a single file makes a larger pack. */
+const MAX_PACK_BYTES = 5 * 1024 ** 3;
 
 export interface PlannedFile {
   /** Equal for the same file with the same content. */
@@ -61,7 +63,7 @@ function splitBySize<File extends PlannedFile>(files: readonly File[]): File[][]
   const packs: File[][] = [];
   let bytes = FULL_PACK_BYTES;
   for (const file of files) {
-    if (bytes >= FULL_PACK_BYTES) {
+    if (bytes >= FULL_PACK_BYTES || bytes + file.bytes > MAX_PACK_BYTES) {
       packs.push([]);
       bytes = 0;
     }
