@@ -57,6 +57,8 @@ export interface RunFiles {
   readonly hasOutputs: boolean;
   /** A {@link shortList} of what stays behind: other files, and changes to inputs. */
   readonly leftovers: readonly string[];
+  /** A {@link shortList} of what stays behind far from the job's files, and so is never taken for the result. */
+  readonly strays?: readonly string[];
 }
 
 const LOSSES = {
@@ -69,10 +71,13 @@ const LOSSES = {
  * @returns the job's warnings
  * @throws TaskError `output_missing`
  */
-export function checkLeftovers({ out, hasOutputs, leftovers }: RunFiles, place: keyof typeof LOSSES): string[] {
-  if (leftovers.length === 0) return [];
-  const names = leftovers.join(', ');
-  if (out === undefined || hasOutputs) return [LOSSES[place](names)];
+export function checkLeftovers(
+  { out, hasOutputs, leftovers, strays = [] }: RunFiles,
+  place: keyof typeof LOSSES,
+): string[] {
+  const names = [...leftovers, ...strays].join(', ');
+  if (names === '') return [];
+  if (out === undefined || hasOutputs || leftovers.length === 0) return [LOSSES[place](names)];
   const problem = `the task wrote nothing whose path begins with out, but left behind: ${names}`;
   throw new TaskError('output_missing', `${problem}; ${fixFor(out, leftovers)}`, { final: true });
 }

@@ -1,4 +1,6 @@
 /** Finds what a program has written into the sandbox's memory, where it ends with the job. */
+import type { Dirent } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import type { ShownInputs } from './job-inputs.js';
@@ -27,7 +29,8 @@ export class DroppedFiles {
 
   /** They must be opened before the program starts. */
   get folders(): string[] {
-    return [...this.#likely.keys()];
+    const { home } = this;
+    return [...this.#likely.keys(), ...(home !== undefined && this.#isInMemory(home) ? [home] : [])];
   }
 
   /** What lies in the working directory and among the inputs. */
@@ -43,6 +46,26 @@ export class DroppedFiles {
     return results;
   }
 
+  /** The other files in the home, outside its dot folders. Of a new folder it has only the top. */
+  async elsewhereInHome(start: SandboxStart): Promise<string[]> {
+    const { home, layout } = this;
+    if (home === undefined || !this.#isInMemory(home)) return [];
+    const scaffold = layout.scaffoldIn(home);
+    const found: string[] = [];
+    const visit = async (inner: string): Promise<void> => {
+      const seen = start.pathTo(home) + inner;
+      for (const entry of await entriesOf(seen)) {
+        const name = `${inner}/${entry.name}`;
+        if (name.startsWith('/.') || layout.mountOf(home + name) !== layout.mountOf(home)) continue;
+        if (scaffold.has(home + name)) {
+          if (entry.isDirectory()) await visit(name);
+        } else if (!this.#likely.has(home + inner) && (await holdsFile(seen, entry))) found.push(`~${name}`);
+      }
+    };
+    await visit('');
+    return found.sort();
+  }
+
   /** Programs keep their caches and settings in the home. */
   withoutSettings(folder: string, names: readonly string[]): string[] {
     return names.filter((name) => folder !== this.home || !name.startsWith('.'));
@@ -51,4 +74,16 @@ export class DroppedFiles {
   #isInMemory(path: string): boolean {
     return this.layout.mountOf(path)?.kind === 'memory';
   }
+}
+
+/** Programs make empty folders such as `~/Downloads`, with which nothing is lost. It follows no link. */
+async function holdsFile(folder: string, entry: Dirent): Promise<boolean> {
+  if (!entry.isDirectory()) return true;
+  const path = `${folder}/${entry.name}`;
+  for (const inner of await entriesOf(path)) if (await holdsFile(path, inner)) return true;
+  return false;
+}
+
+function entriesOf(folder: string): Promise<Dirent[]> {
+  return readdir(folder, { withFileTypes: true }).catch(() => []);
 }

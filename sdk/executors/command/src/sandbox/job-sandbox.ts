@@ -137,6 +137,7 @@ export class JobSandbox {
     return {
       hasOutputs: committed?.hasOutputs ?? false,
       leftovers: shortList([...besideOut, ...(await dropped.likelyResults(this.#start))]),
+      strays: shortList(await dropped.elsewhereInHome(this.#start)),
       warnings: committed?.warnings ?? [],
     };
   }
