@@ -140,3 +140,16 @@ test('jobs that end together merge their folders into the same new out', async (
   );
   expect(readdirSync(dir).sort()).toEqual(['done', 'frames']);
 });
+
+test.each([...['', '..', '../b', '/b'].map((suffix) => [suffix, 'unsafe name']), ['.reelhost-outputs', 'reserved']])(
+  'a folder as out does not take the output %j',
+  async (suffix, message) => {
+    const { dir, contents } = await prepared();
+    const before = contents();
+    const delivery = new Delivery(join(dir, 'done/'), '', { jobId: 'job', task: 'frames' });
+    await delivery.prepare();
+    const delivered = delivery.fetch(session, files(['1.png', suffix])).then(() => delivery.commit());
+    await expect(delivered.finally(() => delivery.discard())).rejects.toThrow(message);
+    expect(contents()).toEqual(before);
+  },
+);

@@ -12,7 +12,7 @@ import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { recordOutputs } from './earlier-outputs.js';
 import { type InputGuard, inputSetOf } from './input-guard.js';
-import { aliasOf, extensionOf } from './out-name.js';
+import { aliasOf, extensionOf, outFolderOf, outNameOf } from './out-name.js';
 import { entryAt, type Move, OutputMoves, type Places } from './output-moves.js';
 import { MAX_OUTPUTS, shortList } from './output-rule.js';
 
@@ -41,8 +41,8 @@ export class Delivery {
     private readonly job: Pick<TaskContext, 'jobId' | 'task' | 'umask'>,
     private readonly replace?: boolean,
   ) {
-    this.#folder = dirname(out);
-    this.#name = basename(out);
+    this.#folder = outFolderOf(out);
+    this.#name = outNameOf(out);
   }
 
   /** Named after the work and not the job, because a step comes back from a crash as a new job. */
@@ -140,8 +140,14 @@ export class Delivery {
 
   async #moveAll(places: Places): Promise<Move[]> {
     const inputs = await inputSetOf(this.input);
-    const out = join(this.#folder, this.#name);
+    const out = join(this.#folder, '/', this.#name);
     const moves = new OutputMoves(places, this.#folder, inputs, { out, replace: this.replace });
+    const reserved = this.#name === '' && (await readdir(places.from)).find((name) => /^\.reelhost-/i.test(name));
+    if (reserved)
+      throw new TaskError(
+        'invalid_output',
+        `the name ${JSON.stringify(reserved)} is reserved for reelhost; rename that output`,
+      );
     const planned = await moves.plan();
     const moving = planned.filter(({ action }) => action !== 'keep');
     const inners = new Set(moving.map(({ name }) => name.slice(0, name.lastIndexOf('/'))));

@@ -5,7 +5,8 @@
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { constants, lstat, open, readdir, readFile, realpath } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { dirname } from 'node:path';
+import { outFolderOf, outNameOf } from './out-name.js';
 
 export const OUTPUT_RECORD = '.reelhost-outputs';
 /** Anything may lie under the record's name. */
@@ -52,7 +53,7 @@ export class EarlierOutputs {
   #recordBytes = 0;
 
   constructor(private readonly work: Work) {
-    this.#folder = realpath(dirname(work.out)).then(
+    this.#folder = realpath(outFolderOf(work.out)).then(
       (real) => (real === '/' ? real : `${real}/`),
       () => undefined,
     );
@@ -66,7 +67,7 @@ export class EarlierOutputs {
   async without<Each extends Entry>(entries: readonly Each[], named: ReadonlySet<string>): Promise<readonly Each[]> {
     const folder = await this.#folder;
     if (folder === undefined) return entries;
-    const out = folder + basename(this.work.out);
+    const out = folder + outNameOf(this.work.out);
     const mayBeOutput = ({ real, stats }: Entry): boolean => stats.isFile() && real.startsWith(out);
     const first = entries.find(mayBeOutput);
     if (first === undefined) return entries;
@@ -98,6 +99,6 @@ export class EarlierOutputs {
 }
 
 function lineOf({ task, out }: Work, name: string, { size, mtimeNs }: BigIntStats): string {
-  const facts = [task, basename(out), name, size, mtimeNs].join('\0');
+  const facts = [task, outNameOf(out), name, size, mtimeNs].join('\0');
   return createHash('sha256').update(facts).digest('hex').slice(0, 32);
 }

@@ -1,8 +1,9 @@
 /** Decides which of a job's values are paths, and so what a sandbox shows. docs/reference/task-sandbox.md */
-import { basename, dirname } from 'node:path';
+import { dirname } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
 import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
+import { outNameOf } from './out-name.js';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';
 
 /** As on a fleet, outputs begin in an empty folder of their own, which hides no input. */
@@ -110,12 +111,18 @@ export function originalsOf(files: JobFiles): readonly string[] {
 }
 
 function outOf(path: string | undefined, task: PathKeys): JobOut | undefined {
-  return path === undefined ? undefined : { path, isApart: task.inputs.length > 0 };
+  return path === undefined ? undefined : { path, isApart: task.inputs.length > 0 || outNameOf(path) === '' };
 }
 
 function outValue(out: JobOut | undefined): { out?: string } {
   if (out === undefined) return {};
-  return { out: out.isApart ? `${OUT_FOLDER}/${basename(out.path)}` : out.path };
+  return { out: out.isApart ? `${OUT_FOLDER}/${outNameOf(out.path)}` : out.path };
+}
+
+/** What to add to the error of a failed program, which may have expected the folder `out` to exist. Never rejects. */
+export async function slashAdvice(out: string | undefined, signal: AbortSignal): Promise<string> {
+  if (out === undefined || outNameOf(out) === '' || !(await isFolder(out, signal).catch(() => false))) return '';
+  return `; to write into the existing folder ${out}, end out with a slash`;
 }
 
 /** A shell asks, because on a mount that hangs a call of this process would hold up other jobs. */

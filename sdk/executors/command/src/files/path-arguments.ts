@@ -9,11 +9,12 @@ export interface InputPaths {
   readonly isArray: boolean;
 }
 
-/** The value as an absolute path. @throws TaskError `invalid_args` */
+/** The value as an absolute path. Only `out` may end with a slash. @throws TaskError `invalid_args` */
 export function pathOf(name: string, value: unknown, cwd = process.cwd()): string {
   const text = typeof value === 'string' || typeof value === 'number' ? String(value) : '';
-  if (text.includes('\0') || /(?:^|\/)\.{0,2}$/.test(text)) {
-    const example = name === 'file' ? 'file=scans/a.png' : 'out=done/a';
+  const isOutFolder = name === 'out' && text.endsWith('/') && /[^/]/.test(text);
+  if (text.includes('\0') || (!isOutFolder && /(?:^|\/)\.{0,2}$/.test(text))) {
+    const example = name === 'file' ? 'file=scans/a.png' : 'out=done/a, or with a slash, such as out=done/';
     throw new TaskError('invalid_args', `args.${name} must be a path that ends with a name, such as ${example}`, {
       final: true,
     });

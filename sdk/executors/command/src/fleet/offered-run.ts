@@ -16,6 +16,7 @@ import {
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
 import { COPY_FOLDER } from '../files/copy-folder.js';
+import { outNameOf } from '../files/out-name.js';
 import type { BlockedTasks } from './blocked-tasks.js';
 import { markInputs } from './input-changes.js';
 import { prepareInputs } from './inputs/offered-inputs.js';
@@ -78,7 +79,7 @@ export async function runOffered(
     if (end.exitCode !== 0) await requireRoom(sessionDir, bounds);
     const breach = await findBreach(written, bounds, new Map());
     if (breach !== undefined) throw breach;
-    const files = end.exitCode === 0 && (await collectOutputs(place, request.out, marks));
+    const files = end.exitCode === 0 && (await collectOutputs(place, request.out && outNameOf(request.out), marks));
     const streams = await collectStreams(place, step.jobId, outcome, job.terms);
     await flushRun(place);
     return { ...end, ...files, ...streams } as JsonObject;

@@ -2,22 +2,26 @@
  * One job of a task with `gateway`: stages the files, runs the op, fetches the outputs, and only then puts them in place.
  * Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
  */
-import { basename } from 'node:path';
+
 import { TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from '../files/delivery.js';
-import { aliasOf, extensionOf, plainName } from '../files/out-name.js';
+import { slashAdvice } from '../files/job-files.js';
+import { aliasOf, extensionOf, outNameOf, plainName } from '../files/out-name.js';
 import { pathOf } from '../files/path-arguments.js';
 import type { InputTask } from './inputs/sent-inputs.js';
 import type { RemoteRun, Sender } from './send.js';
 import { findFiles, type SentFiles } from './sent-files.js';
 import { SentOutput } from './sent-output.js';
-import { fieldsOf, TaskReply, type TaskRequest } from './task-op.js';
+import { fieldsOf, TaskReply, type TaskRequest, WHOLE_FOLDER } from './task-op.js';
 
 /** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
 const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
 const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
+/** How a host before 0.8.0 refuses a folder as `out`. This sender gives it no other name that is not plain. */
+const NO_FOLDERS = 'args.out: must be a plain file name';
+const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
 const NO_FILE = 'args.file is missing; for jobs without a file, add inputs = [] to the [[task]]';
 
 export interface SentTask extends InputTask {
@@ -73,17 +77,20 @@ async function sendAndDeliver(
   const out = givenOut === undefined ? undefined : pathOf('out', givenOut, job.cwd);
   if (task.needsFile && given['file'] === undefined) throw new TaskError('invalid_args', NO_FILE, { final: true });
   const { files, values } = await findFiles(task, given, out, job);
-  const request = { ...files.request, out: out && plainName(basename(out)), values };
+  const request = { ...files.request, out: out && (plainName(outNameOf(out)) || WHOLE_FOLDER), values };
   const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job, task.replace);
   try {
     await delivery?.prepare();
     const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output }), job);
-    const reply = out === undefined ? sent : withRealName(sent, basename(out));
+    const reply = out === undefined ? sent : withRealName(sent, outNameOf(out));
     output.write(reply);
     output.warn(files.warnings);
     job.signal.throwIfAborted();
-    if (reply.exitCode !== 0 || reply.error !== undefined) return reply;
-    output.checkLeftovers(reply, out && basename(out));
+    const { error } = reply;
+    if (error !== undefined)
+      return { ...reply, error: { ...error, message: error.message + (await slashAdvice(out, job.signal)) } };
+    if (reply.exitCode !== 0) return reply;
+    output.checkLeftovers(reply, out && outNameOf(out));
     output.warn(await delivery?.commit());
     output.keepWarnings(reply);
     return reply;
@@ -151,7 +158,10 @@ function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes }: Sen
     // A host's other limits have the same code, and the key lifts none of them.
     const isOwnLimit = reason === 'output_too_large' && message.split(/\D/).includes(String(maxOutputBytes));
     const limit = isOwnLimit ? ' (see max_output_bytes)' : '';
-    const problem = message.slice(`${op}: ${reason}: `.length).replaceAll(OLD_HOST, UPGRADE);
+    const problem = message
+      .slice(`${op}: ${reason}: `.length)
+      .replaceAll(OLD_HOST, UPGRADE)
+      .replaceAll(NO_FOLDERS, UPGRADE_FOR_FOLDERS);
     return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {

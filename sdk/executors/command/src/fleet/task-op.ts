@@ -9,6 +9,9 @@ export const JOB_TYPE = 'video.compile';
 /** Ends the detail of the stage `waiting` if the job may move. The stage alone can also be that of a task that runs. */
 export const CANNOT_START = '; the task cannot start yet';
 
+/** The value of `out` for the whole folder of outputs. A host before 0.8.0 refuses it. */
+export const WHOLE_FOLDER = './';
+
 /** The two names reach a command line, so they have no character that a shell, a pattern or a filter would read. */
 export const TaskRequest = z.strictObject({
   file: z
@@ -19,7 +22,7 @@ export const TaskRequest = z.strictObject({
   inputs: z.strictObject({ packs: z.int().min(0).max(MAX_PACKS) }).optional(),
   out: z
     .string()
-    .refine((name) => name !== '' && name === plainName(name), 'must be a plain file name')
+    .refine((name) => name === WHOLE_FOLDER || (name !== '' && name === plainName(name)), 'must be a plain file name')
     .optional(),
   values: z.record(z.string(), z.unknown()).default({}),
 });

@@ -1,9 +1,10 @@
 /** The outputs of a sandboxed job. Order of events: `open` → the program runs → `commit` after a success → `discard`. */
-import { basename, relative } from 'node:path';
+import { relative } from 'node:path';
 import { flushTree, MAX_DEPTH } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { Delivery } from '../files/delivery.js';
 import { type JobOut, OUT_FOLDER } from '../files/job-files.js';
+import { outNameOf } from '../files/out-name.js';
 import { isAt, type JobView, type StandIn } from './job-view.js';
 import type { Layout } from './layout.js';
 import { type Pruned, prune } from './stand-in.js';
@@ -44,7 +45,7 @@ export class JobOutputs {
   async commit(mustFlush: boolean, signal: AbortSignal): Promise<Committed> {
     const { folder, from, path } = this.standIn;
     const scaffold = new Set([...this.layout.scaffoldIn(folder)].map((each) => relative(folder, each)));
-    const { hasOutputs, ignored } = await prune(`${from}/.`, basename(this.out.path), scaffold);
+    const { hasOutputs, ignored } = await prune(`${from}/.`, outNameOf(this.out.path), scaffold);
     if (!(await isAt(from, path)))
       throw new TaskError(
         'output_blocked',

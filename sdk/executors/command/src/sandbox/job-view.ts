@@ -3,10 +3,10 @@
  * Others may write to those folders, so each file is opened first, and bubblewrap mounts the open file.
  */
 import { access, constants, type FileHandle, open, readdir, readlink } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
+import { outFolderOf, outNameOf } from '../files/out-name.js';
 import type { Places } from '../files/output-moves.js';
 import type { Layout, MountKind } from './layout.js';
 import { type Route, routeOf } from './route.js';
@@ -85,15 +85,18 @@ export class JobView {
     mayFollowLinks: () => Promise<boolean>,
     at?: string,
   ): Promise<StandIn> {
-    const route = await routeOf(dirname(out));
+    const route = await routeOf(outFolderOf(out));
     if (route === undefined || route.real === '/')
-      throw new TaskError('invalid_args', `a sandbox cannot write to ${dirname(out)}; choose another folder for out`);
-    await checkLinks(dirname(out), route, mayFollowLinks, 'write there');
+      throw new TaskError(
+        'invalid_args',
+        `a sandbox cannot write to ${outFolderOf(out)}; choose another folder for out`,
+      );
+    await checkLinks(outFolderOf(out), route, mayFollowLinks, 'write there');
     this.#outFolder = isWithin(standIn, route.real) ? await openExactly(route.real, false) : undefined;
-    if (this.#outFolder === undefined) throw swapped(dirname(out), 'write there');
+    if (this.#outFolder === undefined) throw swapped(outFolderOf(out), 'write there');
     const folder = at ?? route.real;
     const there = this.layout.mountOf(folder);
-    if (there?.kind === 'shown' && there.path === folder) await this.#showEntries(folder, basename(out));
+    if (there?.kind === 'shown' && there.path === folder) await this.#showEntries(folder, outNameOf(out));
     if (at === undefined) this.layout.lead(route);
     const handle = await this.#pin(standIn, folder, 'standIn', false);
     if (handle === undefined)

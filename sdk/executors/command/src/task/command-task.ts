@@ -12,6 +12,8 @@ import {
   TaskError,
 } from '@reelhost/sdk';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
+import { slashAdvice } from '../files/job-files.js';
+import { outNameOf } from '../files/out-name.js';
 import { Capture } from '../program/capture.js';
 import { keepWarnings } from '../program/job-warnings.js';
 import { type CommandTemplate, type Launch, launchOf } from '../program/launch.js';
@@ -136,9 +138,14 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   // Unlike a warning, this reaches neither the job's output nor its sender.
   if (hint !== undefined) job.log.info(hint);
   const where = sandbox === undefined ? '' : ` (${sandbox.describe()})`;
-  throw new TaskError('command_failed', `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}${where}`, {
-    details: { exitCode, ...(signal !== null && { signal }), ...tails },
-  });
+  const advice = await slashAdvice(launch.files.out?.path, job.signal);
+  throw new TaskError(
+    'command_failed',
+    `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}${where}${advice}`,
+    {
+      details: { exitCode, ...(signal !== null && { signal }), ...tails },
+    },
+  );
 }
 
 /** @returns warnings about what stays in the sandbox @throws TaskError */
@@ -146,7 +153,7 @@ async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun
   const { checkLeftovers } = await import('../files/output-rule.js');
   // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.
   const given: unknown = launch.files.out?.path ?? JSON.parse(job.rawArgs).out;
-  const out = typeof given === 'string' ? basename(given) : undefined;
+  const out = typeof given === 'string' ? outNameOf(given) : undefined;
   const { warnings, ...files } = await sandbox.deliver();
   const losses = [...checkLeftovers({ out, ...files }, 'sandbox'), ...warnings];
   for (const loss of losses) job.log.warn(loss);

@@ -321,3 +321,10 @@ test.each([
   const atHome = fs.readFileSync(`${at('.')}/${dirname(file)}/${reference}`, 'utf8');
   expect(fs.readFileSync(join(cwd, reference), 'utf8')).toBe(atHome);
 });
+
+test.each(['p/', 'p/frames/'])('the outputs in the folder %s do not travel with the next job', async (out) => {
+  const { at, run } = laptop({ 'p/scene': 'scene' });
+  await run({ assets: 'p' }, out, { '1.png': 'first' });
+  expect(await run({ assets: 'p' }, out, { '1.png': 'second' })).toEqual(['p/scene']);
+  expect(fs.readFileSync(at(`${out}1.png`), 'utf8')).toBe('second');
+});

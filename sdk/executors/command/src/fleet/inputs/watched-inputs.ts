@@ -1,9 +1,10 @@
 /** The stricter rules for the inputs of a watch's job. Nobody looks at such a job, and others may write to its folder. */
 import { realpath } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { NamedPath } from '../../files/input-scan.js';
+import { outFolderOf } from '../../files/out-name.js';
 
 /** @param isFromWatch asked only if the answer matters @throws TaskError `invalid_args` */
 export async function checkWatched(
@@ -11,7 +12,8 @@ export async function checkWatched(
   out: string | undefined,
   isFromWatch: () => Promise<boolean>,
 ): Promise<void> {
-  const problem = linkProblem(named) ?? (out === undefined ? undefined : await feedbackProblem(named, dirname(out)));
+  const problem =
+    linkProblem(named) ?? (out === undefined ? undefined : await feedbackProblem(named, outFolderOf(out)));
   if (problem !== undefined && (await isFromWatch())) throw new TaskError('invalid_args', problem, { final: true });
 }
 
