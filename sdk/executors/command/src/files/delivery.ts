@@ -20,6 +20,7 @@ import { MAX_OUTPUTS, shortList } from './output-rule.js';
 const FILES_AT_ONCE = 8;
 /** One process serves a task, so the task's folders with another id are left from a crash. */
 const PROCESS_ID = randomUUID();
+const SPARE = '-spare';
 /** The end of the latest commit into each folder. */
 const turns = new Map<string, Promise<unknown>>();
 
@@ -55,14 +56,15 @@ export class Delivery {
     return `${this.#hidden}/${PROCESS_ID}-${this.job.jobId}`;
   }
 
-  /** Fails before any work is done, if the outputs could not be written. */
-  async prepare(): Promise<void> {
+  /** Fails before any work is done, if the outputs could not be written. @returns the real path of their folder */
+  async prepare(): Promise<string> {
     if ((await entryAt(this.#folder)) === undefined) makeFolder(this.#folder);
     this.#folder = await realpath(this.#folder);
     await access(`${this.#folder}/.`, constants.W_OK);
     const left = (await entryAt(this.#hidden))?.isDirectory() ? await readdir(this.#hidden).catch(() => []) : [];
     for (const name of left) if (!name.startsWith(PROCESS_ID)) await removeTree(`${this.#hidden}/${name}`);
     await this.discard();
+    return this.#folder;
   }
 
   /** Makes the empty folder in which the outputs wait, and returns its path. @throws TaskError `output_blocked` */
@@ -73,6 +75,12 @@ export class Delivery {
     // Synchronous, so that another job with the same `out` cannot remove the parent in between.
     mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
     return this.#partial;
+  }
+
+  /** Makes a second folder on the same disk, which is never delivered, and returns its path. Call it after `open`. */
+  openSpare(): string {
+    mkdirSync(this.#partial + SPARE, { mode: 0o700 });
+    return this.#partial + SPARE;
   }
 
   /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, `invalid_args`, and what `publish` throws */
@@ -116,7 +124,7 @@ export class Delivery {
   /** @param folder another path to the folder of `out`, from a caller that holds it open */
   async discard(folder = this.#folder): Promise<void> {
     const through = (path: string): string => folder + path.slice(this.#folder.length);
-    await removeTree(through(this.#partial));
+    await Promise.all(['', SPARE].map((ending) => removeTree(through(this.#partial + ending))));
     try {
       rmdirSync(through(this.#hidden));
     } catch {

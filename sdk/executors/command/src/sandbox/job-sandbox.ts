@@ -79,7 +79,8 @@ export class JobSandbox {
       const inputs = await showInputs(view, files, { task, cwd, inMemory, mayFollowLinks, canOverlay }, job);
       if (out !== undefined) {
         const delivery = new Delivery(out.path, inputs.guard, job, task.replace);
-        outputs = await JobOutputs.open(view, out, delivery, mayFollowLinks);
+        const workFolders = [(await routeOf(cwd))?.real, inputs.fileFolder];
+        outputs = await JobOutputs.open(view, { out, delivery, workFolders, mayFollowLinks });
       }
       const workingDir = await view.addWorkingDir(cwd, inMemory);
       if (workingDir === undefined) return await release({ view, outputs });

@@ -2,11 +2,11 @@
  * What one job adds to its task's view: its inputs, the stand-in for the folder of `out`, and its working directory.
  * Others may write to those folders, so each file is opened first, and bubblewrap mounts the open file.
  */
-import { access, constants, type FileHandle, open, readdir, readlink } from 'node:fs/promises';
+import { access, constants, type FileHandle, open, readlink } from 'node:fs/promises';
 import { isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
-import { outFolderOf, outNameOf } from '../files/out-name.js';
+import { outFolderOf } from '../files/out-name.js';
 import type { Places } from '../files/output-moves.js';
 import type { Layout, MountKind } from './layout.js';
 import { type Route, routeOf } from './route.js';
@@ -14,8 +14,6 @@ import type { MemoryFolder } from './task-view.js';
 
 /** Linux's flag for a descriptor that only names a file. */
 const O_PATH = 0o10000000;
-/** Each takes a descriptor and a mount. */
-const MAX_ENTRIES_BESIDE_OUT = 500;
 
 /** Its `from` and `to` lead through descriptors, so they stay true whatever others rename in the folder of `out`. */
 export interface StandIn extends Places {
@@ -95,13 +93,16 @@ export class JobView {
     this.#outFolder = isWithin(standIn, route.real) ? await openExactly(route.real, false) : undefined;
     if (this.#outFolder === undefined) throw swapped(outFolderOf(out), 'write there');
     const folder = at ?? route.real;
-    const there = this.layout.mountOf(folder);
-    if (there?.kind === 'shown' && there.path === folder) await this.#showEntries(folder, outNameOf(out));
     if (at === undefined) this.layout.lead(route);
+    return { path: standIn, folder, from: await this.cover(folder, standIn), to: pathOf(this.#outFolder) };
+  }
+
+  /** Mounts `standIn` at `folder`, writable. @returns a path to it through a descriptor @throws TaskError `output_blocked` */
+  async cover(folder: string, standIn: string): Promise<string> {
     const handle = await this.#pin(standIn, folder, 'standIn', false);
     if (handle === undefined)
       throw new TaskError('output_blocked', `the outputs cannot wait in ${standIn}: it is a link`);
-    return { path: standIn, folder, from: pathOf(handle), to: pathOf(this.#outFolder) };
+    return pathOf(handle);
   }
 
   /** @returns its real path, or undefined if it cannot be entered */
@@ -122,23 +123,6 @@ export class JobView {
     await Promise.all([...this.handles.splice(0), this.#outFolder].map((handle) => handle?.close()));
   }
 
-  /** The stand-in covers a folder that the owner has granted, so its entries are shown one by one. */
-  async #showEntries(folder: string, out: string): Promise<void> {
-    const all = await readdir(folder, { withFileTypes: true });
-    const entries = all.filter(({ name }) => !name.startsWith(out) && !name.startsWith('.reelhost-'));
-    if (entries.length > MAX_ENTRIES_BESIDE_OUT) {
-      const problem = `out lies in ${folder}, which the task reads, and which has over ${MAX_ENTRIES_BESIDE_OUT} entries`;
-      throw new TaskError('invalid_args', `${problem}; choose another folder for out`);
-    }
-    for (const entry of entries) {
-      const path = `${folder}/${entry.name}`;
-      // A mask stays a mask.
-      if (this.layout.mountOf(path)?.path === path) continue;
-      if (entry.isSymbolicLink()) this.layout.lead({ links: [{ path, target: await readlink(path) }], detours: [] });
-      else await this.#pin(path, path, 'shown', false).catch(() => undefined);
-    }
-  }
-
   /** Mounts the file that is at `source` now. @returns undefined if a link has got into that path */
   async #pin(source: string, path: string, kind: MountKind, mustBeFile: boolean): Promise<FileHandle | undefined> {
     const handle = await openExactly(source, mustBeFile);
@@ -156,7 +140,7 @@ export async function isAt(descriptorPath: string, real: string): Promise<boolea
 }
 
 /** Undefined if a link has got into the path. */
-async function openExactly(real: string, mustBeFile: boolean): Promise<FileHandle | undefined> {
+export async function openExactly(real: string, mustBeFile: boolean): Promise<FileHandle | undefined> {
   const handle = await open(real, O_PATH | constants.O_NOFOLLOW);
   const [stats, isThere] = await Promise.all([handle.stat(), isAt(pathOf(handle), real)]);
   if (isThere && (mustBeFile ? stats.isFile() : !stats.isSymbolicLink())) return handle;
@@ -164,7 +148,7 @@ async function openExactly(real: string, mustBeFile: boolean): Promise<FileHandl
   return undefined;
 }
 
-function pathOf({ fd }: FileHandle): string {
+export function pathOf({ fd }: FileHandle): string {
   return `/proc/self/fd/${fd}`;
 }
 
