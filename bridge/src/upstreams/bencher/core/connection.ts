@@ -113,7 +113,7 @@ function hangUp(turn: Turn, problem: Problem | null, waitMs: number): void {
     log(turn, problem.state === 'reconnecting' ? 'warn' : 'error', `link.${problem.state}`, { reason });
   }
   for (const pending of openLink(state)?.pending ?? [])
-    if (pending.kind !== 'liveness') dropped(turn, pending.delivery);
+    if (pending.kind !== 'liveness') dropped(turn, pending.delivery, now - pending.sentAt);
   if (problem !== null) log(turn, 'info', 'link.redial', { waitMs: Math.round(dialAt - now) });
   turn.orders.push({ kind: 'destroyLink', generation: state.generation });
   state.problem = problem;

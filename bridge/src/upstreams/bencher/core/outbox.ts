@@ -25,6 +25,8 @@ const SUSPECT_DROPS = 3;
 const EXPLAIN_DROPS = { replaceable: 4, final: 6 };
 /** How long a new connection waits for the server's version before it sends a suspect message. */
 const VERSION_MS = 3_000;
+/** A try that lasts this long has timed out. */
+const TIMED_OUT_MS = 60_000;
 /** Every server is taken to accept this size. */
 export const MIN_MESSAGE_BYTES = 16_384;
 const LEAN_CHARS = 1_000;
@@ -49,7 +51,7 @@ export function isDue({ now }: Turn, link: OpenLink, { sendAt, drops }: Delivery
 /** A large message that keeps being dropped first loses its logs. Then a `failed` explains it. */
 export function nextMessage(
   { server }: OpenLink,
-  { terminal, drops, isExplained }: Delivery,
+  { terminal, drops, isExplained, hasTimedOut }: Delivery,
 ): { kind: 'terminal' | 'explanation'; message: Terminal } {
   if (drops < SUSPECT_DROPS || messageBytes(terminal) <= MIN_MESSAGE_BYTES)
     return { kind: 'terminal', message: terminal };
@@ -61,7 +63,9 @@ export function nextMessage(
   if (isEarly || mayReplace || bytes <= MIN_MESSAGE_BYTES) return { kind: 'terminal', message };
   if (terminal.event === 'failed') return { kind: 'terminal', message: { ...terminal, results: [] } };
   const next = isReplaceable ? '. The runner keeps the result and sends it again later' : ', and submit the job again';
-  const error = `the server drops the result of ${bytes} bytes, probably as too large: raise its request_body_max_bytes${next}`;
+  const error = hasTimedOut
+    ? `the result has ${bytes} bytes, and the line to the server is probably too slow for it: produce less output${next}`
+    : `the server drops the result of ${bytes} bytes, probably as too large: raise its request_body_max_bytes${next}`;
   return { kind: 'explanation', message: failed(terminal.job, error) };
 }
 
@@ -69,7 +73,10 @@ export function nextMessage(
 export function explained(turn: Turn, { server }: OpenLink, delivery: Delivery): void {
   const jobId = delivery.terminal.job;
   if (server?.isFailureFinal === true) {
-    const reason = `gave up the result of job ${jobId}: the server drops it, probably as too large; set max_message_bytes to its request_body_max_bytes`;
+    const cause = delivery.hasTimedOut
+      ? 'the line to the server is probably too slow for it'
+      : 'the server drops it, probably as too large; set max_message_bytes to its request_body_max_bytes';
+    const reason = `gave up the result of job ${jobId}: ${cause}`;
     log(turn, 'error', 'result.abandoned', { jobId, reason });
     return remove(turn, jobId);
   }
@@ -83,9 +90,10 @@ export function acknowledged(turn: Turn, { terminal }: Delivery): void {
   log(turn, 'info', 'job.delivered', { jobId: terminal.job });
 }
 
-export function dropped(turn: Turn, delivery: Delivery): void {
+export function dropped(turn: Turn, delivery: Delivery, afterMs: number): void {
   const { state, now } = turn;
   const { job: jobId, event } = delivery.terminal;
+  delivery.hasTimedOut = afterMs >= TIMED_OUT_MS;
   delivery.firstDropAt ??= now;
   const sinceMs = now - delivery.firstDropAt;
   const patienceMs = now < delivery.timeoutAt - EXPLAIN_MARGIN_MS ? UNSTARTED_MS.longest : UNSTARTED_MS.usual;

@@ -46,6 +46,8 @@ export type Delivery = {
   readonly timeoutAt: number;
   /** The server has acknowledged a `failed` that says why the message does not arrive. */
   isExplained: boolean;
+  /** The last try ran into a timeout. A server that refuses a message does so at once. */
+  hasTimedOut?: boolean;
   sendAt: number;
 };
 

@@ -88,6 +88,15 @@ describe('where failed is final', () => {
     expect([world.journal.size, logged('result.abandoned').length, logged('job.delivered').length]).toEqual([0, 1, 0]);
   });
 
+  test('a result that never crosses the line is given up, and the error names the line', () => {
+    start(CURRENT);
+    world.result = LARGE;
+    const receive = world.server.receive.bind(world.server);
+    world.server.receive = (peer, text) => (text.length > 18_000 ? undefined : receive(peer, text));
+    const job = reach(world.submit({ config: { timeout: 900 } }), 'failed', 900);
+    expect(job.error).toMatch(/has \d+ bytes, and the line to the server is probably too slow/);
+  });
+
   test('a large result outlasts half a minute in which the server drops it', () => {
     start(CURRENT);
     world.result = LARGE;
