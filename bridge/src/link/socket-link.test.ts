@@ -199,6 +199,28 @@ describe('socket', () => {
     expect(await got('linkClosed')).toMatchObject({ generation: 1 });
   });
 
+  it('sends a single message that is larger than the limit of unsent data', async () => {
+    const { port, sockets } = await server();
+    const { link: made, got } = link(`ws://127.0.0.1:${port}/`);
+    made.dial(1);
+    await got('linkUpgraded');
+    const arrived = new Promise<Buffer>((resolve) => sockets[0]?.once('message', resolve));
+    made.send(1, 'x'.repeat(48_000_000));
+    expect((await arrived).length).toBe(48_000_000);
+  });
+
+  it('reports a large message while it arrives', async () => {
+    const { port, sockets } = await server();
+    const { link: made, got, inputs } = link(`ws://127.0.0.1:${port}/`);
+    made.dial(1);
+    await got('linkUpgraded');
+    sockets[0]?.send('x'.repeat(20_000), { fin: false });
+    await got('linkReceiving');
+    sockets[0]?.send('x');
+    await got('textReceived');
+    expect(inputs.slice(1)).toMatchObject([{ isReceiving: true }, { kind: 'textReceived' }, { isReceiving: false }]);
+  });
+
   it('goes through CONNECT, with the credentials of the proxy URL; 407 names the proxy', async () => {
     const { port } = await server();
     const requests: { target: string; authorization: string | undefined }[] = [];

@@ -1,0 +1,120 @@
+/** Large messages on a slow line. The tests play the line: they choose when the gateway has read what was sent. */
+import { expect, test } from 'vitest';
+import { Rig } from './rig.test-kit.js';
+import { openLink } from './turn.js';
+
+const LARGE = JSON.stringify({ content: 'x'.repeat(200_000) });
+const JOBS = ['a', 'b', 'c'];
+
+function withSessions(): Rig {
+  const rig = new Rig({ slots: JOBS.length }).connected();
+  for (const jobId of JOBS) rig.held({ jobId });
+  return rig.mark();
+}
+
+/** The gateway asks for an op of this job, and the broker has its result at once. */
+function read(rig: Rig, jobId: string, resultText = LARGE, opId = 'op-1'): Rig {
+  rig.op(opId, 'read', { jobId, sessionId: jobId }).sessionOpened(jobId, 1, jobId);
+  const ref = { jobId, epoch: 1, localId: jobId, opId };
+  return rig.input({ kind: 'opSettled', ref, outcome: { ok: true, resultText }, conflict: false });
+}
+
+/** Everything that was sent so far reaches the gateway. */
+function arrive(rig: Rig): Rig {
+  const mark = rig.did('ping').at(-1)?.mark ?? 0;
+  rig.input({ kind: 'pongReceived', generation: rig.generation, mark });
+  for (const _ of openLink(rig.state)?.asks ?? []) rig.answer();
+  return rig;
+}
+
+function resume(rig: Rig): Rig {
+  return rig
+    .advance(rig.redialIn)
+    .welcome(JOBS.map((jobId) => ({ jobId, leaseEpoch: 1 })))
+    .answer();
+}
+
+function answered(rig: Rig): string[] {
+  return rig.of('op.response').map(({ jobId }) => jobId);
+}
+
+test.each([3_000, 14_000])('answers of 36 s each cross in turn, also %d ms after a heartbeat', (ageMs) => {
+  const rig = withSessions().advance(ageMs);
+  for (const jobId of JOBS) read(rig, jobId);
+  if (rig.types.includes('heartbeat')) rig.answer();
+  for (const count of [1, 2, 3]) {
+    expect(answered(rig.advance(36_000))).toEqual(JOBS.slice(0, count));
+    arrive(rig);
+  }
+  expect([rig.generation, rig.state.jobs.size]).toEqual([1, 3]);
+});
+
+test('a small answer overtakes waiting ones, and a heartbeat reply is a receipt too', () => {
+  const rig = read(read(read(withSessions(), 'a'), 'b'), 'c', '{}');
+  expect(answered(rig.advance(15_000))).toEqual(['a', 'c']);
+  expect(answered(rig.answer())).toEqual(['a', 'c', 'b']);
+});
+
+test('an answer that cannot cross fails after two tries, and alone, however much the gateway says', () => {
+  const rig = withSessions();
+  for (const generation of [2, 3]) {
+    read(read(rig, 'a'), 'b')
+      .advance(35_000)
+      .gateway({ type: 'pause', payload: { paused: false } });
+    expect(resume(rig.advance(6_000)).generation).toBe(generation);
+  }
+  read(read(rig, 'a'), 'b');
+  const message = expect.stringMatching(/has 200\d{3} bytes, and the line .* is too slow/);
+  expect(rig.of('op.response').slice(2)).toMatchObject([
+    { jobId: 'a', payload: { error: { code: 'file_too_large', message, retryable: false } } },
+    { jobId: 'b', payload: { ok: true } },
+  ]);
+  read(arrive(rig), 'a', LARGE, 'op-2');
+  expect(rig.of('op.response').at(-1)).toMatchObject({ jobId: 'a', payload: { ok: true } });
+});
+
+test('connections that break early do not make an answer fail', () => {
+  const rig = withSessions();
+  for (let cuts = 0; cuts < 5; cuts += 1) resume(read(rig, 'a').advance(2_000).closed());
+  expect(rig.of('op.response').map(({ payload }) => payload.ok)).toEqual(Array(5).fill(true));
+});
+
+test('a gateway that dies after a large answer is left as early as any other', () => {
+  const rig = arrive(read(withSessions(), 'a'));
+  expect(rig.advance(30_000).generation).toBe(2);
+});
+
+test('a cancel drops the waiting answer, but a failure follows it', () => {
+  const rig = withSessions();
+  for (const jobId of JOBS) read(rig, jobId);
+  rig
+    .mark()
+    .gateway({ type: 'cancel', jobId: 'b', payload: { reason: 'revoked', graceSec: 10 } })
+    .sessionGone('b');
+  rig.input({ kind: 'ownerCancelled', jobId: 'c', epoch: 1 }).sessionGone('c');
+  rig.advance(15_000).answer().advance(3_000);
+  expect(rig.types.filter((type) => type !== 'ready' && type !== 'heartbeat')).toEqual([
+    'complete',
+    'op.response',
+    'fail',
+  ]);
+  expect(answered(rig)).toEqual(['a', 'c']);
+});
+
+test('a drain does not take a session for idle while its answer is under way', () => {
+  const rig = read(read(withSessions(), 'a'), 'b').input({ kind: 'stopRequested', reason: 'SIGTERM' });
+  expect(rig.advance(25_000).did('closeSession')).toEqual([]);
+});
+
+test('a request that is arriving is not silence, until the leases are nearly over', () => {
+  const rig = withSessions().input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
+  expect(rig.advance(39_000).generation).toBe(1);
+  expect([resume(rig.advance(2_000)).generation, rig.state.jobs.size]).toEqual([2, 3]);
+});
+
+test('a gateway that asks on and never reads is cut off', () => {
+  const rig = withSessions();
+  const largest = JSON.stringify({ content: 'x'.repeat(4_000_000) });
+  for (let count = 0; count < 13; count += 1) read(rig, 'a', largest, `op-${count}`);
+  expect([answered(rig).length, rig.did('destroyLink').length]).toEqual([1, 1]);
+});
