@@ -23,7 +23,7 @@ import type { GatewayLimits } from '../core/limits.js';
 import type { RunnerIdentity } from '../core/routing.js';
 import type { Hold } from '../store/rows.js';
 import type { Channel, ChannelListener } from './channel.js';
-import { type Interrupted, Outbox, requestOf } from './outbox.js';
+import { type Draft, type Interrupted, Outbox, requestOf } from './outbox.js';
 import type { Speaker } from './silence.js';
 
 /** What was read from a runner. */
@@ -94,12 +94,7 @@ const [MANY_FRAMES, FEW_FRAMES] = [64, 16];
 /** If a peer does not answer the close frame, its socket is cut. */
 const CLOSE_WITHIN_MS = 5_000;
 
-/** A message before it gets its id. */
-export type Draft = GatewayDraft extends infer One
-  ? One extends GatewayDraft
-    ? Omit<One, 'id'> & { id?: string }
-    : never
-  : never;
+export type { Draft };
 
 /** Thousands of idle runners share these. */
 const NOTHING: Promise<void> = Promise.resolve();

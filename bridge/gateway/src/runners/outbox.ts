@@ -2,9 +2,9 @@
  * The large requests to one runner. The runner sees no renewal of its leases while one crosses the line, so a large
  * request starts only when its heartbeats have been answered, and the last of them is recent.
  */
-import { RawJson } from '@reelhost/reelbolt-protocol';
+import { type GatewayDraft, RawJson } from '@reelhost/reelbolt-protocol';
 import { SendQueue } from '@reelhost/reelbolt-protocol/internal';
-import type { Draft, Surroundings } from './connection.js';
+import type { Context } from '../context.js';
 
 /** The greatest age of the last heartbeat, in heartbeat intervals. An overdue one is stuck behind a large answer. */
 const MAX_BEAT_AGE = { usual: 1.1, beforeLongRequest: 0.3 };
@@ -12,6 +12,13 @@ const MAX_BEAT_AGE = { usual: 1.1, beforeLongRequest: 0.3 };
 const LONG_REQUEST = 2 / 3;
 /** A request may take one lease, and its receipt may wait another behind a large answer. */
 const RECEIPT_WITHIN_LEASES = 2;
+
+/** A message before it gets its id. */
+export type Draft = GatewayDraft extends infer One
+  ? One extends GatewayDraft
+    ? Omit<One, 'id'> & { id?: string }
+    : never
+  : never;
 
 /** The connection ended after the request had been on the line for `lostMs`. */
 export type Interrupted = (lostMs: number) => void;
@@ -38,7 +45,7 @@ export class Outbox {
   readonly #queue = new SendQueue<Request>();
 
   constructor(
-    private readonly around: Pick<Surroundings, 'clock' | 'limits'>,
+    private readonly around: Pick<Context, 'clock' | 'limits'>,
     private readonly write: (request: Request, mark?: number) => void,
   ) {}
 

@@ -1,10 +1,10 @@
 /** What the machine knows of its connection. Times are those of state.ts. */
 import type { Auth } from '@reelhost/reelbolt-protocol';
 import { SendQueue } from '@reelhost/reelbolt-protocol/internal';
+import type { Assignment } from './assignment.js';
 import type { NO_CAPABILITIES } from './capabilities.js';
 import type { Relay } from './relay/relay-state.js';
 import { SendWindow } from './relay/send-window.js';
-import type { Assignment } from './state.js';
 
 /** A heartbeat without an answer. */
 export type Ask = {
