@@ -6,7 +6,7 @@
  */
 import type { Hold } from './model/hold.js';
 import type { Job, Secrets } from './model/job.js';
-import type { ConnectionId } from './model/peer.js';
+import type { ConnectionId, OpLists } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
@@ -72,6 +72,8 @@ export interface Records {
   readonly forgottenSchedules: string[];
   /** Tasks of which a job has started for the first time. */
   readonly taskNames: string[];
+  /** By the executor's name. Null: it was removed. */
+  readonly keptOps: Map<string, OpLists | null>;
 }
 
 export function noRecords(): Records {
@@ -85,6 +87,7 @@ export function noRecords(): Records {
     tombstones: [],
     forgottenSchedules: [],
     taskNames: [],
+    keptOps: new Map(),
   };
 }
 

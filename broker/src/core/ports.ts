@@ -1,7 +1,9 @@
 /** What the core may ask while it decides. It changes nothing, except for directories, sockets and claims. */
+
 import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { HostProcess } from './model/identity.js';
 import type { Job, JsonText } from './model/job.js';
+import type { OpLists } from './model/peer.js';
 import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
 
@@ -28,6 +30,8 @@ export interface Archive {
   /** The latest `limit` jobs outside sessions, and as many sessions, that ended at `since` (UTC ms) or later. Oldest first. */
   listEnded(since: number, limit: number): Ended;
   taskNames(): string[];
+  /** By the executor's name. */
+  keptOps(): Map<string, OpLists>;
 }
 
 /** A cursor is opaque. */

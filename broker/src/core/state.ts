@@ -10,7 +10,7 @@ import type { Hold, HoldWaiter } from './model/hold.js';
 import type { Job } from './model/job.js';
 import { type Needs, Policy } from './model/needs.js';
 import { Outages } from './model/outages.js';
-import type { ConnectionId, EndTally, Peer, Servers, Standby } from './model/peer.js';
+import type { ConnectionId, EndTally, OpLists, Peer, Servers, Standby } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
 import type { Schedule } from './model/schedule.js';
@@ -61,6 +61,8 @@ export class Core {
   readonly servers = new Map<string, Servers>();
   /** By the executor's name. */
   readonly standby = new Map<string, Standby>();
+  /** By the executor's name. See sharing/kept-ops.ts. */
+  readonly keptOps: Map<string, OpLists>;
   /** Until this monotonic ms an executor that lists its ops may come back. */
   ownersAwayUntil: number;
   /** Until this monotonic ms the executors that have outlived the last broker may come back. */
@@ -138,6 +140,7 @@ export class Core {
   ) {
     this.recent = new RecentJobs(settings.recentJobs, settings.recentBytes);
     this.taskNames = new Set(archive.taskNames());
+    this.keptOps = archive.keptOps();
     // Executors outlive a broker. A new journal has never had any.
     this.ownersAwayUntil = identity.generation > 1 ? now.mono + settings.resumeWindowMs : Number.NEGATIVE_INFINITY;
     this.startedAt = now.mono;

@@ -47,6 +47,8 @@ const CHECKPOINT_PAGES = 2000;
 const GROWN_BYTES = 1_048_576;
 /** Size to which SQLite cuts the WAL file after a checkpoint. */
 const WAL_LIMIT_BYTES = 16_777_216;
+/** Begins the key in `meta` that records an executor's ops. */
+const OPS_KEY = 'ops:';
 /** Begins the key in `meta` that records a task's name. */
 const TASK_KEY = 'task:';
 
@@ -130,6 +132,10 @@ export class Journal implements Archive {
       for (const schedule of records.schedules) this.#writeSchedule(schedule);
       for (const id of records.tombstones) this.#writeTombstone(id, buried);
       for (const task of records.taskNames) this.#sql(`INSERT OR IGNORE INTO meta VALUES (?, '')`).run(TASK_KEY + task);
+      for (const [name, lists] of records.keptOps) {
+        if (lists === null) this.#sql('DELETE FROM meta WHERE key = ?').run(OPS_KEY + name);
+        else this.#sql('INSERT OR REPLACE INTO meta VALUES (?, ?)').run(OPS_KEY + name, JSON.stringify(lists));
+      }
       this.#frontier.advance();
       this.#sql('COMMIT').run();
     } catch (error) {
@@ -308,6 +314,14 @@ export class Journal implements Archive {
   taskNames(): string[] {
     const keys = this.#sql('SELECT key FROM meta WHERE key GLOB ?').pluck().all(`${TASK_KEY}*`) as string[];
     return keys.map((key) => key.slice(TASK_KEY.length));
+  }
+
+  keptOps(): ReturnType<Archive['keptOps']> {
+    const rows = this.#sql('SELECT key, value FROM meta WHERE key GLOB ?').all(`${OPS_KEY}*`) as Record<
+      'key' | 'value',
+      string
+    >[];
+    return new Map(rows.map(({ key, value }) => [key.slice(OPS_KEY.length), JSON.parse(value)]));
   }
 
   /** Loads everything unfinished. @throws DamagedJournalError when arguments are missing: such a job must never run */

@@ -61,6 +61,8 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly standby_when_watched?: boolean | undefined;
   /** It flushes what the steps of its ops write into the session. The broker only passes this on to those steps. */
   readonly flushes_steps?: boolean | undefined;
+  /** Its supervisor brings it back, so the ops that it has listed last wait for it while it is away. */
+  readonly keeps_ops?: boolean | undefined;
 }
 
 /** The runtime id with which the supervisor watches the registry. By default any other subscriber keeps executors running. */
@@ -161,6 +163,7 @@ const KEYS = {
     'standby_tasks',
     'standby_when_watched',
     'flushes_steps',
+    'keeps_ops',
   ],
 };
 

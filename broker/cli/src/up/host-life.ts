@@ -71,7 +71,8 @@ export async function runHost(
     onChange: publishSoon,
     onExecutorExit: (executor, exit) => broker.reportExit(executor, exit),
     onStandby: followBroker,
-    onVitalFailure: ({ name, state }) => {
+    onGivenUp: ({ name, state, vital }) => {
+      if (!vital) return host.partGivenUp();
       code = state.lastExit?.code ?? ExitCode.unexpected;
       stop(`${name} failed and was not restarted`, 'none');
     },

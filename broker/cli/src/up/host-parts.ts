@@ -142,6 +142,11 @@ export class HostParts {
     this.#endStandby(name);
   }
 
+  /** Call it when a part is given up, so that its ops no longer wait for it. */
+  partGivenUp(): void {
+    void this.#applyPolicy();
+  }
+
   #endStandby(name: string): void {
     if (!this.#isClosing && (!this.#leaving.has(name) || this.#isServing(name))) this.#wake(name);
   }
@@ -351,7 +356,8 @@ export class HostParts {
         ...standbyRules(config, part),
         standby_tasks: this.#unstarted.has(name) ? knownTasks : undefined,
       };
-      return [[executor, { draining, ...standby, ...rules }] as const];
+      const keepsOps = !part.isOurs && this.#around.supervisor.part(name)?.state.phase !== 'failed';
+      return [[executor, { draining, ...standby, ...rules, ...(keepsOps && { keeps_ops: true }) }] as const];
     });
     return {
       ...resourcePolicy(config.resources),

@@ -35,8 +35,8 @@ export interface SupervisorSurroundings extends UpOutput {
   readonly onStandby: () => void;
   /** Called after every change. */
   readonly onChange: () => void;
-  /** Called when a part without which nothing works is given up. */
-  readonly onVitalFailure: (part: PartView) => void;
+  /** Called when a part is given up. */
+  readonly onGivenUp: (part: PartView) => void;
 }
 
 type Exit = Omit<PartExit, 'at'>;
@@ -292,7 +292,7 @@ export class Supervisor {
     } else if (part.state.phase === 'failed') {
       this.#around.log('error', 'up.part_given_up', { part: part.plan.name, reason: part.state.reason });
       const view = { ...part.plan, state: part.state };
-      if (part.plan.vital) queueMicrotask(() => this.#around.onVitalFailure(view));
+      queueMicrotask(() => this.#around.onGivenUp(view));
       return; // A stop turns it into "stopped".
     }
     part.resolveStopped();

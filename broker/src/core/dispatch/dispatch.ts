@@ -22,6 +22,7 @@ import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
 import { dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
+import { hasOwners } from '../sharing/servers.js';
 import { requestStart } from '../sharing/standby.js';
 import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
@@ -175,9 +176,8 @@ function servedHeads(core: Core): Heap<Head> {
   const served = new Heap(isEarlier);
   const { lanes } = core;
   for (const task of lanes.tasks.size < core.servers.size ? lanes.tasks.keys() : core.servers.keys()) {
-    const servers = core.servers.get(task);
-    if (servers === undefined) continue;
-    if (servers.owners.size > 0) sortByOp(core, task);
+    if (!core.servers.has(task)) continue;
+    if (hasOwners(core, task)) sortByOp(core, task);
     for (const lane of lanes.of(task)) pushHead(core, served, lane);
   }
   return served;

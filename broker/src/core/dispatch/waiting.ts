@@ -1,4 +1,5 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
+
 import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
 import { opOf } from '../jobs/job-contents.js';
 import { isAhead, NO_JOB } from '../model/hold.js';
@@ -6,7 +7,9 @@ import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import { expectedEnd } from '../model/timers.js';
 import { Budget } from '../sharing/budget.js';
+import { keeperOf } from '../sharing/kept-ops.js';
 import { needsOn, queueLimit } from '../sharing/policy.js';
+import { hasOwners } from '../sharing/servers.js';
 import { countedNeeds, lenderOf } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from '../steps/lending.js';
@@ -53,17 +56,20 @@ function busyView(core: Core, job: Job): WaitingView | undefined {
 function obstacleView(core: Core, job: Job): WaitingView {
   const { task, queue } = job.definition;
   const budget = budgetBefore(core, job);
-  const op = (core.servers.get(task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
+  const op = hasOwners(core, task) ? opOf(core, job) : null;
   const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
   const lack = ancestors.length > 0 ? stepLack(core, ancestors, needs) : budget.lack(needs);
   // If slot and resource are both taken, the resource says more.
   switch (obstacle === 'slot' ? (lack ?? obstacle) : obstacle) {
-    case 'executor':
+    case 'executor': {
       // Some executors withdraw their tasks during a pause.
       if (ancestors.length === 0 && holdAgainst(core, job, null, ancestors) === 'paused') return PAUSED;
+      const keeper = op === null ? undefined : keeperOf(core, task, op);
+      if (keeper !== undefined) return { reason: 'executor', message: `executor ${keeper}, which serves the op ${op}` };
       return { reason: 'executor', message: `an executor that serves ${task}` };
+    }
     case 'parent':
       return {
         reason: 'dependency',

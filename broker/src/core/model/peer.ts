@@ -25,6 +25,9 @@ export interface Servers {
   readonly others: Set<Peer>;
 }
 
+/** The ops that an executor has listed. See sharing/kept-ops.ts. */
+export type OpLists = readonly { readonly task: string; readonly ops: readonly string[] }[];
+
 /** An executor that is stopped for lack of work. See sharing/standby.ts. */
 export interface Standby {
   /** Has its tasks and rules, but no connection. */

@@ -16,6 +16,7 @@ import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job
 import type { Peer } from '../model/peer.js';
 import { setSuspended } from '../model/suspension.js';
 import { coordinate, freeSlots } from '../sharing/coordinators.js';
+import { awaitsFirstRegistration } from '../sharing/kept-ops.js';
 import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { repeatFailedSteps } from '../steps/step-replay.js';
@@ -119,9 +120,10 @@ export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes
   const execution = findEnding(core, peer, request);
   if (execution === null) return;
   const limit = peer.extension ? core.settings.extensionMaxErrorBytes : core.settings.maxErrorBytes;
-  const error = errorOf(request.error);
+  const isUnknown = isUnknownOp(core, execution, peer, request.error);
+  const error = { ...errorOf(request.error), ...(isUnknown && awaitsFirstRegistration(core) && { retryable: true }) };
   if (!execution.started && isRefusal(request.error)) takeRefusal(core, execution, peer, request.error);
-  else if (mayHaveOwner(core, execution, peer, request.error)) {
+  else if (isUnknown && core.now.mono < core.ownersAwayUntil) {
     endExecution(core, execution, { to: 'retryable', error, uncounted: true });
   } else if (errorBytes <= limit) endFailed(core, execution, error, request.error.final === true);
   else {
@@ -131,9 +133,9 @@ export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** Whether this executor did not know the op, and another one that lists it may be back soon. */
-function mayHaveOwner(core: Core, { job, phase }: Execution, peer: Peer, { type }: FailureReport): boolean {
-  if (type !== 'unsupported_op' || phase !== 'running' || core.now.mono >= core.ownersAwayUntil) return false;
+/** Whether this executor did not know the op, which another one may list. */
+function isUnknownOp(core: Core, { job, phase }: Execution, peer: Peer, { type }: FailureReport): boolean {
+  if (type !== 'unsupported_op' || phase !== 'running') return false;
   return (peer.tasks.get(job.definition.task)?.ops ?? null) === null && opOf(core, job) !== '';
 }
 

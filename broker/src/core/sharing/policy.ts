@@ -6,6 +6,7 @@ import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
 import { allowedSilenceMs, type Peer } from '../model/peer.js';
 import { type Asking, type Core, refuse, reply } from '../state.js';
+import { reviewKeptOps } from './kept-ops.js';
 import { registryChanged } from './registry.js';
 import { reviewStandby, timeIdleness } from './standby.js';
 
@@ -14,8 +15,10 @@ export function reloadPolicy(core: Core, peer: Peer, request: Asking): void {
   readGate(core);
   const policy = core.world.reloadPolicy();
   if (typeof policy === 'string') return refuse(core, peer, request, 'invalid_policy', policy);
+  const before = core.policy;
   core.policy = new Policy(policy);
   for (const each of core.peers.values()) identify(core, each);
+  reviewKeptOps(core, before);
   reviewStandby(core);
   for (const { placeholder } of core.standby.values()) identify(core, placeholder);
   for (const execution of core.executions.values()) renewTerms(core, execution);

@@ -1,4 +1,5 @@
 /** Which executors may take a job, whether or not they have room. */
+
 import { opOf } from '../jobs/job-contents.js';
 import { mayServe } from '../jobs/ownership.js';
 import { pinKey } from '../model/identity.js';
@@ -6,25 +7,31 @@ import type { Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Core } from '../state.js';
+import { keeperOf } from './kept-ops.js';
 
 /** The executors that could take a job once they have room. */
 export function serversOf(core: Core, job: Job): Peer[] {
-  const op = (core.servers.get(job.definition.task)?.owners.size ?? 0) > 0 ? opOf(core, job) : null;
+  const op = hasOwners(core, job.definition.task) ? opOf(core, job) : null;
   return [...candidates(core, job, { pin: null, large: false, op })].filter((peer) => mayServe(core, peer, job));
 }
 
-/** A job whose op is listed waits for those that list it, even if they are busy. Every other job goes to the rest. */
+/** Whether the op of a job decides which executors of this task may take it. */
+export function hasOwners(core: Core, task: string): boolean {
+  return (core.servers.get(task)?.owners.size ?? 0) > 0 || keeperOf(core, task) !== undefined;
+}
+
+/** A job whose op is listed waits for those that list it, even if they are busy or restart. Every other job goes to the rest. */
 export function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<Peer> {
   const { task } = job.definition;
   const servers = core.servers.get(task);
   if (servers === undefined) return [];
   const { owners, others } = servers;
-  if (op !== null && owners.size > 0) {
+  if (op !== null) {
     // An owner keeps nothing of a session outside its directory, so it may work beside the pinned process.
     const listing = [...owners].filter(
       (peer) => peer.tasks.get(task)?.ops?.includes(op) === true && mayServe(core, peer, job),
     );
-    if (listing.length > 0) return listing;
+    if (listing.length > 0 || keeperOf(core, task, op) !== undefined) return listing;
   }
   return pin === null ? others : [...others].filter((peer) => pin === pinKey(peer.runtimeId, peer.identity));
 }

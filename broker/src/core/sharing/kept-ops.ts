@@ -1,0 +1,44 @@
+/**
+ * Keeps the ops of a supervised executor for it while it is away. The journal records what each has registered last,
+ * and the policy says whether its supervisor will bring it back. docs/reference/local-protocol.md, Ops have owners.
+ */
+import type { Policy } from '../model/needs.js';
+import type { Peer } from '../model/peer.js';
+import type { Core } from '../state.js';
+
+/** Call it when a peer has changed its tasks. One that withdraws them all is about to stop, and keeps its ops. */
+export function recordOps(core: Core, { name, tasks }: Peer): void {
+  if (name === null || tasks.size === 0 || !keepsOps(core, name)) return;
+  const lists = [...core.peers.values()]
+    .filter((peer) => peer.name === name)
+    .flatMap((peer) => [...peer.tasks].flatMap(([task, { ops }]) => (ops === null ? [] : { task, ops })));
+  if (JSON.stringify(lists) === JSON.stringify(core.keptOps.get(name))) return;
+  core.keptOps.set(name, lists);
+  core.records.keptOps.set(name, lists);
+}
+
+/** Call it when the policy has changed. An executor may have registered before its new rules were in force. */
+export function reviewKeptOps(core: Core, before: Policy): void {
+  for (const name of before.executors.keys()) {
+    if (!core.policy.executors.has(name) && core.keptOps.delete(name)) core.records.keptOps.set(name, null);
+  }
+  for (const peer of core.peers.values()) recordOps(core, peer);
+}
+
+/** The name of an executor for which this op is kept. Without `op`, any op of the task counts. */
+export function keeperOf(core: Core, task: string, op?: string): string | undefined {
+  for (const [name, lists] of core.keptOps) {
+    const isListed = lists.some((list) => list.task === task && (op === undefined || list.ops.includes(op)));
+    if (isListed && keepsOps(core, name)) return name;
+  }
+  return undefined;
+}
+
+/** Whether an executor is on its way that has never registered, so that its ops are unknown. */
+export function awaitsFirstRegistration(core: Core): boolean {
+  return [...core.policy.executors.keys()].some((name) => keepsOps(core, name) && !core.keptOps.has(name));
+}
+
+function keepsOps(core: Core, name: string): boolean {
+  return core.policy.executors.get(name)?.keeps_ops === true;
+}
