@@ -15,6 +15,7 @@ import {
   nestedErrorText,
   rawJobMember,
 } from './jobs/job-view.js';
+import { errorFor, outcomeErrorFor } from './jobs/ownership.js';
 import { nextJobs } from './jobs/start-order.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
@@ -185,7 +186,7 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   const job = keptJob(core, peer, request, request.id ?? '');
   if (job === null) return;
   const view = jobText(core, peer, job, true);
-  const error = job.error === null ? 'null' : errorText(job.error);
+  const error = job.error === null ? 'null' : errorText(errorFor(peer, job.error));
   const stopping = (isFinal(job.state) && executionsWithin(core, job).length > 0) || undefined;
   const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs, stopping });
   const sharing = sharingOf(core, job, endlessWait(core, peer, job));
@@ -250,8 +251,10 @@ export function result(core: Core, peer: Peer, request: RequestOf<'result'>): vo
       }
       return reply(core, peer, 'result', request.request_id, `,"result":${text}`);
     }
-    case 'discarded':
-      return refuse(core, peer, request, 'task_failed', job.error?.message || 'the task failed', errorField(job.error));
+    case 'discarded': {
+      const error = outcomeErrorFor(peer, job);
+      return refuse(core, peer, request, 'task_failed', error?.message || 'the task failed', errorField(error));
+    }
     case 'cancelled': {
       // Our released SDKs know only the first code, and Tay's clients only the second.
       const code = peer.extension ? 'job_cancelled' : 'task_cancelled';

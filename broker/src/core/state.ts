@@ -86,6 +86,8 @@ export class Core {
   isPaused: boolean;
   /** How many jobs a named executor had when its connection ended, until its supervisor asks. */
   readonly jobsAtExit = new Map<string, number>();
+  /** How many jobs a named executor has finished since its supervisor last reported its exit. */
+  readonly finishedJobs = new Map<string, number>();
   /** Sessions that are being closed and still have their directories. */
   readonly closing = new Set<Session>();
   /** Lost sessions that are not closed yet, oldest first. */

@@ -296,7 +296,7 @@ export type BrokerMessage =
   | (Base<'removed'> & { readonly job_id: string })
   | (Base<'jobs_ended'> & EndedJobs)
   | (Base<'hold_state'> & { readonly state: 'held' | 'wanted' | 'refused'; readonly message: string })
-  | (Base<'exit_noted'> & { readonly jobs: number })
+  | (Base<'exit_noted'> & { readonly jobs: number; readonly finished?: number })
   | JobSettled
   | (Base<'job_progress'> & { readonly job_id: string; readonly progress: ProgressReport })
   | (Base<'registry'> & { readonly runtimes: readonly RuntimeView[]; readonly space: SpaceView })

@@ -6,6 +6,7 @@ import type { JsonValue } from './json/raw.js';
 import {
   DEFAULT_INSPECT_LIMIT,
   MAX_CURSOR_BYTES,
+  MAX_EXIT_STDERR_BYTES,
   MAX_ID_BYTES,
   MAX_INSPECT_LIMIT,
   MAX_KEY_BYTES,
@@ -96,8 +97,11 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
     case 'executor_exited': {
       const name = envelope.value('name');
       const reason = envelope.value('reason');
+      const stderr = envelope.value('stderr') ?? undefined;
+      if (stderr !== undefined && !isBoundedText(stderr, MAX_EXIT_STDERR_BYTES))
+        return refuse('invalid_request', `stderr must have 1 to ${MAX_EXIT_STDERR_BYTES} bytes without NUL`);
       return isBoundedText(name, MAX_KEY_BYTES) && isBoundedText(reason, MAX_KEY_BYTES)
-        ? accept({ type: 'executor_exited', request_id, name, reason })
+        ? accept({ type: 'executor_exited', request_id, name, reason, ...(stderr !== undefined && { stderr }) })
         : refuse('invalid_request', `name and reason must have 1 to ${MAX_KEY_BYTES} bytes without NUL`);
     }
   }

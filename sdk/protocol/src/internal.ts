@@ -9,6 +9,7 @@ export * from './inspection-replies.js';
 export * from './job-kinds.js';
 export * from './job-labels.js';
 export {
+  MAX_EXIT_STDERR_BYTES,
   MAX_JOB_NAME_BYTES,
   MAX_STEP_NAME_BYTES,
   OWNER_SOCKET_SUFFIX,

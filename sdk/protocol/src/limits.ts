@@ -48,6 +48,8 @@ export const MAX_ID_BYTES = 128;
 export const MAX_TYPE_BYTES = 64;
 /** Task keys and queue names. */
 export const MAX_KEY_BYTES = 255;
+/** `stderr` of `executor_exited`. */
+export const MAX_EXIT_STDERR_BYTES = 4096;
 /** Task keys in one `register_tasks` or `unregister_tasks`. */
 export const MAX_TASKS_PER_MESSAGE = 256;
 /** What an executor may declare in `hello`. */

@@ -299,7 +299,7 @@ export type Request =
     })
   | (Base<'release'> & { readonly hold_id: string })
   /** From a supervisor. `reason` continues "executor NAME". */
-  | (Base<'executor_exited'> & { readonly name: string; readonly reason: string })
+  | (Base<'executor_exited'> & { readonly name: string; readonly reason: string; readonly stderr?: string })
   | Inspect;
 
 /** The type names of all requests. */

@@ -321,9 +321,14 @@ export class BrokerClient implements ConnectionOwner {
     await this.#extended('reload_policy', {});
   }
 
-  /** For supervisors: says how an executor ended. Resolves with the number of jobs that it was running. */
-  async executorExited(name: string, reason: string): Promise<{ readonly jobs: number }> {
-    return { jobs: Number((await this.#extended('executor_exited', { name, reason })).value('jobs') ?? 0) };
+  /** For supervisors: says how an executor ended. Resolves with the number of jobs that it was running, and had finished. */
+  async executorExited(
+    name: string,
+    reason: string,
+    stderr?: string,
+  ): Promise<{ readonly jobs: number; readonly finished?: number }> {
+    const noted = await this.#extended('executor_exited', { name, reason, stderr });
+    return { jobs: Number(noted.value('jobs') ?? 0), finished: Number(noted.value('finished') ?? 0) };
   }
 
   /**

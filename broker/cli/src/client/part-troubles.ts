@@ -3,36 +3,61 @@
 import { hasChanged } from '../config/config-source.js';
 import { formatDuration } from '../terminal/amounts.js';
 import type { BrokerStatus } from './broker-status.js';
-import type { UpPartStatus, UpStatus } from './status-file.js';
+import { enclosingJob } from './enclosing-job.js';
+import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from './status-file.js';
 import type { Trouble } from './trouble.js';
 
 /** An executor that needs longer may never connect. */
 const LOADS_WITHIN_MS = 60_000;
 
-/** Parts that do not run. */
-export function upTroubles(up: UpStatus): Trouble[] {
-  return up.parts.flatMap(({ name, executor, phase, reason, lastExit, lastError, startsAt }): Trouble[] => {
+/** Parts that do not run, and executors that have not connected since a crash. */
+export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
+  const loading = unconnected(up, broker);
+  return up.parts.flatMap((part): Trouble[] => {
+    const { name, executor, phase, lastExit, startsAt, since } = part;
     if (phase === 'failed') {
       const fix = `fix the cause (see: reelhost logs), then: reelhost restart ${executor ?? JSON.stringify(name)}`;
-      return [
-        { code: 'part_given_up', message: `${name} failed and will not be restarted: ${lastError ?? reason}`, fix },
-      ];
+      return [{ code: 'part_given_up', message: crashText(part), fix }];
+    }
+    if (part.crashed === true && loading.includes(part)) {
+      const fix = `started again ${formatDuration(Math.max(0, Date.now() - since))} ago; see: reelhost logs`;
+      return [{ code: 'part_restarting', message: crashText(part), fix }];
     }
     if (phase !== 'waiting') return [];
-    const how = lastExit === null ? 'it ended' : `it ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}`;
     const advice =
       executor !== undefined && lastExit?.code === 0
         ? 'an executor keeps running: to run a program once per job, use [[task]]'
         : 'see: reelhost logs, reelhost doctor';
     const again = formatDuration(Math.max(0, (startsAt ?? 0) - Date.now()));
     const fix = `retrying in ${again}; ${advice}`;
-    return [{ code: 'part_restarting', message: `${name} is not running: ${lastError ?? how}`, fix }];
+    return [{ code: 'part_restarting', message: `${name} is not running: ${causeOf(part)}`, fix }];
   });
+}
+
+/** For a job that lacks an executor. One that has never connected may serve any task, so each crashed one is named. */
+export function executorCrashes(stateDir: string): string[] {
+  // What a job prints may go to a gateway.
+  const up = enclosingJob() === undefined ? readUpStatus(stateDir) : null;
+  if (up === null || !isUpAlive(up)) return [];
+  return up.parts
+    .filter(({ executor, crashed, phase }) => executor !== undefined && (crashed === true || phase === 'failed'))
+    .map((part) => `${crashText(part)} (see: reelhost logs)`);
+}
+
+function crashText(part: UpPartStatus): string {
+  const state = part.phase === 'failed' ? 'failed and will not be restarted' : 'has not connected since it failed';
+  return `${part.name} ${state}: ${causeOf(part)}`;
+}
+
+function causeOf({ lastError, reason, lastExit }: UpPartStatus): string {
+  const how = lastExit === null ? 'it ended' : `it ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}`;
+  return lastError ?? reason ?? how;
 }
 
 /** Executors that still load, parts that drain, and a configuration that is not in force. */
 export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
-  const warnings = unconnected(up, broker).map(({ executor, since }): Trouble => {
+  const loading = unconnected(up, broker).filter(({ crashed }) => crashed !== true);
+  const warnings = loading.map(({ executor, since }): Trouble => {
     const ageMs = Math.max(0, Date.now() - since);
     const fix = ageMs < LOADS_WITHIN_MS ? null : 'it must connect to $TAY_SOCKET_PATH; its output: reelhost logs';
     return {

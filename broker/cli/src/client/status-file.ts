@@ -35,6 +35,8 @@ export interface UpPartStatus {
   readonly reason: string | null;
   /** What it said last when it failed. */
   readonly lastError: string | null;
+  /** It is an executor that has not connected since its last crash. Missing up to 0.7.0, and if `up` runs no broker. */
+  readonly crashed?: boolean;
   /** Null if it has never exited. */
   readonly lastExit: {
     /** Null if it gave none, as when a signal ended it. */

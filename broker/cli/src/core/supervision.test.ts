@@ -69,6 +69,37 @@ describe('a part of up', () => {
     expect(dead.state).toMatchObject({ phase: 'waiting', until: 1_500, deaths: [], pauseMs: 500 });
   });
 
+  it.each([
+    ['cleanly without work', 0, false],
+    ['with an error after work', 1, true],
+  ])('that exits %s backs off and is given up', (_, code, hasWorked) => {
+    const life = (at: number): [number, PartInput][] => [
+      [at, elapsed],
+      [at, started],
+      [at, { type: 'exited', code, signal: null, hasWorked }],
+    ];
+    expect(play([0, 5_000].flatMap(life)).state).toMatchObject({ phase: 'waiting', until: 6_000 });
+    expect(play([0, 5_000, 10_000, 15_000].flatMap(life)).state.phase).toBe('failed');
+  });
+
+  it('that exits cleanly after work starts again at once and any number of times, unless it is stopped', () => {
+    const renewed: PartInput = { type: 'exited', code: 0, signal: null, hasWorked: true };
+    const atOnce = (inputs: PartInput[]): PartStep => play(inputs.map((input) => [0, input]));
+    expect(atOnce([started, stop, renewed]).state.phase).toBe('stopped');
+    const last = atOnce(Array.from({ length: 50 }, () => [started, renewed]).flat());
+    expect(last.state).toMatchObject({ phase: 'starting', deaths: [], restarts: 50, hasCrashed: false });
+    expect(names(last)).toEqual(['reapGroup', 'spawn']);
+  });
+
+  it('counts as crashed until its next process connects, however slow it is', () => {
+    const connected: PartInput = { type: 'connected' };
+    const hourly = (...inputs: PartInput[]): boolean =>
+      play(inputs.map((input, hour) => [hour * 3_600_000, input])).state.hasCrashed;
+    expect(hourly(started)).toBe(false);
+    expect(hourly(started, died, elapsed, started, connected)).toBe(false);
+    expect(hourly(started, died, connected, elapsed, started, elapsed)).toBe(true);
+  });
+
   it('is not started before its pause is over', () => {
     const early = play([
       [10, started],

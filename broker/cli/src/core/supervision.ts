@@ -3,6 +3,7 @@
  * up/supervisor.ts carries out the effects. It never starts a part twice, and never after a stop was requested.
  *
  * Order of events: begin → spawn → started → exited → (pause) → timeElapsed → spawn …
+ * After finished jobs: exited with code 0 → spawn …
  * Without work: idle → stopping → exited → standby → needed → spawn …
  * At the end: stopRequested → stopping → exited → stopped.
  */
@@ -50,12 +51,22 @@ export interface PartExit {
   readonly at: number;
 }
 
+/** What the broker says about an executor's process that has exited. */
+export interface WorkAtExit {
+  /** It had a job at that moment. */
+  readonly inJob?: boolean;
+  /** It has finished a job. */
+  readonly hasWorked?: boolean;
+}
+
 interface History {
   /** Times of the deaths within the window, oldest first. */
   readonly deaths: readonly number[];
   readonly pauseMs: number;
   readonly restarts: number;
   readonly lastExit: PartExit | null;
+  /** Its last process has died, and no later one has connected to the broker. */
+  readonly hasCrashed: boolean;
 }
 
 /** The state of a part. `since` is the time of the last change. */
@@ -72,7 +83,8 @@ export type PartState = History & { readonly since: number } & (
 /** What can happen to a part. */
 export type PartInput =
   | { readonly type: 'started'; readonly pid: number }
-  | { readonly type: 'exited'; readonly code: number | null; readonly signal: string | null; readonly inJob?: boolean }
+  | { readonly type: 'connected' }
+  | ({ readonly type: 'exited'; readonly code: number | null; readonly signal: string | null } & WorkAtExit)
   | { readonly type: 'spawnFailed'; readonly message: string }
   | { readonly type: 'timeElapsed' }
   /** It runs, but does not answer any more. */
@@ -102,7 +114,7 @@ export interface PartStep {
 
 /** A part that has never run. `onStandby`: it starts when it is needed, instead of now. */
 export function beginPart(now: number, policy: RestartPolicy, onStandby = false): PartStep {
-  const history = { deaths: [], pauseMs: policy.firstPauseMs, restarts: 0, lastExit: null };
+  const history = { deaths: [], pauseMs: policy.firstPauseMs, restarts: 0, lastExit: null, hasCrashed: false };
   if (onStandby) return unchanged({ ...history, phase: 'standby', since: now });
   return { state: { ...history, phase: 'starting', since: now }, effects: [{ type: 'spawn' }] };
 }
@@ -116,8 +128,10 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
       }
       if (state.phase !== 'starting') return unchanged(state);
       return { state: { ...historyOf(state), phase: 'running', pid: input.pid, since: now }, effects: [] };
+    case 'connected':
+      return unchanged(state.phase === 'running' ? { ...state, hasCrashed: false } : state);
     case 'exited':
-      return exited(state, { code: input.code, signal: input.signal, at: now }, input.inJob === true, policy);
+      return exited(state, { code: input.code, signal: input.signal, at: now }, input, policy);
     case 'spawnFailed':
       if (state.phase === 'stopping') return stopped(state, now);
       if (state.phase !== 'starting') return unchanged(state);
@@ -145,7 +159,12 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
   }
 }
 
-function exited(state: PartState, exit: PartExit, inJob: boolean, policy: RestartPolicy): PartStep {
+/** Whether an executor has ended cleanly after some jobs, for example to free leaked memory. That is no crash. */
+export function isRenewal({ code }: Pick<PartExit, 'code'>, { inJob, hasWorked }: WorkAtExit): boolean {
+  return code === 0 && hasWorked === true && inJob !== true;
+}
+
+function exited(state: PartState, exit: PartExit, work: WorkAtExit, policy: RestartPolicy): PartStep {
   const now = exit.at;
   if (state.phase === 'stopping') {
     const reap: PartEffect[] = state.pid === null ? [] : [{ type: 'reapGroup', pid: state.pid }];
@@ -155,9 +174,13 @@ function exited(state: PartState, exit: PartExit, inJob: boolean, policy: Restar
   }
   if (state.phase !== 'running') return unchanged(state);
   const reap: PartEffect = { type: 'reapGroup', pid: state.pid };
-  const before: History = { ...historyOf(state), lastExit: exit };
+  const before: History = { ...historyOf(state), lastExit: exit, hasCrashed: !isRenewal(exit, work) };
+  if (!before.hasCrashed) {
+    const history = { ...before, pauseMs: policy.firstPauseMs, restarts: state.restarts + 1 };
+    return { state: { ...history, phase: 'starting', since: now }, effects: [reap, { type: 'spawn' }] };
+  }
   // The job is to blame, and the broker limits how often it runs. Other jobs need the executor back soon.
-  if (inJob) return waiting(before, now + policy.firstPauseMs, now, reap);
+  if (work.inJob === true) return waiting(before, now + policy.firstPauseMs, now, reap);
   if (exit.code !== null && policy.finalCodes.includes(exit.code)) {
     return failed(before, `ended with exit code ${exit.code}, which a restart would not fix`, now, [reap]);
   }
@@ -218,6 +241,6 @@ function unchanged(state: PartState): PartStep {
 }
 
 function historyOf(state: PartState): History {
-  const { deaths, pauseMs, restarts, lastExit } = state;
-  return { deaths, pauseMs, restarts, lastExit };
+  const { deaths, pauseMs, restarts, lastExit, hasCrashed } = state;
+  return { deaths, pauseMs, restarts, lastExit, hasCrashed };
 }

@@ -119,7 +119,8 @@ function stateOf(part: UpPartStatus, isReady: boolean, fault: string | undefined
   if (leavesAfter !== null) return { name, state: 'draining', message: `finishes ${leavesAfter.join(', ')} first` };
   if (fault !== undefined) return { name, state: 'failed', message: `takes no work: ${fault}` };
   if ((isReady && phase === 'running') || phase === 'standby') return null;
-  if (phase !== 'failed' && lastExit === null) return { name, state: 'loading', message: 'started, not connected yet' };
+  const hasDied = lastExit !== null && (part.executor === undefined || part.crashed !== false);
+  if (phase !== 'failed' && !hasDied) return { name, state: 'loading', message: 'started, not connected yet' };
   const why = lastError ?? reason ?? `it ended with ${lastExit?.signal ?? `exit code ${lastExit?.code}`}`;
   return { name, state: 'failed', message: `does not run: ${why}; see: reelhost logs` };
 }

@@ -1,6 +1,8 @@
 /** Reads what the lists of the broker leave out: arguments, result and error of one job. */
+
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { inspect } from '../client/connection.js';
+import { shownError } from '../client/executor-death.js';
 import { type Fields, fieldsOf, textOf } from '../client/json-fields.js';
 
 export interface JobDetails {
@@ -59,7 +61,7 @@ export async function readDetails(client: BrokerClient, id: string): Promise<Job
   try {
     const job = (await inspect(client, 'job', { id })).data;
     const completed = job.state === 'completed' ? await client.result(id) : undefined;
-    const error = completed === undefined ? (job.error ?? null) : null;
+    const error = completed === undefined ? shownError(job.error ?? null) : null;
     const { stderrTail, stderr } = fieldsOf(completed?.result ?? error?.['details']);
     return {
       task: job.task,

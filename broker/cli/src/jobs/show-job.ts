@@ -1,14 +1,17 @@
 /** `reelhost jobs ID`: everything about one job. */
+
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
+import { lastExecutorLines } from '../client/executor-death.js';
 import { hasEndedEarly, inBatches, type JobEntry, type OpEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId, withoutDashes } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
 import { continuationLines, describePauseLimits, limitedBy } from '../client/owner-endings.js';
+import { executorCrashes } from '../client/part-troubles.js';
 import { commandLine, queuedCommand } from '../client/queued-command.js';
 import { readStaleWarnings } from '../client/step-replays.js';
 import { describeStep, readSteps } from '../client/steps.js';
@@ -44,7 +47,7 @@ interface ShownOp extends OpEntry {
 /** Prints the job whose id begins with `id`. */
 export async function showJob(id: string, options: ShowOptions): Promise<number> {
   const isWhole = options.log === true;
-  const { job, ofOps, host, cause, steps, place, warnings } = await withBroker(options, async (client, host) => {
+  const { job, ofOps, host, cause, steps, place, warnings, death } = await withBroker(options, async (client, host) => {
     const job = await findJob(client, id);
     const ofOps = await inBatches(isWhole || isSingleJob(job) ? job.ops : [], (op) => readDetails(client, op.id));
     const cause = ofOps[0] && (await firstFailure(client, job.id, ofOps[0]));
@@ -52,7 +55,9 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     const steps = isSingleJob(job) ? await readSteps(client, job) : [];
     const warnings = steps.length === 0 ? [] : await readStaleWarnings(client, job.id, isWhole || options.json);
     const place = await describeStep(client, job);
-    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place, warnings };
+    const failedOp = isSingleJob(job) ? undefined : job.ops.findLast(({ state }) => state === 'failed');
+    const death = lastExecutorLines((failedOp ? await readDetails(client, failedOp.id) : ofOps[0])?.error);
+    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place, warnings, death };
   });
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const { lines, interruptions } = details
@@ -95,6 +100,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   printHead(job, place, colors);
   print(...(await deadlineLines(job, host.stateDir)));
   for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
+  if (waiting?.reason === 'executor') print(...executorCrashes(host.stateDir));
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined)
     print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors));
@@ -114,7 +120,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     for (const line of all.slice(left)) print(line);
   };
   const traceback = textOf(details?.error?.['traceback'])?.trim();
-  section('traceback', traceback);
+  section(death === null ? 'traceback' : 'last lines of its executor', death ?? traceback);
   const stdout = output?.stdout ?? textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']);
   if (isWhole || job.state !== 'done') section('standard output', stdout);
   // The broker's notes of replayed steps do not stand in for standard error.

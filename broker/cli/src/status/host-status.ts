@@ -81,7 +81,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...brokerTroubles(broker, up),
     ...bridgeTroubles('bridge', bridge, up),
     ...bridgeTroubles('bencher', bencher, up),
-    ...(up?.alive === true ? upTroubles(up) : []),
+    ...(up?.alive === true ? upTroubles(up, broker) : []),
   ];
   const runs = broker.code !== 'broker_not_running' || bridge.alive || bencher.alive || up?.alive === true;
   const troubles = runs || hint === null ? found : found.map((trouble) => ({ ...trouble, fix: hint }));
@@ -194,8 +194,12 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   // Without any executor there is a trouble already.
   if (unserved.length === 0 || executors.length === 0) return [];
   const message = `jobs wait for ${unserved.join(', ')}, but no connected executor serves that`;
-  const loading = up?.alive === true ? unconnected(up, broker).map(({ executor }) => executor) : [];
-  const advice = loading.length > 0 ? `wait for ${loading.join(', ')} to connect` : 'start the executor for it';
+  const loading = up?.alive === true ? unconnected(up, broker) : [];
+  const names = loading.map(({ executor }) => executor).join(', ');
+  const forLoading = loading.every(({ crashed }) => crashed)
+    ? `see why ${names} failed`
+    : `wait for ${names} to connect`;
+  const advice = loading.length > 0 ? forLoading : 'start the executor for it';
   return [{ code: 'task_unserved', message, fix: `${advice}, or cancel them: reelhost jobs` }];
 }
 

@@ -1,5 +1,7 @@
 /** How a job ended, for scripts. */
+
 import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
+import { lastExecutorLines, shownError } from '../client/executor-death.js';
 import { shortId } from '../client/job-ids.js';
 import { fieldsOf, numberOf } from '../client/json-fields.js';
 import { oneLineJson, printable, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
@@ -25,7 +27,7 @@ export interface JobEnd {
 /** As for the broker, a result with an `exitCode` other than 0 is a failure. */
 export function endOf(id: string, outcome: JobOutcome): JobEnd {
   if (outcome.state !== 'completed')
-    return { id, state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
+    return { id, state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: shownError(outcome.error) };
   const result = RawJson.trusted(oneLineJson(outcome.resultJson));
   const exitCode = numberOf(fieldsOf(outcome.result)['exitCode']) ?? 0;
   if (exitCode === 0) return { id, state: 'done', result };
@@ -65,6 +67,11 @@ export function remarkEnd(end: JobEnd, isRecord: boolean): void {
   else if (end.result?.text === SKIPPED) remark(`${name} is skipped`);
   else if (end.error !== undefined) {
     const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;
-    remark(`${name} failed: ${end.error.type}: ${end.error.message}${more}`);
+    remark(`${name} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
   }
+}
+
+function quotedDeath(error: OutcomeError): string {
+  const lines = lastExecutorLines(error);
+  return lines === null ? '' : `\nLast lines of its executor:\n${lines.replace(/^/gm, '  ')}`;
 }

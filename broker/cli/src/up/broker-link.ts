@@ -6,7 +6,7 @@ import type { HostPolicy } from '@reelhost/protocol';
 import { BrokerError } from '@reelhost/sdk';
 import { askBroker } from '../client/broker-status.js';
 import type { UpConfig } from '../config/config.js';
-import type { PartExit } from '../core/supervision.js';
+import type { PartExit, WorkAtExit } from '../core/supervision.js';
 
 const ANSWER_WITHIN_MS = 3_000;
 
@@ -44,13 +44,15 @@ export class BrokerLink {
     return true;
   }
 
-  /** Gives the executor's jobs their reason. Resolves with whether it had any. */
-  async reportExit(executor: string, { code, signal }: Omit<PartExit, 'at'>): Promise<boolean> {
+  /** Gives the executor's jobs their reason. */
+  async reportExit(executor: string, { code, signal }: Omit<PartExit, 'at'>, stderr?: string): Promise<WorkAtExit> {
     const reason = signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
-    return askBroker(this.#config.socket, ANSWER_WITHIN_MS, (client) => client.executorExited(executor, reason)).then(
-      ({ jobs }) => jobs > 0,
+    return askBroker(this.#config.socket, ANSWER_WITHIN_MS, (client) =>
+      client.executorExited(executor, reason, stderr),
+    ).then(
+      ({ jobs, finished = 0 }) => ({ inJob: jobs > 0, hasWorked: finished > 0 }),
       // Without a broker it counts as an ordinary crash.
-      () => false,
+      () => ({}),
     );
   }
 }

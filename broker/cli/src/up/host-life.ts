@@ -69,7 +69,7 @@ export async function runHost(
     policy: () => policyOf(host.plan.config),
     plans: () => host.plan.parts,
     onChange: publishSoon,
-    onExecutorExit: (executor, exit) => broker.reportExit(executor, exit),
+    onExecutorExit: (executor, exit, stderr) => broker.reportExit(executor, exit, stderr),
     onStandby: followBroker,
     onGivenUp: ({ name, state, vital }) => {
       if (!vital) return host.partGivenUp();
@@ -90,7 +90,8 @@ export async function runHost(
     if (hasEnded) return;
     const parts = supervisor.parts.map((part) => ({
       ...describePart(part),
-      lastError: output.lastErrorOf(part.name),
+      lastError: supervisor.lastErrorOf(part.name),
+      ...(standby && { crashed: part.executor !== undefined && part.state.hasCrashed }),
       leavesAfter: host.leavesAfter(part.name),
     }));
     const { source, bencher } = host.plan.config;

@@ -122,10 +122,17 @@ export class HostParts {
     for (const part of parts) this.#around.supervisor.start(part, this.#unstarted.has(part.name));
   }
 
-  /** Stops idle executors, and starts those on standby that are needed. */
+  /** Notes which executors have connected, stops idle ones, and starts those on standby that are needed. */
   follow(standby: StandbyWatch): void {
     const offers = offersOf(this.#plan.config);
-    for (const { name, executor, isOurs } of this.#around.supervisor.parts) {
+    for (const { name, executor, isOurs, state } of this.#around.supervisor.parts) {
+      if (
+        executor !== undefined &&
+        state.phase === 'running' &&
+        state.hasCrashed &&
+        standby.isConnected(executor, state.pid)
+      )
+        this.#around.supervisor.noteConnected(name);
       if (executor === undefined || !isOurs) continue;
       const wish = standby.wishFor(executor, offers);
       if (wish === 'run') this.#endStandby(name);

@@ -13,7 +13,7 @@ import { colorsFor, fitted } from '../terminal/terminal.js';
 /** The log of `up`, and the reader of its parts. */
 export interface UpOutput {
   readonly log: UpLog;
-  readonly follow: (part: string, output: Readable) => void;
+  readonly follow: (part: string, output: Readable, onEvent?: (event: LoggedEvent) => void) => void;
   /** Why a part failed last, in its own words. */
   readonly lastErrorOf: (part: string) => string | null;
 }
@@ -35,23 +35,27 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
   const hostLog = new HostLog(stateDir);
   const show = showOn(stream, logLevel);
   const lastErrors = new Map<string, string>();
-  const take = (line: string, from?: string): void => {
+  const take = (line: string, from?: string, onEvent?: (event: LoggedEvent) => void): void => {
     const part = from === SHARED_PART ? (textOf(readLine(line)['part']) ?? from) : from;
     const event = readLine(line, part);
     hostLog.write(JSON.stringify(event));
-    const reason = event['reason'] ?? event['msg'];
+    const reason = ownErrorOf(event);
     if (event.event === 'up.part_stopped') lastErrors.delete(String(event['part']));
-    // A job's error is not its executor's.
-    const isOwnError = event.level >= LEVELS.error && event.event !== 'job.log';
-    if (part !== undefined && isOwnError && typeof reason === 'string') lastErrors.set(part, reason);
+    if (part !== undefined && reason !== null) lastErrors.set(part, reason);
+    onEvent?.(event);
     show(event, line);
   };
   const logger = createLog('up', 'info', { write: (line) => take(line.trimEnd()) });
   return {
     log: (level, event, fields = {}) => logger[level]({ event, ...fields }),
-    follow: (part, from) => followLines(from, (line) => take(line, part)),
+    follow: (part, from, onEvent) => followLines(from, (line) => take(line, part, onEvent)),
     lastErrorOf: (part) => lastErrors.get(part) ?? null,
   };
+}
+
+/** The text of an error that a part has logged. A job's error is not its executor's. */
+export function ownErrorOf(event: LoggedEvent): string | null {
+  return event.level >= LEVELS.error && event.event !== 'job.log' ? textOf(event['reason'] ?? event['msg']) : null;
 }
 
 function showOn(stream: NodeJS.WriteStream | null, logLevel: string): Show {

@@ -33,6 +33,12 @@ export class StandbyWatch {
     return standby === 'stopped' && !isNeededForOffers(executor, offers, this.#runtimes) ? 'stay' : 'run';
   }
 
+  /** An executor that has chosen the main socket and its own runtime id is known only by its pid. */
+  isConnected(executor: string, pid: number): boolean {
+    const isIt = (each: RuntimeInfo): boolean => (each.name ? each.name === executor : each.pid === pid);
+    return this.#runtimes?.some((each) => each.standby === undefined && isIt(each)) === true;
+  }
+
   /** Of the sandbox that the executor has declared. */
   sandboxStrengthOf(executor: string): number {
     const tasks = Object.values(this.#runtimes?.find(({ name }) => name === executor)?.tasks ?? {});

@@ -2,6 +2,7 @@
  * Carries out the decisions of core/supervision.ts. Starts each part in a process group of its own, ends the processes
  * that a dead part left in its group, and wakes up for restarts. Tasks share one process, see shared-process.ts.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
@@ -10,6 +11,7 @@ import type { PartPlan, PartView } from '../config/part.js';
 import { isFolder } from '../config/paths.js';
 import {
   beginPart,
+  isRenewal,
   type PartEffect,
   type PartExit,
   type PartInput,
@@ -17,11 +19,14 @@ import {
   policyForExecutors,
   type RestartPolicy,
   stepPart,
+  type WorkAtExit,
 } from '../core/supervision.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';
 import { SHARED_PART, type UpOutput } from './log.js';
 import { ownNode } from './own-node.js';
 import { SharedProcess } from './shared-process.js';
+import { endGroup, signal } from './signals.js';
+import { type LastOutput, StderrTail, untilRead } from './stderr-tail.js';
 
 /** What the supervisor needs from outside. */
 export interface SupervisorSurroundings extends UpOutput {
@@ -29,8 +34,8 @@ export interface SupervisorSurroundings extends UpOutput {
   readonly policy: () => RestartPolicy;
   /** The parts of the configuration in force. */
   readonly plans: () => readonly PartPlan[];
-  /** Called when an executor has exited, unless it was idle. Resolves with whether it had a job; never rejects. */
-  readonly onExecutorExit: (executor: string, exit: Exit) => Promise<boolean>;
+  /** Called when an executor has exited, unless it was idle. Never rejects. */
+  readonly onExecutorExit: (executor: string, exit: Exit, stderr?: string) => Promise<WorkAtExit>;
   /** Called when an idle part has exited. It may be needed again already. */
   readonly onStandby: () => void;
   /** Called after every change. */
@@ -40,6 +45,7 @@ export interface SupervisorSurroundings extends UpOutput {
 }
 
 type Exit = Omit<PartExit, 'at'>;
+type OnExit = (exit: Exit, output: Promise<LastOutput | null>) => void;
 
 interface Part {
   plan: PartPlan;
@@ -50,6 +56,8 @@ interface Part {
   shared?: SharedProcess | undefined;
   /** The standard input of its latest process, unless it is a task. */
   input?: Writable | null;
+  /** What its last process printed before it crashed. */
+  lastLine?: string | undefined;
   /** Its time to stop is over. */
   isOverdue?: boolean;
   readonly stopped: Promise<void>;
@@ -95,6 +103,20 @@ export class Supervisor {
   part(name: string): PartView | undefined {
     const found = this.#parts.get(name);
     return found && { ...found.plan, state: found.state };
+  }
+
+  /** Why a part failed last. Our programs log that, and others only print it. */
+  lastErrorOf(name: string): string | null {
+    const logged = this.#around.lastErrorOf(name);
+    const { plan, state, lastLine } = this.#parts.get(name) ?? {};
+    if (lastLine === undefined || !state?.lastExit || lastLine === logged || (plan?.isOurs && logged)) return logged;
+    return `it ended with ${state.lastExit.signal ?? `exit code ${state.lastExit.code}`} after printing: ${lastLine}`;
+  }
+
+  /** An executor that the broker lists has recovered from its last crash. */
+  noteConnected(name: string): void {
+    const part = this.#parts.get(name);
+    if (part !== undefined) this.#input(part, { type: 'connected' });
   }
 
   /** Stops a part. Resolves when its process is gone. */
@@ -221,21 +243,21 @@ export class Supervisor {
     });
     part.input = child.stdin;
     lowerPriority(child, plan.cpuPriority);
-    this.#attend(child, plan.name, plan.executor !== undefined, (exit) => this.#ended([part], child.pid, exit));
+    this.#attend(child, plan.name, plan.executor !== undefined, (...end) => this.#ended([part], child.pid, ...end));
     return child;
   }
 
   #share(part: Part): ChildProcess {
     if (this.#shared?.takes(part.plan) !== true) {
-      const end = (names: Iterable<string>, exit: Exit): void => {
+      const end = (names: Iterable<string>, exit: Exit, output?: Promise<LastOutput | null>): void => {
         const parts = [...names].flatMap((name) => this.#parts.get(name) ?? []);
-        this.#ended(parts, shared.child.pid, exit);
+        this.#ended(parts, shared.child.pid, exit, output);
       };
       const shared = new SharedProcess([part.plan, ...this.#around.plans()], (name, exit) => end([name], exit));
-      this.#attend(shared.child, SHARED_PART, true, (exit) => {
+      this.#attend(shared.child, SHARED_PART, true, (exit, output) => {
         const names = [...shared.members];
         shared.members.clear();
-        end(names, shared.exitCode === undefined ? exit : { code: shared.exitCode, signal: null });
+        end(names, shared.exitCode === undefined ? exit : { code: shared.exitCode, signal: null }, output);
       });
       this.#shared = shared;
     }
@@ -244,8 +266,10 @@ export class Supervisor {
     return part.shared.child;
   }
 
-  #attend(child: ChildProcess, name: string, isExecutor: boolean, onExit: (exit: Exit) => void): void {
-    for (const output of [child.stdout, child.stderr]) if (output) this.#around.follow(name, output);
+  #attend(child: ChildProcess, name: string, isExecutor: boolean, onExit: OnExit): void {
+    const tail = isExecutor ? new StderrTail() : undefined;
+    if (child.stdout) this.#around.follow(name, child.stdout);
+    if (child.stderr) this.#around.follow(name, child.stderr, (event) => tail?.add(event));
     // A process that has left the group may keep a pipe open. That must not keep `up` alive.
     for (const pipe of child.stdio) if (pipe instanceof Socket) pipe.unref();
     child.on('error', () => {});
@@ -253,30 +277,47 @@ export class Supervisor {
     child.once('exit', (code, signalName) => {
       // Its children must be gone before the broker hands its resources on.
       if (isExecutor && child.pid !== undefined) signal(-child.pid, 'SIGKILL');
-      onExit({ code, signal: signalName });
+      onExit(
+        { code, signal: signalName },
+        tail ? untilRead(child.stderr).then(() => tail.read()) : Promise.resolve(null),
+      );
     });
   }
 
   /** Parts that end together share the excuse of a job: one task's jobs must not get the idle tasks given up. */
-  #ended(parts: readonly Part[], pid: number | undefined, exit: Exit): void {
+  #ended(parts: readonly Part[], pid: number | undefined, exit: Exit, output?: Promise<LastOutput | null>): void {
     const isIdle = (state: PartState): boolean => state.phase === 'stopping' && state.isIdle === true;
     const reports = parts.map(
-      ({ plan, state }) =>
-        plan.executor !== undefined && !isIdle(state) && this.#around.onExecutorExit(plan.executor, exit),
+      async ({ plan, state }): Promise<WorkAtExit> =>
+        plan.executor === undefined || isIdle(state)
+          ? {}
+          : this.#around.onExecutorExit(plan.executor, exit, (await output)?.text),
     );
-    const inJob = Promise.all(reports).then((hadJobs) => hadJobs.includes(true));
-    for (const part of parts) void this.#exited(part, pid, exit, inJob);
+    const facts = Promise.all(reports).then(async (all) => ({
+      inJob: all.some(({ inJob }) => inJob),
+      hasWorked: all.some(({ hasWorked }) => hasWorked),
+      lastLine: (await output)?.headline,
+    }));
+    for (const part of parts) void this.#exited(part, pid, exit, facts);
   }
 
-  async #exited(part: Part, pid: number | undefined, exit: Exit, hadJob: Promise<boolean>): Promise<void> {
+  async #exited(
+    part: Part,
+    pid: number | undefined,
+    exit: Exit,
+    facts: Promise<WorkAtExit & Pick<Part, 'lastLine'>>,
+  ): Promise<void> {
     const { name } = part.plan;
     const { log, clock } = this.#around;
     const wasAsked = part.state.phase === 'stopping';
     clearTimeout(part.timer);
     part.shared = undefined;
-    const inJob = await hadJob;
-    if (!wasAsked) log('warn', 'up.part_died', { part: name, pid, ...exit, inJob });
-    this.#input(part, { type: 'exited', ...exit, inJob });
+    const { lastLine, ...work } = await facts;
+    const isCrash = !wasAsked && !isRenewal(exit, work);
+    part.lastLine = isCrash ? lastLine : undefined;
+    if (isCrash) log('warn', 'up.part_died', { part: name, pid, ...exit, inJob: work.inJob });
+    else if (!wasAsked) log('info', 'up.part_renews', { part: name, pid });
+    this.#input(part, { type: 'exited', ...exit, ...work });
     // By then its last words have been read.
     setImmediate(() => this.#changed());
     if (part.state.phase === 'standby') this.#around.onStandby();
@@ -335,20 +376,4 @@ export class Supervisor {
 function terminate({ plan, shared }: Part, pid: number): void {
   if (plan.isShared === true) shared?.stop(plan.name);
   else signal(pid, 'SIGTERM');
-}
-
-function endGroup(pid: number): void {
-  signal(-pid, 'SIGKILL');
-  signal(pid, 'SIGKILL');
-}
-
-/** Sends a signal; a process or group that is gone already is no error. */
-function signal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch (error) {
-    // macOS answers EPERM for a group that has only zombies.
-    const { code } = error as NodeJS.ErrnoException;
-    if (code !== 'ESRCH' && code !== 'EPERM') throw error;
-  }
 }

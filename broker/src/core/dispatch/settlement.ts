@@ -258,9 +258,11 @@ function tellSubscribers(core: Core, job: Job): void {
   if (subscribers === undefined) return;
   flushProgress(core, job);
   core.subscribers.delete(job.id);
-  const fields = settledFields(core, job);
+  // A result may be large, and is the same for all.
+  let fields: string | undefined;
   for (const peer of subscribers) {
     peer.watches.delete(job.id);
+    if (fields === undefined || job.error !== null) fields = settledFields(core, peer, job);
     push(core, peer, 'job_settled', fields);
   }
 }
@@ -336,23 +338,23 @@ export function restartsForFree({ job, session, idempotent, extension }: Executi
 }
 
 function afterInterruption(core: Core, execution: Execution): Fate {
-  const { job, extension, terms, cause } = execution;
+  const { job, extension, terms, cause, stderr } = execution;
   const executor = `executor ${terms.name ?? execution.runtimeId}`;
   if (terms.excused || execution.isGivenUp) {
     // A stop that no supervisor announced may be the job's doing, such as a SIGTERM for lack of memory.
     if (isRepeatable(execution)) return { to: 'available', behind: !terms.excused };
     const text = `${executor} was stopped while the job ran; it is not idempotent and has no retries, so it does not run again`;
-    return { to: 'discarded', error: brokerError('executor_lost', text) };
+    return { to: 'discarded', error: { ...brokerError('executor_lost', text), stderr } };
   }
   const isFree = restartsForFree(execution);
   const why = cause === null ? undefined : `${executor} ${cause}`;
-  const error = brokerError('executor_lost', why);
+  const error = { ...brokerError('executor_lost', why), stderr };
   if (!isFree && job.attempt >= lastAttempt(job)) return { to: 'discarded', error };
   job.interruptions++;
   if (!isFree) return { to: 'retryable', error, uncounted: false };
   if (job.interruptions >= core.settings.maxInterruptions) {
     const text = why && `${why}; the job was interrupted ${job.interruptions} times`;
-    return { to: 'discarded', error: brokerError('interrupted_too_often', text) };
+    return { to: 'discarded', error: { ...brokerError('interrupted_too_often', text), stderr } };
   }
   return extension ? { to: 'available', behind: true } : { to: 'retryable', error, uncounted: true };
 }

@@ -112,7 +112,7 @@ function answerKnown(core: Core, peer: Peer, request: Enqueue, job: Job, same: b
 }
 
 function watchOrTell(core: Core, peer: Peer, job: Job): void {
-  if (isFinal(job.state)) push(core, peer, 'job_settled', settledFields(core, job));
+  if (isFinal(job.state)) push(core, peer, 'job_settled', settledFields(core, peer, job));
   else watchJob(core, peer, job.id);
 }
 

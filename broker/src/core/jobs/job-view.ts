@@ -11,6 +11,7 @@ import type { Peer } from '../model/peer.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import type { Core } from '../state.js';
 import { namesOf } from './job-contents.js';
+import { outcomeErrorFor } from './ownership.js';
 
 /** A message may have 33 levels. Left for a text beside `type`: a result, or the arguments of `execute`. */
 export const FIELD_LEVELS = 32;
@@ -123,8 +124,8 @@ export function nestedErrorText(error: JobError): string {
 }
 
 /** The fields of `job_settled` after its request id. */
-export function settledFields(core: Core, job: Job): string {
+export function settledFields(core: Core, peer: Peer, job: Job): string {
   if (job.state === 'completed') return `,"job_id":"${job.id}","state":"completed","result":${resultOf(core, job)}`;
-  const error = job.error ?? { type: job.state, message: '', retryable: false, code: 0 };
+  const error = outcomeErrorFor(peer, job) ?? { type: job.state, message: '', retryable: false, code: 0 };
   return `,"job_id":"${job.id}","state":"${job.state}","error":${errorText(error)}`;
 }

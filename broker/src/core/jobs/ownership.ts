@@ -4,7 +4,7 @@
  */
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { findJob } from '../lookup.js';
-import type { ForeignPart, Job } from '../model/job.js';
+import type { ForeignPart, Job, JobError } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
@@ -15,6 +15,17 @@ export function mayOffer(core: Core, peer: Peer, task: string): boolean {
 
 export function mayServe(core: Core, peer: Peer, { id, definition }: Job): boolean {
   return !peer.isForeign || (!hasCommandOrder(id) && mayOffer(core, peer, definition.task));
+}
+
+/** Shows the owner a dead executor's last lines. A client within a job could print them, and so send them to a gateway. */
+export function errorFor(peer: Peer, error: JobError): JobError {
+  if (error.stderr === undefined || peer.isForeign || peer.withinJob !== null) return error;
+  return { ...error, traceback: error.stderr };
+}
+
+/** The same for a job's outcome. That of a session's job is meant for a gateway. */
+export function outcomeErrorFor(peer: Peer, { error, definition }: Job): JobError | null {
+  return error === null || definition.sessionId !== null ? error : errorFor(peer, error);
 }
 
 /** The CLI of 0.3.0 uses the shared socket, so its claim of an order counts too. */

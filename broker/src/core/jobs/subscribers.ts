@@ -42,7 +42,7 @@ export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void
   }
   const fields = `,"job_ids":${JSON.stringify(found)},"unknown":${JSON.stringify(unknown)}`;
   reply(core, peer, 'watching', request.request_id, fields);
-  for (const job of settled) push(core, peer, 'job_settled', settledFields(core, job));
+  for (const job of settled) push(core, peer, 'job_settled', settledFields(core, peer, job));
   // A suspended job makes no progress, so a new watcher would not learn why nothing happens.
   for (const { id, progress } of suspended) if (progress !== null) pushProgress(core, peer, id, progress.latest);
 }

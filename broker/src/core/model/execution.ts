@@ -14,6 +14,8 @@ export class Execution implements StoredExecution {
   isGivenUp = false;
   /** What happened to its executor, if that is known. It continues "executor NAME". */
   cause: string | null = null;
+  /** What its executor printed before it died. */
+  stderr: string | undefined;
   /** Whether its executor has reported `started`; not durable. */
   started = false;
   /** A coordinator with work of its own; not durable. */

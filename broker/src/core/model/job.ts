@@ -38,6 +38,8 @@ export interface JobError {
   readonly message: string;
   readonly retryable: boolean;
   readonly traceback?: string | undefined;
+  /** The last lines of an executor that has died. Only the host's owner sees them, see jobs/ownership.ts. */
+  readonly stderr?: string | undefined;
   readonly details?: string | undefined;
   readonly code: number;
 }

@@ -82,7 +82,9 @@ export function waitForExecutor(core: Core, execution: Execution, leastMs = 0): 
 
 /** Handles `executor_exited`. It may come before or after the end of the executor's connection. */
 export function executorExited(core: Core, supervisor: Peer, request: RequestOf<'executor_exited'>): void {
-  const { name, reason } = request;
+  const { name, reason, stderr } = request;
+  const finished = core.finishedJobs.get(name) ?? 0;
+  core.finishedJobs.delete(name);
   let jobs = core.jobsAtExit.get(name) ?? 0;
   core.jobsAtExit.delete(name);
   // A stop for standby is not reported, so this executor has failed or is being replaced.
@@ -90,6 +92,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   for (const execution of core.executions.values()) {
     if (execution.terms.name !== name || !mayServe(core, supervisor, execution.job)) continue;
     execution.cause = reason;
+    execution.stderr = stderr;
     if (execution.connection !== null) {
       execution.connection.hasExited = true;
       jobs++;
@@ -98,7 +101,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   for (const [id, { run }] of core.holds) {
     if (run.terms.name === name && run.pid === null && !core.executions.has(id)) releaseHold(core, id);
   }
-  reply(core, supervisor, 'exit_noted', request.request_id, `,"jobs":${jobs}`);
+  reply(core, supervisor, 'exit_noted', request.request_id, `,"jobs":${jobs},"finished":${finished}`);
 }
 
 /** Moves an execution to the connection on which its executor has returned, if the broker still wants its report. */

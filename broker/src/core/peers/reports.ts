@@ -51,8 +51,10 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
 }
 
 /** The same for a report that ends its execution. Null also if the job no longer waits for it. */
-function findEnding(core: Core, peer: Peer, ids: ReportIds): Execution | null {
+function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false): Execution | null {
   const execution = findExecution(core, peer, ids);
+  if (execution !== null && !isHandedBack && peer.name !== null && !peer.hasExited)
+    core.finishedJobs.set(peer.name, (core.finishedJobs.get(peer.name) ?? 0) + 1);
   if (execution !== null) learnPace(core, peer, execution);
   else if (endsLeftover(core, peer, ids.execution_id)) releaseHold(core, ids.execution_id);
   if (execution?.phase !== 'detached') return execution;
@@ -86,7 +88,7 @@ export function reportStarted(core: Core, peer: Peer, request: RequestOf<'starte
 /** The executor stops in an orderly way before the work is done. It gets no more work on this connection. */
 export function reportInterrupted(core: Core, peer: Peer, request: RequestOf<'interrupted'>): void {
   peer.refusingUntil = Number.POSITIVE_INFINITY;
-  const execution = findEnding(core, peer, request);
+  const execution = findEnding(core, peer, request, true);
   if (execution === null) return;
   execution.isGivenUp = true;
   interrupt(core, execution);
@@ -117,7 +119,7 @@ export function reportUnusable(core: Core, peer: Peer, ids: ReportIds, error: Jo
 }
 
 export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes: number): void {
-  const execution = findEnding(core, peer, request);
+  const execution = findEnding(core, peer, request, isRefusal(request.error));
   if (execution === null) return;
   const limit = peer.extension ? core.settings.extensionMaxErrorBytes : core.settings.maxErrorBytes;
   const isUnknown = isUnknownOp(core, execution, peer, request.error);
