@@ -26,7 +26,7 @@ type Job struct {
 	Cwd string
 	// Units are those that the job holds, for each resource that names its units: {"gpu": {"1"}}.
 	Units map[string][]string
-	// Spec is what the job type says about the session, for ops alone.
+	// Spec is what the job type says about the session, for an op or a whole task `reelbolt.*`.
 	Spec json.RawMessage
 	// Log has the job's id in every line. `reelhost follow` shows the lines.
 	Log *slog.Logger

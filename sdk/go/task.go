@@ -60,6 +60,14 @@ func Handle[In, Out any](e *Executor, key string, run Handler[In, Out], options 
 		if err := decodeArgs(text, &args, true); err != nil {
 			return nil, err
 		}
+		if strings.HasPrefix(key, "reelbolt.") {
+			var order struct {
+				Session struct{ Spec json.RawMessage }
+			}
+			if json.Unmarshal(text, &order) == nil {
+				job.Spec = order.Session.Spec
+			}
+		}
 		return run(ctx, job, args)
 	}, options)
 }
