@@ -2,6 +2,7 @@
  * Waits for jobs, shows their progress on standard error, and prints their ends in the given order. The client
  * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
  */
+
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/job-ids.js';
 import { followProgress, INTERRUPTED } from '../client/job-progress.js';
@@ -12,9 +13,11 @@ import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
-import { endOf, type JobEnd, printEnd, remarkFailedLines } from './job-end.js';
+import { EndPrinter } from './end-printer.js';
+import { endOf, type JobEnd, printEnd, remarkFailedLines, stateOf } from './job-end.js';
 
 export interface FollowedJob {
+  /** One of many comes from an `OutcomeSpool`. */
   readonly handle: JobHandle;
   readonly line?: number | undefined;
   readonly lineText?: string | undefined;
@@ -42,25 +45,31 @@ export async function follow(
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
   const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
+  // Without their results and errors.
   const ends: (JobEnd | undefined)[] = [];
   const tally = { done: 0, failed: 0, cancelled: 0 };
   const tallyText = (): string =>
     Object.entries(tally)
       .flatMap(([state, number]) => (number === 0 ? [] : `${number} ${state}`))
       .join(', ');
-  let [printed, ended] = [0, 0];
+  const printer = new EndPrinter((at, outcome) => {
+    const { handle, line, lineText } = jobs[at] as FollowedJob;
+    bar.clear();
+    if (only !== undefined && tell !== undefined) tell(handle.jobId, outcome);
+    else printEnd({ ...endOf(handle.jobId, outcome), line, lineText }, asRecords);
+  });
+  let ended = 0;
+  let isOver = false;
   const all = Promise.all(
-    jobs.map(async ({ handle, line, lineText }, at) => {
+    jobs.map(async ({ handle, lineText }, at) => {
       const outcome = await handle.outcome;
-      const end = { ...endOf(handle.jobId, outcome), line, lineText };
-      ends[at] = end;
-      tally[end.state] += 1;
+      if (isOver) return;
+      const state = stateOf(outcome);
+      ends[at] = { id: handle.jobId, state, lineText };
+      tally[state] += 1;
       ended += 1;
       bar.clear();
-      for (let next = ends[printed]; next !== undefined; next = ends[++printed]) {
-        if (only !== undefined && tell !== undefined) tell(handle.jobId, outcome);
-        else printEnd(next, asRecords);
-      }
+      printer.add(at, outcome);
       if (ended < jobs.length) bar.show((100 * ended) / jobs.length, tallyText());
     }),
   );
@@ -77,7 +86,8 @@ export async function follow(
     show: ({ stage, percent, detail, held }) =>
       bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage),
   }).finally(() => bar.clear());
-  for (const end of ends.slice(printed)) if (end !== undefined) printEnd(end, asRecords);
+  isOver = true;
+  await printer.finish();
   const endedIds = interrupt.aborted ? [] : ends.flatMap((end) => end?.id ?? []);
   for (const warning of await readStepWarnings(client, endedIds)) remark(warning);
   if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);

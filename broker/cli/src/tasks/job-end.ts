@@ -26,13 +26,21 @@ export interface JobEnd {
 
 /** As for the broker, a result with an `exitCode` other than 0 is a failure. */
 export function endOf(id: string, outcome: JobOutcome): JobEnd {
-  if (outcome.state !== 'completed')
-    return { id, state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: shownError(outcome.error) };
+  if (outcome.state !== 'completed') return { id, state: stateOf(outcome), error: shownError(outcome.error) };
   const result = RawJson.trusted(oneLineJson(outcome.resultJson));
-  const exitCode = numberOf(fieldsOf(outcome.result)['exitCode']) ?? 0;
+  const exitCode = exitCodeOf(outcome.result);
   if (exitCode === 0) return { id, state: 'done', result };
   const error = { type: 'program_failed', message: `its program ended with exit code ${exitCode}`, retryable: false };
   return { id, state: 'failed', result, error };
+}
+
+export function stateOf(outcome: JobOutcome): JobEnd['state'] {
+  if (outcome.state === 'cancelled') return 'cancelled';
+  return outcome.state === 'completed' && exitCodeOf(outcome.result) === 0 ? 'done' : 'failed';
+}
+
+function exitCodeOf(result: unknown): number {
+  return numberOf(fieldsOf(result)['exitCode']) ?? 0;
 }
 
 /** Prints the bare result, or with `isRecord` a line that also has id, state and error. */

@@ -35,6 +35,7 @@ import { requireDemands } from './job-demands.js';
 import { stdinFrom } from './job-stdin.js';
 import { type EnvFlags, namesOf, readEnvFlags } from './job-variables.js';
 import { type Order, openOrders, withOrder } from './order-writer.js';
+import { OutcomeSpool } from './outcome-spool.js';
 import { dependenciesFirst, dependenciesOf } from './rerun-dependencies.js';
 import { type Repetition, repeatTask } from './rerun-task.js';
 import { lookUpTask, withTaskHost } from './task-host.js';
@@ -78,6 +79,7 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
       await inBatches(jobs, async (job) => [job.id, await planRerun(client, job, together, options)] as const),
     );
     for (const note of new Set([...plans.values()].flatMap(({ notes }) => notes))) remark(note);
+    const spool = new OutcomeSpool(client);
     const newJobs = new Map<string, JobHandle>();
     const printIds = (): void => {
       for (const { id: rerunOf, task } of jobs) {
@@ -98,8 +100,10 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
       }
     };
     try {
-      for (const [id, plan] of dependenciesFirst(plans, ({ request }) => request.after ?? []))
-        newJobs.set(id, await submit(client, plan, newJobs));
+      for (const [id, plan] of dependenciesFirst(plans, ({ request }) => request.after ?? [])) {
+        const handle = await submit(client, plan, newJobs);
+        newJobs.set(id, jobs.length > 1 ? spool.hold(handle) : handle);
+      }
     } catch (error) {
       printIds();
       throw error;

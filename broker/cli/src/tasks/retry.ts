@@ -1,4 +1,5 @@
 /** `reelhost retry`: runs failed jobs again under their ids. The broker revives the jobs that failed with them. */
+
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
@@ -18,6 +19,7 @@ import { count } from '../terminal/amounts.js';
 import { print, printJson, printJsonText, remark } from '../terminal/terminal.js';
 import { follow } from './follow.js';
 import { endOf } from './job-end.js';
+import { OutcomeSpool } from './outcome-spool.js';
 import { renewValues, retryAsOwner } from './retry-orders.js';
 import { withTaskHost } from './task-host.js';
 
@@ -81,7 +83,8 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
       remark([...refused.slice(0, REFUSALS_SHOWN), `queued ${count(total, 'job')} again${rest}`].join('\n'));
     }
     if (!wait) return ExitCode.done;
-    const followed = queued.map(({ id }) => ({ handle: client.attach(id) }));
+    const spool = new OutcomeSpool(client);
+    const followed = queued.map(({ id }) => ({ handle: spool.hold(client.attach(id)) }));
     const asRecords = json || filter !== undefined || jobs.length > 1;
     const order = asRecords ? null : readLocalOrder(requireStateDir(client), jobs[0]?.id ?? '');
     const code = await follow(client, followed, {

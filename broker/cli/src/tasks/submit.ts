@@ -16,6 +16,7 @@ import { type FollowedJob, follow } from './follow.js';
 import { followSubmitted, requireOutput } from './follow-output.js';
 import { requireDemands } from './job-demands.js';
 import { type Input, withOrder } from './order-writer.js';
+import { OutcomeSpool, releaseOutcome } from './outcome-spool.js';
 import { readSubmission, type SubmissionFlags } from './submission.js';
 import { awaitStep, enqueueStep } from './submit-step.js';
 import { withTaskHostOnDemand } from './task-host.js';
@@ -69,13 +70,20 @@ export function submitTask(
       const interrupt = interruptSignal();
       const nameOf = (input: Input): string | undefined =>
         request.name ?? nameIfSupported(client, jobName(defaultJobName(task, input, isSent === true)));
+      const spool = new OutcomeSpool(client);
+      const spooled = (handle: JobHandle): JobHandle => {
+        if (inputs.length === 1 || options.follow === true) return handle;
+        const held = spool.hold(handle);
+        if (!wait) held.outcome.then(releaseOutcome, () => undefined);
+        return held;
+      };
       const enqueue = (input: Input): Promise<JobHandle> =>
         submit(
           (id) =>
             client.enqueue({ ...request, args: input.args, name: nameOf(input), ...(id !== undefined && { id }) }),
           undefined,
           input.own,
-        );
+        ).then(spooled);
       return { ...(await enqueueAll(enqueue, inputs, interrupt)), interrupt };
     });
     releaseHost();

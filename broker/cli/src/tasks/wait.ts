@@ -1,5 +1,6 @@
 /** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
-import type { BrokerClient } from '@reelhost/sdk';
+
+import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
 import { awaitHost } from '../client/await-host.js';
 import { asCommandError, withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry, newestFirst } from '../client/history.js';
@@ -20,9 +21,11 @@ import { readStepWarnings } from '../client/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
+import { EndPrinter } from './end-printer.js';
 import { type Failures, watchFailures } from './failure-watch.js';
 import { type FollowOptions, follow } from './follow.js';
-import { endOf, type JobEnd, printEnd } from './job-end.js';
+import { endOf, printEnd } from './job-end.js';
+import { OutcomeSpool } from './outcome-spool.js';
 
 /** A failure so shortly before the wait probably belongs to the same batch. */
 const JUST_FAILED_MS = 60_000;
@@ -38,7 +41,7 @@ export interface WaitOptions extends AskOptions, FilterFlags {
 /** Jobs to wait for. `ends` is set if all have ended, and then no host is needed. */
 interface Awaited {
   readonly ids: readonly string[];
-  readonly ends?: readonly JobEnd[];
+  readonly ends?: readonly JobOutcome[];
   /** About the steps of `ends`. */
   readonly warnings?: readonly string[];
 }
@@ -119,20 +122,29 @@ async function remarkOnFailures(filter: JobFilter, awaited: readonly string[], o
 async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promise<Awaited> {
   const ids = singleJobIds(jobs);
   if (jobs.some(({ endedAt }) => endedAt === null)) return { ids };
-  const ends = await inBatches(ids, async (id) => endOf(id, await client.attach(id).outcome));
+  const spool = new OutcomeSpool(client);
+  const ends = await inBatches(ids, (id) => spool.hold(client.attach(id)).outcome);
   return { ids, ends, warnings: await readStepWarnings(client, ids) };
 }
 
 async function untilEnded(awaited: Awaited, options: WaitOptions, manner: FollowOptions): Promise<number> {
   const { ids, ends, warnings = [] } = awaited;
   if (ends !== undefined) {
-    for (const end of ends) printEnd(end, manner.asRecords);
+    let code: number = ExitCode.done;
+    const printer = new EndPrinter((at, outcome) => {
+      const end = endOf(ids[at] as string, outcome);
+      if (end.state !== 'done') code = ExitCode.unexpected;
+      printEnd(end, manner.asRecords);
+    });
+    for (const [at, outcome] of ends.entries()) printer.add(at, outcome);
+    await printer.finish();
     for (const warning of warnings) remark(warning);
-    return ends.every(({ state }) => state === 'done') ? ExitCode.done : ExitCode.unexpected;
+    return code;
   }
   const client = await awaitHost(options, 'wait');
   try {
-    const jobs = ids.map((id) => ({ handle: client.attach(id) }));
+    const spool = new OutcomeSpool(client);
+    const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)) }));
     return await follow(client, jobs, { ...manner, waitLimit: options.waitLimit });
   } catch (error) {
     throw asCommandError(error);
