@@ -142,7 +142,10 @@ export class Driver {
   /** `path`: the executor's own socket, if the peer did not connect to the main one. */
   accept(socket: Socket, path?: string, isForeign = false): void {
     const id = this.#nextConnection++;
-    const connection = new Connection(id, socket, this.parts.settings, () => this.#guard(() => this.#release()));
+    const connection: Connection = new Connection(id, socket, this.parts.settings, () => {
+      this.#guard(() => this.#release());
+      this.#effects.giveReceipt(connection);
+    });
     this.#connections.set(id, connection);
     this.take({ kind: 'connected', from: id, socket: path, isForeign });
     socket.on('data', (chunk: Buffer) => this.#guard(() => this.#received(connection, chunk)));
@@ -273,7 +276,8 @@ export class Driver {
     if (this.#held.size > 0) this.#release();
     this.#crash?.pass('sent');
     this.#sleep(Math.min(this.#engine.wakeIn(now()) ?? MAX_SLEEP_MS, MAX_SLEEP_MS));
-    if (this.#mode === 'idle' && this.#atDisk.turns.length === 0) this.#onSettled();
+    if (this.#mode === 'idle' && this.#atDisk.turns.length === 0 && this.#engine.view.owedOutcomes.size === 0)
+      this.#onSettled();
   }
 
   /** Answers requests that wait too long for the disk. Closes plain producers whose requests are not even read. */

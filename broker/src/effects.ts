@@ -41,21 +41,35 @@ export class Effects {
   #write(connection: Connection): void {
     if (!connection.flush()) {
       this.parts.log.warn({ event: 'peer.cut_off', connection: connection.id, reason: 'slow_consumer' });
-    } else if (connection.congested) this.parts.onCongested();
+    } else if (connection.holdsMuch) this.parts.onCongested();
+    this.giveReceipt(connection);
+  }
+
+  /** Tells the core what a connection has taken, if the core has asked and the socket has room. */
+  giveReceipt(connection: Connection): void {
+    const { id, receiptBytes: bytes } = connection;
+    if (bytes === 0 || connection.isFull || !connection.isWritable) return;
+    connection.receiptBytes = 0;
+    this.parts.take({ kind: 'taken', from: id, bytes });
   }
 
   #perform(effect: Effect): void {
     switch (effect.kind) {
       case 'send':
-        if (!this.parts.lateReplies.drops(effect)) this.#send(effect.to, effect.text);
+        if (!this.parts.lateReplies.drops(effect)) this.#send(effect.to, effect.text, effect.type === 'job_settled');
         return undefined;
       case 'execute': {
         const { job, secrets, to } = effect;
         this.parts.output?.changed(job.id);
         const args = job.args ?? this.parts.journal.readArgs(job);
         const revealed = secrets === null ? args : putSecrets(args, secrets.values);
-        const connection = this.#send(to, effect.head + revealed + effect.tail);
+        const connection = this.#send(to, effect.head + revealed + effect.tail, true);
         if (connection !== undefined) this.#ordered.add(connection);
+        return undefined;
+      }
+      case 'requestReceipt': {
+        const connection = this.parts.open.get(effect.to);
+        if (connection !== undefined) connection.receiptBytes += effect.bytes;
         return undefined;
       }
       case 'closeConnection':
@@ -80,9 +94,9 @@ export class Effects {
   }
 
   /** Queues a message for the end of the turn. Returns the connection, if it is still there. */
-  #send(to: number, text: string): Connection | undefined {
+  #send(to: number, text: string, isPaced: boolean): Connection | undefined {
     const connection = this.parts.open.get(to);
-    if (connection?.queue(text) === true) this.#dirty.add(connection);
+    if (connection?.queue(text, isPaced) === true) this.#dirty.add(connection);
     return connection;
   }
 

@@ -323,7 +323,7 @@ test('what a job, a queue and a session get when they name nothing is set by lim
 test('max_unread_bytes: a peer that lets so much wait unread is cut off, and nobody else', async () => {
   const other = new BrokerHome();
   try {
-    const broker = await other.start(['--limit', 'max_unread_bytes=1MiB']);
+    const broker = await other.start(['--limit', 'max_unread_bytes=1MiB', '--limit', 'frame_timeout_ms=3000']);
     const [deaf, watcher] = [await RawPeer.client(other.socket), await RawPeer.client(other.socket)];
     const executor = await RawPeer.worker(other.socket, ['t'], { max_concurrency: 4 });
     const jobs: unknown[] = [];

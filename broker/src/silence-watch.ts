@@ -1,13 +1,14 @@
 /**
  * Looks after connections from which nothing comes. One that left a frame unfinished for too long ends. An executor is
  * asked whether it still answers, if it speaks the extension: a plain Tay client need not know `ping`. All this is
- * written at once, not with a turn: a slow disk must not make an executor look silent.
+ * written at once, not with a turn: a slow disk must not make an executor look silent. A peer that has stopped
+ * reading is cut off when too much waits for it.
  */
 
 import { ERROR_CODES, encode, encodeError } from '@reelhost/protocol';
 import { awakeClock } from '@reelhost/protocol/internal';
 import type { Connections } from './connections.js';
-import { allowedSilenceMs } from './core/index.js';
+import { allowedSilenceMs, type PeerView, withheldBytes } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
 export class SilenceWatch {
@@ -30,6 +31,8 @@ export class SilenceWatch {
         else this.#endUnfinished(connection);
       }
       const peer = engine.view.peers.get(connection.id);
+      if (wasStopped && connection.isFull) connection.fullSince = now;
+      if (peer !== undefined && connection.isFull) this.#cutIfStalled(connection, peer, now);
       if (peer?.extension !== true || peer.mode === 'client') continue;
       const { heardAt, pingedAt } = connection;
       if (heardAt > pingedAt) {
@@ -49,6 +52,15 @@ export class SilenceWatch {
       connection.flush();
       connection.pingedAt = now;
     }
+  }
+
+  #cutIfStalled(connection: Connection, peer: PeerView, now: number): void {
+    const { settings, log } = this.connections;
+    const declaredMs = peer.inFlight > 0 ? allowedSilenceMs(peer) : 0;
+    if (now - connection.fullSince < Math.max(settings.frameTimeoutMs, declaredMs)) return;
+    if (connection.waitingBytes + withheldBytes(peer) <= settings.maxUnreadBytes) return;
+    log.warn({ event: 'peer.cut_off', connection: connection.id, reason: 'slow_consumer' });
+    connection.destroy();
   }
 
   #endUnfinished(connection: Connection): void {

@@ -217,12 +217,14 @@ export class CoreBench {
     this.#journal.commit(records);
     this.#engine.committed();
     const removed: string[] = [];
+    const receipts = effects.filter((effect) => effect.kind === 'requestReceipt');
     for (const effect of effects) {
       if (effect.kind === 'removeSessionDirectory') removed.push(effect.sessionId);
-      else this.#perform(effect);
+      else if (effect.kind !== 'requestReceipt') this.#perform(effect);
     }
     for (const sessionId of removed) this.#take({ kind: 'directoryRemoved', sessionId });
-    if (removed.length > 0) this.turn();
+    for (const { to, bytes } of receipts) this.#take({ kind: 'taken', from: to, bytes });
+    if (removed.length + receipts.length > 0) this.turn();
   }
 
   /** The broker dies at once and starts again from what was durable; time passes meanwhile. */

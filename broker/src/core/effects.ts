@@ -31,6 +31,8 @@ export type Effect =
       readonly secrets: Secrets | null;
       readonly tail: string;
     }
+  /** Reports `taken` with these bytes when the connection has taken all that was sent to it. */
+  | { readonly kind: 'requestReceipt'; readonly to: ConnectionId; readonly bytes: number }
   | { readonly kind: 'closeConnection'; readonly to: ConnectionId }
   /** `data` is base64. */
   | {

@@ -100,6 +100,8 @@ export class Core {
   readonly queuedFirings = new Map<string, () => void>();
   /** By job. */
   readonly subscribers = new Map<string, Set<Peer>>();
+  /** By finished job: the connections that get its outcome when they have read more. */
+  readonly owedOutcomes = new Map<string, Set<Peer>>();
   /** With the prefix of the task keys that each asks for. */
   readonly registrySubscribers = new Map<Peer, string>();
   /** The connections of `watch_ends`. `sentAt`: monotonic ms of the last push. */

@@ -13,6 +13,7 @@ import { sessionUnpinned } from './dispatch/pinned-sources.js';
 import { type Effect, noRecords, type Records } from './effects.js';
 import { clientLeft } from './handlers/client-holds.js';
 import { jobEnded } from './jobs/end-watch.js';
+import { bytesTaken } from './jobs/pacing.js';
 import { recordTaskName } from './jobs/task-names.js';
 import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
@@ -42,6 +43,7 @@ export type Input =
   /** An executor has not answered a `ping` in time; it was last heard `silentMs` ago. */
   | { readonly kind: 'silent'; readonly from: ConnectionId; readonly silentMs: number }
   | { readonly kind: 'heard'; readonly from: ConnectionId }
+  | { readonly kind: 'taken'; readonly from: ConnectionId; readonly bytes: number }
   /** `bodyBytes`: UTF-8 bytes of `args` of an enqueue, of `result` or of `error`, else 0. Exact from 2,048 on. */
   | { readonly kind: 'request'; readonly from: ConnectionId; readonly request: Request; readonly bodyBytes: number }
   | ({ readonly kind: 'unusable'; readonly from: ConnectionId } & UnusableRequest)
@@ -64,7 +66,10 @@ export type Input =
   | { readonly kind: 'time' };
 
 /** What the shell may see of a connection. */
-export type PeerView = Pick<Readonly<Peer>, 'mode' | 'extension' | 'silentSince' | 'inFlight' | 'rules' | 'silenceMs'>;
+export type PeerView = Pick<
+  Readonly<Peer>,
+  'mode' | 'extension' | 'silentSince' | 'inFlight' | 'rules' | 'silenceMs' | 'owedOutcomes' | 'withheldOrderBytes'
+>;
 
 /** What the shell may see of the state. `records` and `effects` are those of the open turn. */
 export interface View {
@@ -72,6 +77,8 @@ export interface View {
   readonly isPaused: boolean;
   /** The unfinished ones. */
   readonly jobs: { has(id: string): boolean };
+  /** The finished jobs whose outcomes a connection has yet to be sent. */
+  readonly owedOutcomes: ReadonlyMap<string, unknown>;
   readonly schedules: ReadonlyMap<string, Pick<Readonly<Schedule>, 'cancelledAt' | 'definition'>>;
   readonly executions: ReadonlyMap<
     string,
@@ -138,6 +145,8 @@ export class Engine {
         return executorSilent(core, peer, input.silentMs);
       case 'heard':
         return executorHeard(core, peer);
+      case 'taken':
+        return bytesTaken(core, peer, input.bytes);
       case 'closed':
         clientLeft(core, peer);
         return peerClosed(core, peer);

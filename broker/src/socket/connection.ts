@@ -1,7 +1,7 @@
 /**
- * One connection: bytes in, messages out. All messages of a turn leave in one write. When a peer does not read, the
- * broker first stops reading from it. When more than a bound waits for it, the broker cuts it off. Other connections
- * are not affected.
+ * One connection: bytes in, messages out. All messages of a turn leave in one write. When a peer does not read its
+ * replies, the broker first stops reading from it. When more than a bound waits for it, the broker cuts it off. Other
+ * connections are not affected. The core paces orders and outcomes by this connection's receipts.
  */
 
 import type { Socket } from 'node:net';
@@ -11,6 +11,9 @@ import type { Settings } from '../core/index.js';
 
 /** Bytes waiting to be read by the peer above which its own requests wait. */
 const PAUSE_BYTES = 1_048_576;
+
+/** They wait only if this much of it is not paced, so that a stream of results does not hold up a cancel. */
+const UNPACED_CHARS = 65_536;
 
 /** How long an ended connection may take to read its last message. */
 const LINGER_MS = 1000;
@@ -33,8 +36,14 @@ export class Connection {
   /** Whether so much waits for the peer that its own requests have to wait. */
   congested = false;
   #ending = false;
+  /** Since when the socket has been full (monotonic ms). Otherwise later than any time. */
+  fullSince = Number.MAX_VALUE;
+  /** Bytes for which the core awaits a receipt. */
+  receiptBytes = 0;
+  /** Characters of messages that the core does not pace, since the socket last had room. */
+  #unpacedChars = 0;
 
-  /** `onDrained` is called when a congested peer has read enough. */
+  /** `onDrained` is called when the peer has emptied a full socket. */
   constructor(
     readonly id: number,
     private readonly socket: Socket,
@@ -45,6 +54,8 @@ export class Connection {
     socket.on('drain', () => {
       if (this.congested) this.resume();
       this.congested = false;
+      this.fullSince = Number.MAX_VALUE;
+      this.#unpacedChars = 0;
       onDrained();
     });
   }
@@ -52,6 +63,20 @@ export class Connection {
   /** Bytes waiting to be read by the peer. */
   get waitingBytes(): number {
     return this.socket.destroyed ? 0 : this.socket.writableLength;
+  }
+
+  get isFull(): boolean {
+    return this.socket.writableNeedDrain;
+  }
+
+  /** Whether enough waits for the peer to matter for the bound over all connections. */
+  get holdsMuch(): boolean {
+    return this.waitingBytes > PAUSE_BYTES;
+  }
+
+  /** Whether messages still reach the peer. */
+  get isWritable(): boolean {
+    return this.socket.writable;
   }
 
   /** Bytes that it keeps in memory: received and not taken, and waiting to be read by the peer. */
@@ -77,7 +102,8 @@ export class Connection {
   }
 
   /** Puts a message into this turn's write. True when it is the first one. */
-  queue(text: string): boolean {
+  queue(text: string, isPaced = false): boolean {
+    if (!isPaced) this.#unpacedChars += text.length;
     return this.#texts.push(text) === 1;
   }
 
@@ -86,13 +112,14 @@ export class Connection {
     if (this.#texts.length === 0 || !this.socket.writable) return true;
     const bytes = encodeFrames(this.#texts);
     this.#texts = [];
-    this.socket.write(bytes);
+    if (this.socket.write(bytes)) this.#unpacedChars = 0;
+    else this.fullSince = Math.min(this.fullSince, awakeClock.now());
     const waiting = this.socket.writableLength;
     if (waiting > this.limits.maxUnreadBytes) {
       this.destroy();
       return false;
     }
-    if (waiting > PAUSE_BYTES) {
+    if (waiting > PAUSE_BYTES && this.#unpacedChars > UNPACED_CHARS) {
       this.congested = true;
       this.socket.pause();
     }

@@ -12,6 +12,7 @@ import { beginExecution } from '../jobs/executions.js';
 import { opOf } from '../jobs/job-contents.js';
 import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from '../jobs/job-view.js';
 import { inheritForeign, markForeign } from '../jobs/ownership.js';
+import { countSent, isBehind } from '../jobs/pacing.js';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
 import { type Job, moveJob, reservationOf, runsBefore, type Secrets } from '../model/job.js';
@@ -34,6 +35,7 @@ import { awaitCopies, mayPin } from './pinned-sources.js';
 import { type Placement, place, stoppingDependency } from './placement.js';
 import { awaitSecrets, brokerError, conclude, jobDue } from './settlement.js';
 import { limitTime } from './time-limits.js';
+import { WithheldJobs } from './withheld-jobs.js';
 
 /** Fits a 32-bit timer. A longer timeout would end the connection of a Python executor of 0.2.0. */
 const MAX_TOLD_MS = 24 * 86_400_000;
@@ -76,6 +78,7 @@ function runRound(core: Core): Reserved[] {
   const budget = new Budget(core);
   // Jobs whose executor has to start leave their lanes for this round, so that those behind them reserve its other slots.
   const reserved: Reserved[] = [];
+  const withheld = new WithheldJobs(core, budget);
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const { lane, job } = head;
     if (
@@ -113,6 +116,10 @@ function runRound(core: Core): Reserved[] {
       pushHead(core, heads, lane);
       continue;
     }
+    if (isBehind(core, peer)) {
+      if (withheld.add(lane, job, peer, needs)) pushHead(core, heads, lane);
+      continue;
+    }
     const { secrets } = job;
     core.lanes.drop(lane);
     if (secrets === 'missing') awaitSecrets(core, job);
@@ -128,6 +135,7 @@ function runRound(core: Core): Reserved[] {
     }
     pushHead(core, heads, lane);
   }
+  withheld.putBack();
   return reserved;
 }
 
@@ -256,6 +264,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
     if (session !== null && mayPin(session, peer)) tail += ',"may_pin":true';
   }
   core.effects.push({ kind: 'execute', to: peer.id, head, job, secrets, tail: `${tail}}` });
+  countSent(core, peer, head.length + job.argsBytes + Math.max(0, secrets?.growth ?? 0) + tail.length);
   return execution;
 }
 

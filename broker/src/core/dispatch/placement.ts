@@ -8,6 +8,7 @@
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
 import { cleansUpAfter } from '../jobs/dependencies.js';
 import { mayServe } from '../jobs/ownership.js';
+import { isBehind } from '../jobs/pacing.js';
 import type { Execution } from '../model/execution.js';
 import { endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
@@ -151,6 +152,7 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
   const isFree = freeSlots(core, a) > 0;
   if (isFree !== freeSlots(core, b) > 0) return isFree;
   if (a.isPlaceholder !== b.isPlaceholder) return b.isPlaceholder;
+  if (isBehind(core, a) !== isBehind(core, b)) return isBehind(core, b);
   if (a.inFlight !== b.inFlight) return a.inFlight < b.inFlight;
   return a.runtimeId < b.runtimeId;
 }

@@ -10,8 +10,9 @@ import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { isNeedless, unlink } from '../jobs/dependencies.js';
 import { detachExecution, executionOf, freeExecution, hasEnded, stopExecution } from '../jobs/executions.js';
 import { oneLine, opOf, programFailure } from '../jobs/job-contents.js';
-import { isLarge, settledFields } from '../jobs/job-view.js';
+import { isLarge } from '../jobs/job-view.js';
 import { inheritForeign } from '../jobs/ownership.js';
+import { flushOutcome, pushOutcome, sendOutcome } from '../jobs/pacing.js';
 import { flushProgress } from '../jobs/subscribers.js';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import { pinKey } from '../model/identity.js';
@@ -31,7 +32,7 @@ import type { Route } from '../model/ready-lanes.js';
 import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
-import { after, type Core, log, loggedIds, push } from '../state.js';
+import { after, type Core, log, loggedIds } from '../state.js';
 import { placeGiver } from '../steps/lending.js';
 import { recordStepEnd } from '../steps/step-replay.js';
 
@@ -258,12 +259,11 @@ function tellSubscribers(core: Core, job: Job): void {
   if (subscribers === undefined) return;
   flushProgress(core, job);
   core.subscribers.delete(job.id);
-  // A result may be large, and is the same for all.
-  let fields: string | undefined;
   for (const peer of subscribers) {
     peer.watches.delete(job.id);
-    if (fields === undefined || job.error !== null) fields = settledFields(core, peer, job);
-    push(core, peer, 'job_settled', fields);
+    // A cancel does not wait for the results of other jobs.
+    if (job.state === 'cancelled') pushOutcome(core, peer, job);
+    else sendOutcome(core, peer, job);
   }
 }
 
@@ -273,6 +273,7 @@ function keepInSession(core: Core, job: Job, sessionId: string): void {
   if (session === undefined) return;
   session.kept.push(job.id);
   for (const oldest of session.kept.splice(0, session.kept.length - core.settings.sessionResults)) {
+    flushOutcome(core, oldest);
     core.recent.delete(oldest);
     core.records.tombstones.push(oldest);
   }

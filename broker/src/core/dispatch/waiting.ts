@@ -2,6 +2,7 @@
 
 import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
 import { opOf } from '../jobs/job-contents.js';
+import { isBehind } from '../jobs/pacing.js';
 import { isAhead, NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
@@ -113,6 +114,8 @@ function obstacleView(core: Core, job: Job): WaitingView {
     case 'slot':
     case null:
       if (peer?.isPlaceholder === true) return { reason: 'slot', message: `executor ${executor} to start` };
+      if (obstacle === null && isBehind(core, peer))
+        return { reason: 'slot', message: `executor ${executor} to read its earlier jobs` };
       return { reason: 'slot', message: `a free slot of executor ${executor}` };
   }
 }

@@ -2,11 +2,13 @@
  * Handles `retry`: runs a failed job again under its id, and revives the jobs that ended because of it. A finished job
  * never changes, so a new one replaces it, in memory and in the journal.
  */
+
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { conclude, SKIPPED } from '../dispatch/settlement.js';
 import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { jobText } from '../jobs/job-view.js';
 import { foreignAfterRetry } from '../jobs/ownership.js';
+import { flushOutcome } from '../jobs/pacing.js';
 import { findDurableJob } from '../lookup.js';
 import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
@@ -99,6 +101,7 @@ function reviveDependents(core: Core, rootId: string): string[] {
 }
 
 function replace(core: Core, old: Job): Job {
+  flushOutcome(core, old.id);
   core.recent.delete(old.id);
   core.records.jobs.delete(old);
   core.records.replacedJobs.push(old.id);

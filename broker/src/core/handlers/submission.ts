@@ -12,8 +12,9 @@ import { afterDependency, conclude, endOutage, jobDue, makeReady, SKIPPED } from
 import { dependencyFault, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { DEPENDENCY_BYTES } from '../jobs/dependency-results.js';
 import { sameArgs } from '../jobs/job-contents.js';
-import { jobText, settledFields } from '../jobs/job-view.js';
+import { jobText } from '../jobs/job-view.js';
 import { isForeignSubmitter } from '../jobs/ownership.js';
+import { sendOutcome } from '../jobs/pacing.js';
 import { weighSecrets } from '../jobs/secret-places.js';
 import { watchJob } from '../jobs/subscribers.js';
 import { withKnownRetries, withTaskRetries } from '../jobs/task-retries.js';
@@ -32,7 +33,7 @@ import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
 import { refuseNewWork, refuseUnstorable } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
-import { type Core, log, loggedIds, push, refuse, refuseFull, reply } from '../state.js';
+import { type Core, log, loggedIds, refuse, refuseFull, reply } from '../state.js';
 import { addStep, askForStep } from '../steps/step-requests.js';
 
 export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: number): void {
@@ -112,7 +113,7 @@ function answerKnown(core: Core, peer: Peer, request: Enqueue, job: Job, same: b
 }
 
 function watchOrTell(core: Core, peer: Peer, job: Job): void {
-  if (isFinal(job.state)) push(core, peer, 'job_settled', settledFields(core, peer, job));
+  if (isFinal(job.state)) sendOutcome(core, peer, job);
   else watchJob(core, peer, job.id);
 }
 

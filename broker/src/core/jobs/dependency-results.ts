@@ -42,7 +42,7 @@ function courseOf(parent: Job): string {
   return parent.attempt === parent.spentAttempts ? `,"started":false${foreign}` : foreign;
 }
 
-/** The frame must fit, and so must the unread orders for all slots of the executor, or its connection would be cut. */
+/** The frame must fit, and the orders for all slots of the executor share one bound. */
 function roomFor({ settings }: Core, job: Job, peer: Peer): number {
   const growth = job.secrets === null || job.secrets === 'missing' ? 0 : job.secrets.growth;
   const taken = ENVELOPE_BYTES + job.argsBytes + growth + job.definition.after.length * DEPENDENCY_BYTES;

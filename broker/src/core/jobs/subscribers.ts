@@ -3,7 +3,7 @@ import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, push, type RequestOf, reply } from '../state.js';
-import { settledFields } from './job-view.js';
+import { forgetOwed, sendOutcome } from './pacing.js';
 
 /** Subscribes a connection to the end and the progress of an unfinished job. */
 export function watchJob(core: Core, peer: Peer, jobId: string): void {
@@ -22,6 +22,7 @@ export function forgetWatches(core: Core, peer: Peer): void {
     if (subscribers?.size === 0) core.subscribers.delete(jobId);
   }
   peer.watches.clear();
+  for (const jobId of peer.owedOutcomes.keys()) forgetOwed(core, peer, jobId);
 }
 
 /** `watch`: for existing jobs what `enqueue` with `watch: true` does for a new one. */
@@ -42,7 +43,7 @@ export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void
   }
   const fields = `,"job_ids":${JSON.stringify(found)},"unknown":${JSON.stringify(unknown)}`;
   reply(core, peer, 'watching', request.request_id, fields);
-  for (const job of settled) push(core, peer, 'job_settled', settledFields(core, peer, job));
+  for (const job of settled) sendOutcome(core, peer, job);
   // A suspended job makes no progress, so a new watcher would not learn why nothing happens.
   for (const { id, progress } of suspended) if (progress !== null) pushProgress(core, peer, id, progress.latest);
 }

@@ -1,12 +1,15 @@
 /** Removal of a job's record. The id stays, so that a repeated `enqueue` never runs the job again. */
+
 import type { Job } from '../model/job.js';
 import type { Core } from '../state.js';
+import { flushOutcome } from './pacing.js';
 import { recordTaskName } from './task-names.js';
 
 /** Keeps only the id of a finished job. */
 export function bury(core: Core, job: Job): void {
   // A job that ran before 0.5.0 may be the only evidence of its task.
   recordTaskName(core, job);
+  flushOutcome(core, job.id);
   core.recent.delete(job.id);
   core.records.tombstones.push(job.id);
   core.effects.push({ kind: 'removeJobFiles', jobId: job.id });

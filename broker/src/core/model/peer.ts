@@ -77,6 +77,13 @@ export class Peer {
   owed: readonly string[] = [];
   /** Jobs whose progress and end the broker reports to this connection. */
   readonly watches = new Set<string>();
+  /** Bytes of orders and outcomes without a receipt, and those for which none is requested yet. See jobs/pacing.ts. */
+  untakenBytes = 0;
+  bytesSinceReceipt = 0;
+  /** The sizes of the outcomes that wait until it has read more, by job and oldest first. */
+  readonly owedOutcomes = new Map<string, number>();
+  /** An estimate of the orders that wait for the same. */
+  withheldOrderBytes = 0;
   /** Ids of requests without a reply. */
   readonly outstanding = new Set<string>();
   /** Its last hold as a client, held or not. The journal has a row for it. */
