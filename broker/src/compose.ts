@@ -20,6 +20,7 @@ import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
 import { now, SystemEntropy } from './entropy.js';
 import { diskGuard, lackOfSpace, spaceMeter } from './guards/disk-guard.js';
+import { EvictionLog } from './guards/eviction-log.js';
 import { Degradation, Housekeeping } from './guards/housekeeping.js';
 import { JournalGuard, retention, walGuard } from './guards/journal-guard.js';
 import { lockGuard, socketGuard } from './guards/socket-guard.js';
@@ -155,9 +156,15 @@ export async function serveLocked(
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
   const { retainHours, retainJobs, retainMib } = settings;
   const kept = { maxAgeMs: retainHours * 3_600_000, maxJobs: retainJobs, maxBytes: retainMib * 1_048_576 };
-  const maintenance = new Maintenance(journal.database, kept, journal.census, (id) => {
+  const forget = (id: string): void => {
     orders.forget(id);
     output.changed(id);
+  };
+  const evictions = new EvictionLog(log);
+  const maintenance = new Maintenance(journal.database, kept, journal.census, forget, {
+    owedOutcomes: engine.view.owedOutcomes,
+    onEvicted: (limit, jobs) => evictions.add(limit, jobs),
+    onVacuumed: () => shrinkWal(),
   });
   const shrinkWal = (): void => {
     try {
@@ -175,6 +182,7 @@ export async function serveLocked(
     spaceWatch,
     diskGuard(reserve, degradation, shrinkWal),
     retention(maintenance, stateDirectory, degradation, log),
+    evictions,
     lockGuard(locks, log),
     socketGuard(server, isLocked, log),
     executorSockets,

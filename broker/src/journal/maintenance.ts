@@ -11,12 +11,23 @@
 import type { Database } from 'better-sqlite3';
 import { Census, type Counted } from './census.js';
 import { deleteJob } from './job-writer.js';
+import { type EndKey, endedBefore, IS_OUTSIDE_OPEN_SESSIONS, SizeLimit } from './size-limit.js';
 import { type Sql, statementsOf } from './statements.js';
 
 export interface Retention {
   readonly maxAgeMs: number;
   readonly maxJobs: number;
   readonly maxBytes: number;
+}
+
+/** The running broker around the journal. */
+export interface MaintenanceHost {
+  /** These jobs stay, because a connection has yet to be sent their outcomes. */
+  readonly owedOutcomes: ReadonlyMap<string, unknown>;
+  /** A limit has removed jobs before their time. */
+  onEvicted(limit: 'retain_jobs' | 'retain_mib', jobs: number): void;
+  /** Free pages were given up. The file shrinks only at the next checkpoint. */
+  onVacuumed(): void;
 }
 
 const SLICE_MS = 8;
@@ -29,37 +40,53 @@ const VACUUM_PAGES = 128;
 
 export class Maintenance {
   readonly #sql: Sql;
+  readonly #sizeLimit: SizeLimit;
+  /** Set while the jobs before this place are being removed for their size. */
+  #oversized: EndKey | null = null;
 
   constructor(
     private readonly database: Database,
     private readonly retention: Retention,
     private readonly census = new Census(database),
     private readonly onForgotten: (jobId: string) => void = () => undefined,
+    private readonly host?: MaintenanceHost,
   ) {
     this.#sql = statementsOf(database);
+    this.#sizeLimit = new SizeLimit(this.#sql, retention.maxBytes);
   }
 
   /** Runs one slice. Returns true if more work is left. `now` is UTC ms, `elapsed` a monotonic clock in ms. */
   slice(now: number, elapsed: () => number): boolean {
     const until = elapsed() + SLICE_MS;
-    let excess = this.#excess();
     while (elapsed() < until) {
-      const oldest = now - this.retention.maxAgeMs;
-      const dropped =
-        excess > 0 ? this.#dropBatch(Number.MAX_SAFE_INTEGER, Math.min(excess, BATCH)) : this.#dropBatch(oldest, BATCH);
-      if (dropped === 0) return (this.#isTooLarge && this.#dropSessionArgs()) || this.#giveBack();
-      excess -= dropped;
+      if (this.#dropOld(now - this.retention.maxAgeMs) || this.#dropSurplus() || this.#dropOversized(elapsed()))
+        continue;
+      return (this.#isTooLarge && this.#dropSessionArgs()) || this.#giveBack();
     }
     return true;
   }
 
-  /** Number of jobs that must go regardless of their age. */
-  #excess(): number {
-    const finished = this.census.total();
-    const tooMany = finished - this.retention.maxJobs;
-    const bytes = this.#usedBytes;
-    const tooLarge = this.#isTooLarge ? Math.ceil((finished * (bytes - this.retention.maxBytes)) / bytes) : 0;
-    return Math.max(tooMany, tooLarge);
+  /** Removes some jobs that ended before a time. Closed sessions follow when the jobs are gone. */
+  #dropOld(before: number): boolean {
+    if (this.#dropBatch(endedBefore(before), BATCH) > 0) return true;
+    const old = 'SELECT id FROM sessions WHERE closed_at < ? ORDER BY closed_at LIMIT ?';
+    return this.#sql(`DELETE FROM sessions WHERE id IN (${old})`).run(before, BATCH).changes > 0;
+  }
+
+  #dropSurplus(): boolean {
+    const surplus = Math.min(this.census.total() - this.retention.maxJobs, BATCH);
+    const dropped = surplus > 0 ? this.#dropBatch(endedBefore(Number.MAX_SAFE_INTEGER), surplus) : 0;
+    if (dropped > 0) this.host?.onEvicted('retain_jobs', dropped);
+    return dropped > 0;
+  }
+
+  #dropOversized(elapsedMs: number): boolean {
+    const before = this.#oversized ?? this.#sizeLimit.advance(this.#usedBytes, elapsedMs);
+    if (before === null || before === 'counting') return before === 'counting';
+    const dropped = this.#dropBatch(before, BATCH);
+    this.#oversized = dropped > 0 ? before : null;
+    if (dropped > 0) this.host?.onEvicted('retain_mib', dropped);
+    return dropped > 0;
   }
 
   get #usedBytes(): number {
@@ -70,33 +97,36 @@ export class Maintenance {
     return this.#usedBytes > this.retention.maxBytes;
   }
 
-  /** Removes the oldest finished jobs. A closed session follows when all of its jobs are gone. */
-  #dropBatch(before: number, limit: number): number {
+  /** Removes the oldest finished jobs, and returns their number. */
+  #dropBatch(before: EndKey, limit: number): number {
+    const jobs = this.#finished(before, limit);
+    if (jobs.length === 0) return 0;
     const removed: Counted[] = [];
-    const dropped = this.database
-      .transaction((): number => {
-        const jobs = this.#finished(before, limit);
+    this.database
+      .transaction((): void => {
         for (const { seq, id } of jobs) {
           removed.push(deleteJob(this.#sql, seq) as Counted);
           this.#sql('DELETE FROM steps WHERE root = ?').run(id);
           this.onForgotten(id);
         }
-        if (jobs.length > 0 || before === Number.MAX_SAFE_INTEGER) return jobs.length;
-        const old = 'SELECT id FROM sessions WHERE closed_at < ? ORDER BY closed_at LIMIT ?';
-        return this.#sql(`DELETE FROM sessions WHERE id IN (${old})`).run(before, limit).changes;
       })
       .immediate();
     this.census.removed(removed);
-    return dropped;
+    return jobs.length;
   }
 
-  /** The jobs that ended before a time, without dependencies, steps and those of open sessions. */
-  #finished(before: number, limit: number): { seq: number; id: string }[] {
-    const text = `SELECT outcomes.seq, jobs.id FROM outcomes CROSS JOIN jobs USING (seq) WHERE completed_at < ?
+  /** The jobs that ended before a place, without dependencies, steps and those of open sessions. */
+  #finished(before: EndKey, limit: number): { seq: number; id: string }[] {
+    const text = `SELECT outcomes.seq, jobs.id FROM outcomes CROSS JOIN jobs USING (seq)
+      WHERE (completed_at, outcomes.state, outcomes.seq) < (?, ?, ?)
       AND NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
       AND NOT EXISTS (SELECT 1 FROM steps WHERE job = jobs.id)
-      AND (session_id IS NULL OR session_id NOT IN (SELECT id FROM sessions WHERE closed_at IS NULL)) ORDER BY completed_at LIMIT ?`;
-    return this.#sql(text).all(before, limit) as { seq: number; id: string }[];
+      AND ${IS_OUTSIDE_OPEN_SESSIONS} ORDER BY completed_at`;
+    const owed = this.host?.owedOutcomes;
+    const jobs: { seq: number; id: string }[] = [];
+    for (const job of this.#sql(text).iterate(...before) as Iterable<{ seq: number; id: string }>)
+      if (owed?.has(job.id) !== true && jobs.push(job) === limit) break;
+    return jobs;
   }
 
   /** Removes some arguments of finished jobs in open sessions. Returns false if there are none. */
@@ -111,7 +141,9 @@ export class Maintenance {
   #giveBack(): boolean {
     if (this.#pragma('freelist_count') <= FREE_PAGES) return false;
     this.database.pragma(`incremental_vacuum(${VACUUM_PAGES})`);
-    return this.#pragma('freelist_count') > FREE_PAGES;
+    if (this.#pragma('freelist_count') > FREE_PAGES) return true;
+    this.host?.onVacuumed();
+    return false;
   }
 
   /** Moves the WAL into the file as far as possible. Never waits for a reader in another process. */

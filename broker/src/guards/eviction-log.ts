@@ -1,0 +1,24 @@
+/** Logs the jobs that a limit has removed before their time. A busy host does that constantly, so the lines are sums. */
+import type { Logger } from '@reelhost/daemon';
+import type { Chore } from './housekeeping.js';
+
+const BETWEEN_LINES_MS = 60_000;
+
+export class EvictionLog implements Chore {
+  readonly everyMs = 1000;
+  readonly #jobsByLimit = new Map<string, number>();
+  #loggedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(private readonly log: Logger) {}
+
+  add(limit: string, jobs: number): void {
+    this.#jobsByLimit.set(limit, (this.#jobsByLimit.get(limit) ?? 0) + jobs);
+  }
+
+  run(): void {
+    if (this.#jobsByLimit.size === 0 || performance.now() - this.#loggedAt < BETWEEN_LINES_MS) return;
+    for (const [limit, jobs] of this.#jobsByLimit) this.log.warn({ event: 'journal.evicted', limit, jobs });
+    this.#jobsByLimit.clear();
+    this.#loggedAt = performance.now();
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Finds the finished jobs that exceed the size limit. It adds up their sizes from the latest end backwards, a page at a
+ * time. What unfinished jobs and open sessions keep does not count, because removing other jobs cannot free it.
+ */
+import type { Sql } from './statements.js';
+
+/** A place in the index of outcomes. */
+export type EndKey = readonly [completedAt: number, state: number, seq: number];
+
+/** The place after all jobs that ended before this time. */
+export function endedBefore(time: number): EndKey {
+  return [time, -1, 0];
+}
+
+/** SQL for a row of `jobs`. */
+export const IS_OUTSIDE_OPEN_SESSIONS =
+  '(session_id IS NULL OR session_id NOT IN (SELECT id FROM sessions WHERE closed_at IS NULL))';
+
+const PAGE_JOBS = 256;
+/** A job's ids, numbers and index entries. */
+const ROW_BYTES = 200;
+/** The pause after a count, for each job in it. It keeps the counting of a long history to a few percent of the time. */
+const REST_MS_PER_JOB = 0.1;
+/** Growth by this share of the limit ends the pause. */
+const URGENT_GROWTH = 1 / 16;
+
+const TEXT_BYTES = ['args', 'terms', 'execution', 'jobs.error', 'outcomes.error', 'result', 'failure']
+  .map((column) => `ifnull(octet_length(${column}), 0)`)
+  .join(' + ');
+
+const PAGE = `SELECT completed_at, outcomes.state, outcomes.seq, iif(${IS_OUTSIDE_OPEN_SESSIONS}
+    AND NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id
+      AND NOT EXISTS (SELECT 1 FROM outcomes AS ended WHERE ended.seq = child))
+    AND NOT EXISTS (SELECT 1 FROM steps CROSS JOIN jobs AS script ON script.id = root WHERE job = jobs.id
+      AND NOT EXISTS (SELECT 1 FROM outcomes AS ended WHERE ended.seq = script.seq)),
+    ${ROW_BYTES} + ${TEXT_BYTES}
+      + (SELECT total(octet_length(body)) FROM payloads WHERE key BETWEEN jobs.seq * 2 AND jobs.seq * 2 + 1), 0)
+  FROM outcomes CROSS JOIN jobs USING (seq) WHERE (completed_at, outcomes.state, outcomes.seq) < (?, ?, ?)
+  ORDER BY completed_at DESC, outcomes.state DESC, outcomes.seq DESC LIMIT ${PAGE_JOBS}`;
+
+export class SizeLimit {
+  #count: { before: EndKey; bytes: number } | null = null;
+  /** The journal at the start of the last count, and the end of the pause after it. */
+  #last = { changes: -1, usedBytes: 0, restsUntil: 0 };
+
+  constructor(
+    private readonly sql: Sql,
+    private readonly maxBytes: number,
+  ) {}
+
+  /** Counts one page. Returns the place before which jobs must go, or null if none must. `now` is monotonic ms. */
+  advance(usedBytes: number, now: number): EndKey | 'counting' | null {
+    const count = usedBytes > this.maxBytes ? (this.#count ?? this.#begin(usedBytes, now)) : null;
+    this.#count = null;
+    if (count === null) return null;
+    const page = this.sql(PAGE).raw().all(count.before) as [...EndKey, bytes: number][];
+    this.#last.restsUntil += page.length * REST_MS_PER_JOB;
+    for (const [completedAt, state, seq, bytes] of page) {
+      // The latest job stays even if it exceeds the limit alone.
+      if (count.bytes > 0 && count.bytes + bytes > this.maxBytes) return count.before;
+      count.bytes += bytes;
+      count.before = [completedAt, state, seq];
+    }
+    if (page.length < PAGE_JOBS) return null;
+    this.#count = count;
+    return 'counting';
+  }
+
+  #begin(usedBytes: number, now: number): { before: EndKey; bytes: number } | null {
+    const last = this.#last;
+    last.usedBytes = Math.min(last.usedBytes, usedBytes);
+    const changes = this.sql('SELECT total_changes()').pluck().get() as number;
+    const isUrgent = usedBytes - last.usedBytes > this.maxBytes * URGENT_GROWTH;
+    if (changes === last.changes || (now < last.restsUntil && !isUrgent)) return null;
+    this.#last = { changes, usedBytes, restsUntil: now };
+    return { before: endedBefore(Number.MAX_SAFE_INTEGER), bytes: 0 };
+  }
+}
