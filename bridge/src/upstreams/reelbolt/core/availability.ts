@@ -92,6 +92,8 @@ export function renewWhenDue(turn: Turn, link: OpenLink): void {
   const { state, now } = turn;
   if (link.hasMissedReplica && !isBoundToReplica(state)) link.renewAfter = 0;
   if (link.successor !== null || now < link.renewAfter) return;
+  // A large message would start over on the new connection.
+  if (link.answers.crossing !== undefined || link.receivingSince !== null) return;
   const isRecovered = now >= recoveredAt(state, link);
   const isNeeded = isRecovered || now >= outdatedAt(turn, link);
   if (!isNeeded && now < modelsOutdatedAt(state, link)) {

@@ -106,6 +106,13 @@ test('a drain does not take a session for idle while its answer is under way', (
   expect(rig.advance(25_000).did('closeSession')).toEqual([]);
 });
 
+test('the new connection after a pause waits for a large answer', () => {
+  const rig = read(withSessions(), 'a');
+  for (const paused of [true, false]) rig.input({ kind: 'pauseChanged', paused }).advance(5_000);
+  expect(rig.did('dial')).toEqual([]);
+  expect(arrive(rig).did('dial')).toHaveLength(1);
+});
+
 test('a request that is arriving is not silence, until the leases are nearly over', () => {
   const rig = withSessions().input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
   expect(rig.advance(39_000).generation).toBe(1);
