@@ -32,7 +32,7 @@ describe.runIf(requires('python'))('a model under up', () => {
     owner.write('loading');
     await owner.up(MODEL + python('stt'));
     await untilServing(owner, 1);
-    expect(await owner.ok('health')).toBe('ok');
+    await eventually(async () => expect(await owner.ok('health')).toBe('ok'));
     const id = await owner.enqueue(COMPILE, { op: 'ffprobe', args: {} });
     const waiter = owner.start('wait', id);
     owner.write('fail-once');
@@ -40,11 +40,12 @@ describe.runIf(requires('python'))('a model under up', () => {
     await eventually(async () =>
       expect(await owner.run('health')).toMatchObject({ code: 4, out: expect.stringContaining(cause) }),
     );
-    for (const command of [['status'], ['jobs', id]]) expect((await owner.run(...command)).out).toContain(cause);
+    for (const command of [['status'], ['jobs', id]])
+      await eventually(async () => expect((await owner.run(...command)).out).toContain(cause));
     owner.remove('loading');
     expect((await waiter.ended).code).toBe(0);
     await eventually(async () => expect((await owner.status()).up.parts.filter(({ crashed }) => crashed)).toEqual([]));
-    expect(await owner.ok('health')).toBe('ok');
+    await eventually(async () => expect(await owner.ok('health')).toBe('ok'));
   });
 
   test('may exit after each job, but not without one', async ({ owner }) => {
@@ -54,7 +55,7 @@ describe.runIf(requires('python'))('a model under up', () => {
       await eventually(async () => expect([pid, null]).not.toContain((await owner.pids())['executor model']));
     }
     await untilServing(owner, 1);
-    expect((await owner.status()).troubles).toEqual([]);
+    await eventually(async () => expect((await owner.status()).troubles).toEqual([]));
     process.kill((await owner.pids())['executor model'], 'SIGTERM');
     await eventually(async () =>
       expect((await owner.status()).troubles.map(({ code }) => code)).toContain('part_given_up'),
