@@ -16,9 +16,15 @@ import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './
 /** Each takes a descriptor and a mount. */
 const MAX_NAMED_PATHS = 500;
 
-/** Succeeds if the bubblewrap `$1` can put an overlay on the folder `$2`, which also depends on its file system. */
-export const TRY_OVERLAY =
-  '"$1" --unshare-user --ro-bind / / --overlay-src "$2" --tmp-overlay "$2" /bin/sh -c : 2>/dev/null';
+/**
+ * Succeeds if the bubblewrap `$1` can put an overlay on the folder `$2`, which also depends on its file system. It opens
+ * a file, because an overlay on a mount of rclone can be made and listed, but not read.
+ */
+export const TRY_OVERLAY = [
+  'file=$(find "$2" -name ".reelhost-*" -prune -o -type f -print -quit 2>/dev/null)',
+  '[ -r "$file" ] || file=/bin/sh',
+  `"$1" --unshare-user --ro-bind / / --overlay-src "$2" --tmp-overlay "$2" /bin/sh -c ': <"$0"' "$file" 2>/dev/null`,
+].join('; ');
 
 export interface NamedInputs {
   readonly task: SandboxedTask;
