@@ -216,7 +216,7 @@ function launch(request: ChildRequest): ChildProcess {
   }
   if (request.sandbox) {
     while (stdio.length < SANDBOX_FDS.info) stdio.push('ignore');
-    stdio.push('pipe', 'pipe', ...request.sandbox.files);
+    stdio.push('pipe', 'pipe', ...request.sandbox.files.map((file) => (typeof file === 'number' ? file : 'pipe')));
   }
   if (request.sandbox || request.hidesInherited === true) stdio.push(...coversFrom(stdio.length));
   const child = spawn(request.program, request.argv, {
@@ -227,12 +227,18 @@ function launch(request: ChildRequest): ChildProcess {
     shell: false,
     windowsHide: true,
   });
-  for (const [index, bytes] of inputs.entries()) {
-    const pipe = child.stdio[index + 3] as Writable | null | undefined;
+  feed(child, 3, inputs);
+  feed(child, SANDBOX_FDS.files, request.sandbox?.files ?? []);
+  return child;
+}
+
+function feed(child: ChildProcess, firstFd: number, contents: readonly (number | Uint8Array)[]): void {
+  for (const [index, bytes] of contents.entries()) {
+    if (typeof bytes === 'number') continue;
+    const pipe = child.stdio[firstFd + index] as Writable | null | undefined;
     // A program may end before it has read them. Its exit code shows that.
     pipe?.on('error', () => undefined).end(bytes);
   }
-  return child;
 }
 
 function socketAt(child: ChildProcess, fd: number): Duplex {

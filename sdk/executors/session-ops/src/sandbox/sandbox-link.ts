@@ -12,8 +12,8 @@ const TAKE_DOWN_MS = 100;
 
 /** It excludes `onProgress`, which has the same descriptor as `info`. */
 export interface SandboxLink {
-  /** Descriptors of this process that the child gets. */
-  readonly files: readonly number[];
+  /** Descriptors of this process that the child gets, or bytes that it reads from a pipe. */
+  readonly files: readonly (number | Uint8Array)[];
   /** Called after the start, with this side of two sockets. It should set `tree.init`. */
   attend(info: Duplex, channel: Duplex, tree: ProcessTree): void;
 }
