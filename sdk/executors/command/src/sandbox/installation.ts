@@ -17,6 +17,8 @@ const PACKAGES = {
 export interface Installation {
   /** The files and folders to show. Empty if the program was not found. */
   readonly routes: readonly Route[];
+  /** What an owner must grant if another program starts this one. */
+  readonly needs: readonly string[];
   /** Set if the program cannot run in a sandbox because of how it is packaged. */
   readonly packaging: string | undefined;
 }
@@ -24,6 +26,7 @@ export interface Installation {
 /** @param path the value of `PATH` @param home without links */
 export async function installationOf(program: string, path: string, home: string): Promise<Installation> {
   const routes: Route[] = [];
+  const needs: string[] = [];
   let packaging: string | undefined;
   // A set also visits what is added while it is walked.
   const programs = new Set([program]);
@@ -32,6 +35,7 @@ export async function installationOf(program: string, path: string, home: string
     if (route === undefined) continue;
     routes.push(route);
     const places = [...route.links.map((link) => link.path), route.real];
+    needs.push(...places);
     const script = await scriptIn(route.real);
     packaging ??= packagingOf(places, script);
     for (const interpreter of interpretersOf(script)) programs.add(interpreter);
@@ -43,11 +47,14 @@ export async function installationOf(program: string, path: string, home: string
       const kind = place === route.real ? fileKind : 'link';
       const parts = await partsOf(prefix, { name: basename(place), kind }, home);
       routes.push(...parts);
+      const isVenv = parts.some(({ real }) => real === `${prefix}/pyvenv.cfg`);
+      if (isVenv) needs.push(prefix);
+      else if (kind !== 'link') needs.push(...parts.map(({ real }) => real));
       // Where a venv's path is long or has a space, pip's launchers are shell scripts that start its Python.
-      if (parts.some(({ real }) => real === `${prefix}/pyvenv.cfg`)) programs.add(`${folder}/python`);
+      if (isVenv) programs.add(`${folder}/python`);
     }
   }
-  return { routes, packaging };
+  return { routes, needs, packaging };
 }
 
 /** A relative folder of `PATH` is left out, so that a submitter's directory never decides what is shown. */

@@ -6,7 +6,7 @@
  */
 import type { runScript } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { confined, memoryFolder } from '@reelhost/session-ops/internal';
+import { confined, memoryFolder, SANDBOX_FDS } from '@reelhost/session-ops/internal';
 import type { ChildRequest } from '@reelhost/session-ops/process/child';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
 import { Delivery } from '../files/delivery.js';
@@ -24,7 +24,10 @@ import { TRY_OVERLAY } from './named-inputs.js';
 import { sandboxVariables, taskFilter } from './profile.js';
 import { routeOf } from './route.js';
 import { INFO_WORDS, PRELUDE, SandboxStart } from './sandbox-start.js';
-import { ownersPaths, type SandboxedTask, taskView } from './task-view.js';
+import { surveyOf } from './survey.js';
+import { ownersPaths, type SandboxedTask, type TaskView, taskView } from './task-view.js';
+import { type AccountFile, accountFiles } from './user-account.js';
+import { fontPaths, type Touch } from './user-fonts.js';
 
 /** The kernel's limit only stops a fork bomb between two polls. It is higher, so that the watch can name the key. */
 const KERNEL_PROCESS_FACTOR = 2;
@@ -44,6 +47,8 @@ export interface SandboxRequest {
 interface Parts {
   readonly env: Readonly<Record<string, string>>;
   readonly mechanism: Mechanism;
+  readonly common: TaskView;
+  readonly account: readonly AccountFile[];
   readonly view: JobView;
   readonly inputs: ShownInputs;
   readonly outputs: JobOutputs | undefined;
@@ -72,8 +77,10 @@ export class JobSandbox {
       (await run(TRY_OVERLAY, [mechanism.bwrap, folder], job.signal)).exitCode === 0;
     const mayFollowLinks = linkRuleOf(request);
     const paths = [cwd, ...originalsOf(files), ...(out === undefined ? [] : [out.path]), ...ownersPaths(task)];
-    await run(TOUCH, [env['PATH'] ?? '', task.program, ...paths], job.signal);
-    const view = new JobView(await taskView(task, env, inMemory));
+    const touch: Touch = (all) => run(TOUCH, [env['PATH'] ?? '', task.program, ...all], job.signal);
+    await touch([...paths, ...fontPaths(env)]);
+    const [common, account] = await Promise.all([taskView(task, env, inMemory, touch), accountFiles()]);
+    const view = new JobView(common.layout);
     let outputs: JobOutputs | undefined;
     try {
       const inputs = await showInputs(view, files, { task, cwd, inMemory, mayFollowLinks, canOverlay }, job);
@@ -85,7 +92,7 @@ export class JobSandbox {
       const workingDir = await view.addWorkingDir(cwd, inMemory);
       if (workingDir === undefined) return await release({ view, outputs });
       const dropped = new DroppedFiles(view.layout, inputs, workingDir, (await routeOf(env['HOME'] ?? '/'))?.real);
-      return new JobSandbox(request, { env, mechanism, view, inputs, outputs, dropped });
+      return new JobSandbox(request, { env, mechanism, common, account, view, inputs, outputs, dropped });
     } catch (error) {
       await release({ view, outputs });
       throw fileError(error);
@@ -98,22 +105,24 @@ export class JobSandbox {
     onBuilt: (pid: number) => void,
   ): Pick<ChildRequest, 'program' | 'argv' | 'cwd' | 'env' | 'inputs' | 'sandbox'> {
     const { launch, job } = this.request;
-    const { env, mechanism, view } = this.parts;
+    const { env, mechanism, account, view } = this.parts;
     const { bwrap, options } = mechanism;
     // Not in bubblewrap's own environment, where a variable such as LD_PRELOAD would act outside.
     const variables = Object.entries(env).flatMap(([name, value]) => ['--setenv', name, value]);
     if (variables.some((word) => word.includes('\0'))) throw new TaskError('invalid_args', 'a variable contains NUL');
-    const words = [...INFO_WORDS, ...view.layout.words(), ...variables, '--chdir', launch.cwd];
+    const nextFd = SANDBOX_FDS.files + view.handles.length;
+    const names = account.flatMap(({ path }, at) => ['--ro-bind-data', String(nextFd + at), path]);
+    const words = [...INFO_WORDS, ...view.layout.words(), ...names, ...variables, '--chdir', launch.cwd];
     const mayStart = (pid: number): boolean => {
       onBuilt(pid);
       return !job.signal.aborted;
     };
     return {
-      ...confined(bwrap, options, { words, filter: taskFilter(process.arch) }, [...PRELUDE, ...command]),
+      ...confined(bwrap, options, { words, filter: taskFilter(process.arch, options) }, [...PRELUDE, ...command]),
       cwd: '/',
       env: {},
       sandbox: {
-        files: view.handles.map(({ fd }) => fd),
+        files: [...view.handles.map(({ fd }) => fd), ...account.map(({ bytes }) => bytes)],
         attend: (info, channel, tree) => this.#start.attend(info, channel, tree, mayStart),
       },
     };
@@ -147,13 +156,22 @@ export class JobSandbox {
   async hintFor(text: string): Promise<string | undefined> {
     const { launch, run } = this.request;
     const copy = launch.files.kind === 'fleetCopy' ? launch.files.folder : undefined;
-    const hidden = await hiddenPathsIn(text, this.parts.view.layout, run, copy);
+    const { common, env } = this.parts;
+    const hidden = await hiddenPathsIn(text, { ...common, path: env['PATH'] ?? '', copy }, run);
     if (hidden.length === 0) return undefined;
     return `the sandbox hides ${hidden.join(', ')}; if the program itself needs that, add it to sandbox = { read = […] }`;
   }
 
+  /** Clauses for `doctor`. */
+  survey(): Promise<string[]> {
+    return surveyOf(this.parts.common, this.parts.env['PATH'] ?? '');
+  }
+
   /** What the error of a failed program says about its sandbox. */
-  describe(): string {
+  describe(stderr: string): string {
+    // Many programs remove their temporary files before they exit.
+    if (this.fileBytes() >= this.request.limits.memoryBytes || stderr.includes('No space left on device'))
+      return "it ran in a sandbox, where files in /tmp and the home count towards the task's max_memory_gib";
     const [folder] = this.parts.inputs.readOnly;
     if (folder === undefined) return 'it ran in a sandbox';
     const why = 'bubblewrap cannot put an overlay on it, which takes version 0.11 and a file system that allows it';

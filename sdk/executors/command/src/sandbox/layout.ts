@@ -54,6 +54,11 @@ export class Layout {
     return undefined;
   }
 
+  /** Whether the program finds this file, folder or link as it is on the host. */
+  has(path: string): boolean {
+    return this.mountOf(path)?.kind === 'shown' || this.#entries.get(path)?.[0] === '--symlink';
+  }
+
   /** The paths below a folder that only exist to hold mounts and links. */
   scaffoldIn(folder: string): Set<string> {
     const paths = new Set<string>();

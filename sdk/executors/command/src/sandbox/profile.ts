@@ -6,6 +6,7 @@
  */
 import {
   BPF,
+  type BubblewrapOptions,
   callFilter,
   type Instruction,
   type RefusedCall,
@@ -20,8 +21,8 @@ export const SYSTEM: readonly string[] = [
   ...STORES,
   '/run/current-system/sw',
   '/var/cache/fontconfig',
-  // Debian's packages generate TeX's formats and Ghostscript's font maps here, and links in `/usr` lead to them.
-  ...['/var/lib/texmf', '/var/lib/ghostscript'],
+  // Debian's packages generate formats, font maps and dictionaries here, and its Ruby installs gems here.
+  ...['/var/lib/texmf', '/var/lib/ghostscript', '/var/lib/aspell', '/var/lib/ispell', '/var/lib/gems'],
   ...SYSTEM_DATA.filter((path) => path.startsWith('/sys/')),
 ];
 
@@ -40,6 +41,9 @@ const REFUSED_CALLS: readonly RefusedCall[] = [
 ];
 /** Unix, IPv4, IPv6 and netlink, which a network namespace separates. It does not separate others, such as vsock. */
 const SOCKET_FAMILIES = [1, 2, 10, 16];
+const CLONE_NEWUSER = 0x1000_0000;
+const CLONE3 = 435;
+const ENOSYS = 38;
 
 /** @param named the variables that the configuration names */
 export function sandboxVariables(
@@ -51,11 +55,12 @@ export function sandboxVariables(
 }
 
 /** Undefined where the calls of the architecture are not known. */
-export function taskFilter(architecture: string): Uint8Array | undefined {
-  return callFilter(architecture, ({ numbers, socketpair }) => [
+export function taskFilter(architecture: string, { disableUserns }: BubblewrapOptions): Uint8Array | undefined {
+  return callFilter(architecture, ({ numbers, socketpair, clone, unshare }) => [
     ...refusals(REFUSED_CALLS.flatMap((call) => numbers[call] ?? [])),
     ...usualFamiliesOnly(numbers.socket),
     ...usualFamiliesOnly(socketpair),
+    ...(disableUserns ? [] : noUserNamespaces([clone, unshare])),
   ]);
 }
 
@@ -68,5 +73,22 @@ function usualFamiliesOnly(call: number): Instruction[] {
     ...SOCKET_FAMILIES.map((family, at): Instruction => [JUMP_IF_EQUAL, count - at, 0, family]),
     [RETURN, 0, 0, REFUSE],
     [RETURN, 0, 0, ALLOW],
+  ];
+}
+
+/** A filter cannot read the flags of `clone3`. If that call seems to be missing, the C library uses `clone`. */
+function noUserNamespaces(calls: readonly number[]): Instruction[] {
+  const { ALLOW, AND, ARGUMENTS_AT, ERRNO, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;
+  return [
+    [JUMP_IF_EQUAL, 0, 1, CLONE3],
+    [RETURN, 0, 0, ERRNO | ENOSYS],
+    ...calls.flatMap((call): Instruction[] => [
+      [JUMP_IF_EQUAL, 0, 5, call],
+      [LOAD, 0, 0, ARGUMENTS_AT],
+      [AND, 0, 0, CLONE_NEWUSER],
+      [JUMP_IF_EQUAL, 1, 0, 0],
+      [RETURN, 0, 0, REFUSE],
+      [RETURN, 0, 0, ALLOW],
+    ]),
   ];
 }

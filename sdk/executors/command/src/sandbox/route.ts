@@ -2,7 +2,7 @@
 import type { Stats } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isKernelPath } from '@reelhost/daemon/internal';
+import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
 
 /** As in Linux. */
 const MAX_LINKS = 40;
@@ -56,4 +56,9 @@ export async function routeOf(path: string): Promise<Route | undefined> {
 /** The routes of those paths that lead somewhere. */
 export async function routesOf(paths: readonly string[]): Promise<Route[]> {
   return (await Promise.all(paths.map(routeOf))).filter((route) => route !== undefined);
+}
+
+/** Each path once, without those that lie in another. */
+export function outermost(paths: readonly string[]): string[] {
+  return [...new Set(paths)].filter((path) => !paths.some((other) => other !== path && isWithin(path, other)));
 }

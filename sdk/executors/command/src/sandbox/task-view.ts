@@ -11,6 +11,7 @@ import { Layout } from './layout.js';
 import { SandboxUnavailable } from './mechanism.js';
 import { SYSTEM } from './profile.js';
 import { type Route, routeOf, routesOf } from './route.js';
+import { type Touch, userFonts } from './user-fonts.js';
 
 const MAX_PATH_LENGTH = 4_095;
 
@@ -20,6 +21,15 @@ export type SandboxedTask = Pick<CommandTemplate, 'program' | 'templates' | 'wor
 
 /** The options of bubblewrap for an empty, writable and bounded folder. */
 export type MemoryFolder = (path: string) => string[];
+
+export interface TaskView {
+  readonly layout: Layout;
+  /** The owner's, without links. */
+  readonly home: string;
+  /** What is shown for the program and its fonts, although the owner has not named it. */
+  readonly inferred: readonly Route[];
+  readonly otherFonts: readonly string[];
+}
 
 /** The paths that the task's own settings name. Any may be on a mount that hangs. */
 export function ownersPaths(task: SandboxedTask): string[] {
@@ -31,13 +41,15 @@ export async function taskView(
   task: SandboxedTask,
   env: Readonly<Record<string, string>>,
   memoryFolder: MemoryFolder,
-): Promise<Layout> {
+  touch: Touch,
+): Promise<TaskView> {
   const places = await realPlaces(task.sandbox.places);
-  const [system, grants, named, installation, secrets] = await Promise.all([
+  const [system, grants, named, installation, fonts, secrets] = await Promise.all([
     routesOf(SYSTEM),
     Promise.all(grantsOf(task).map(([key, path]) => grantedRoute(key, path, places))),
     routesOf(namedPaths(task)),
     installationOf(task.program, env['PATH'] ?? '', places.home),
+    userFonts(env, places, touch),
     hiddenRoutes(task),
   ]);
   if (installation.packaging !== undefined) {
@@ -53,9 +65,10 @@ export async function taskView(
     if (real !== '/') layout.mount({ path: real, kind: 'memory', words: memoryFolder(real) });
   }
   const files = named.filter(({ stats }) => stats.isFile());
-  for (const route of [...system, ...installation.routes, ...grants, ...files]) if (route) layout.show(route);
+  const inferred = [...installation.routes, ...fonts.routes];
+  for (const route of [...system, ...inferred, ...grants, ...files]) if (route) layout.show(route);
   maskAll(layout, secrets, memoryFolder);
-  return layout;
+  return { layout, home: places.home, inferred, otherFonts: fonts.others };
 }
 
 /** reelhost's own files and folders, the outer ones first. */

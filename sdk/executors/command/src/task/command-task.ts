@@ -137,7 +137,7 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   const hint = await sandbox?.hintFor([...launch.argv, tails['stdout'], tails['stderr']].join('\n'));
   // Unlike a warning, this reaches neither the job's output nor its sender.
   if (hint !== undefined) job.log.info(hint);
-  const where = sandbox === undefined ? '' : ` (${sandbox.describe()})`;
+  const where = sandbox === undefined ? '' : ` (${sandbox.describe(String(tails['stderr']))})`;
   const advice = await slashAdvice(launch.files.out?.path, job.signal);
   throw new TaskError(
     'command_failed',

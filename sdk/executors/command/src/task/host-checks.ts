@@ -42,7 +42,7 @@ export async function checkSandbox(
     const request = sandbox.wrap(['/bin/sh', '-c', ':'], () => undefined);
     await runChild({ ...request, marker: ownerMarker(), signal: job.signal, onStderr });
     sandbox.requireBuilt(stderr);
-    return pass(CODE, `task ${name} runs in bubblewrap`);
+    return pass(CODE, [`task ${name} runs in bubblewrap`, ...(await sandbox.survey())].join('; '));
   } catch (error) {
     if (error instanceof SandboxUnavailable) return fail(CODE, `task ${name}: ${error.problem}`, error.fix);
     if (!job.signal.aborted) throw error;

@@ -50,6 +50,8 @@ export interface Architecture {
   socketpair: number;
   connect: number;
   truncate: number;
+  clone: number;
+  unshare: number;
   /** The calls that open a file, with the position of their flags. */
   opens: readonly (readonly [number: number, flagsArgument: number])[];
 }
@@ -105,6 +107,8 @@ const GENERIC_CALLS: Omit<Architecture, 'audit'> = {
   socketpair: 199,
   connect: 203,
   truncate: 45,
+  clone: 220,
+  unshare: 97,
   opens: [[56, 2]],
 };
 
@@ -118,6 +122,8 @@ export const ARCHITECTURES: Readonly<Record<string, Architecture>> = {
     socketpair: 53,
     connect: 42,
     truncate: 76,
+    clone: 56,
+    unshare: 272,
     opens: [
       [2, 1],
       [257, 2],

@@ -1,0 +1,29 @@
+/** Tells an owner what the configuration does not: what a sandbox shows without a grant, and what it may lack. */
+import { basename, dirname, isAbsolute, join } from 'node:path';
+import { isWithin } from '@reelhost/daemon/internal';
+import { shortList } from '../files/output-rule.js';
+import { SYSTEM } from './profile.js';
+import { outermost, routesOf } from './route.js';
+import type { TaskView } from './task-view.js';
+
+/** Clauses for `doctor`. @param path the value of `PATH` */
+export async function surveyOf({ layout, home, inferred, otherFonts }: TaskView, path: string): Promise<string[]> {
+  const searched = await routesOf(path.split(':').filter((folder) => isAbsolute(folder)));
+  const lists = {
+    'it also sees': inferred.map(({ real }) => real).filter((real) => !SYSTEM.some((part) => isWithin(real, part))),
+    'hidden folders of PATH:': searched.map(({ real }) => real).filter((real) => !layout.has(real)),
+    'hidden fonts:': otherFonts.filter((real) => !layout.has(real)),
+  };
+  const short = (real: string): string => (real.startsWith(`${home}/`) ? `~${real.slice(home.length)}` : real);
+  return Object.entries(lists)
+    .filter(([, paths]) => paths.length > 0)
+    .map(([label, paths]) => `${label} ${shortList(byFolder(outermost(paths).map(short))).join(', ')}`);
+}
+
+/** `a/bin` and `a/lib` become `a/{bin,lib}`. */
+function byFolder(paths: readonly string[]): string[] {
+  return [...new Set(paths.map((path) => dirname(path)))].map((folder) => {
+    const names = paths.filter((path) => dirname(path) === folder).map((path) => basename(path));
+    return join(folder, names.length > 1 ? `{${shortList(names).join(',')}}` : names.join());
+  });
+}

@@ -1,0 +1,36 @@
+/** Gives a network account its name. The sandbox cannot reach SSSD or LDAP, and LibreOffice fails for a user without one. */
+import { execFile } from 'node:child_process';
+import { readFile, realpath } from 'node:fs/promises';
+import { systemProgram } from '@reelhost/daemon/internal';
+
+const LOOKUP_WITHIN_MS = 10_000;
+
+/** What the sandbox has in the place of a file of the host. */
+export interface AccountFile {
+  readonly path: string;
+  readonly bytes: Uint8Array;
+}
+
+/** Empty for a local account, and for one that the host does not know either. */
+export async function accountFiles(): Promise<AccountFile[]> {
+  const files = [withEntry('passwd', String(process.getuid?.())), withEntry('group', String(process.getgid?.()))];
+  return (await Promise.all(files)).flat();
+}
+
+async function withEntry(database: 'passwd' | 'group', id: string): Promise<AccountFile[]> {
+  const local = await readFile(`/etc/${database}`, 'utf8').catch(() => undefined);
+  if (local === undefined || local.split('\n').some((line) => line.split(':')[2] === id)) return [];
+  const [name, , ...fields] = (await lookUp(database, id)).trim().split(':');
+  if (fields[0] !== id) return [];
+  // A directory may also reveal the hash of a password, and the members of a group.
+  const entry = [name, 'x', ...(database === 'passwd' ? fields : [id, ''])].join(':');
+  return [{ path: await realpath(`/etc/${database}`), bytes: Buffer.from(`${entry}\n${local}`) }];
+}
+
+async function lookUp(database: string, id: string): Promise<string> {
+  const getent = systemProgram('getent');
+  if (getent === undefined) return '';
+  return new Promise((resolve) => {
+    execFile(getent, [database, id], { cwd: '/', env: {}, timeout: LOOKUP_WITHIN_MS }, (_, entry) => resolve(entry));
+  });
+}

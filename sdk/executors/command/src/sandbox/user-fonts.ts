@@ -1,0 +1,71 @@
+/**
+ * Finds the user's fonts and fontconfig settings, without which a program draws in another font and succeeds.
+ * Their links and settings may lead to any folder of documents, so of those only what is named as a font is shown.
+ */
+import { readdir, readFile } from 'node:fs/promises';
+import { isAbsolute } from 'node:path';
+import { grantProblem, type HostPlaces, isWithin } from '@reelhost/daemon/internal';
+import { SYSTEM } from './profile.js';
+import { type Route, routesOf } from './route.js';
+
+/** Each takes a mount. */
+const MAX_FONT_PATHS = 200;
+const FONT_FILE = /\.(?:[ot]t[fc]|woff2?|pf[ab]|pcf|bdf|conf)$/i;
+const FONT_FOLDER = /\bfonts?\b|\bfontconfig\b/i;
+const NAMED_PATH = /<(?:dir|include)\b[^<>]*>([~/][^<]*)</g;
+
+export interface UserFonts {
+  readonly routes: Route[];
+  /** fontconfig would look there too. */
+  readonly others: string[];
+}
+
+/** Resolves once the paths have answered. */
+export type Touch = (paths: readonly string[]) => Promise<unknown>;
+
+type Variables = Readonly<Record<string, string>>;
+
+/** Where fontconfig looks first. @param env the variables inside the sandbox */
+export function fontPaths(env: Variables): string[] {
+  const home = env['HOME'] || '.';
+  return [
+    ...['.fonts', '.fonts.conf', '.fonts.conf.d'].map((name) => `${home}/${name}`),
+    `${env['XDG_DATA_HOME'] || `${home}/.local/share`}/fonts`,
+    `${env['XDG_CONFIG_HOME'] || `${home}/.config`}/fontconfig`,
+  ].filter((path) => isAbsolute(path));
+}
+
+export async function userFonts(env: Variables, places: HostPlaces, touch: Touch): Promise<UserFonts> {
+  const mayShow = ({ real }: Route): boolean => grantProblem(real, places) === undefined;
+  const routes = (await routesOf(fontPaths(env))).filter(mayShow);
+  const others: string[] = [];
+  // The loop also visits what it adds.
+  for (const { real, stats } of routes) {
+    const leads = await (stats.isDirectory() ? leadsInFolder : leadsInFile)(real, env['HOME'] ?? '');
+    if (leads.length > 0) await touch(leads.slice(0, MAX_FONT_PATHS));
+    for (const route of await routesOf(leads.slice(0, MAX_FONT_PATHS))) {
+      if ([...SYSTEM, ...routes.map((shown) => shown.real)].some((shown) => isWithin(route.real, shown))) continue;
+      const isFont = (route.stats.isDirectory() ? FONT_FOLDER : FONT_FILE).test(route.real.replace(places.home, ''));
+      if (isFont && mayShow(route) && routes.length < MAX_FONT_PATHS) routes.push(route);
+      else others.push(route.real);
+    }
+  }
+  return { routes, others };
+}
+
+/** The links in a folder, and the paths that its settings name. */
+async function leadsInFolder(folder: string, home: string): Promise<string[]> {
+  const entries = await readdir(folder, { withFileTypes: true }).catch(() => []);
+  const leads = entries.map((entry) => {
+    const path = `${folder}/${entry.name}`;
+    if (entry.isSymbolicLink()) return [path];
+    return (entry.isDirectory() ? leadsInFolder : leadsInFile)(path, home);
+  });
+  return (await Promise.all(leads)).flat();
+}
+
+async function leadsInFile(file: string, home: string): Promise<string[]> {
+  if (!file.endsWith('.conf')) return [];
+  const settings = (await readFile(file, 'utf8').catch(() => '')).replace(/<!--.*?(?:-->|$)/gs, '');
+  return [...settings.matchAll(NAMED_PATH)].map(([, path = '']) => path.replace(/^~/, () => home));
+}
