@@ -8,7 +8,7 @@ const SLOW = `
   fleet-day fleet-guide fleet-round fleet-tasks real-ffmpeg fleet race engine-encode chunks engine-fleet corpus engine-preset soak deploy-compose
   hosted-postgres chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces
   power-cuts random-host outputs disks preset-results replica-deaths sandbox-corpus slow-upload random-pauses paused-workflow remotion-own-project
-  fleet-placement fleet-inputs fleet-results fleet-values render-farm gateway-guides host-guides local-guides`
+  soak-sizes slow-line fleet-placement fleet-inputs fleet-results fleet-values render-farm gateway-guides host-guides local-guides`
   .trim()
   .split(/\s+/);
 
