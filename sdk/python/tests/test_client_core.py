@@ -107,6 +107,16 @@ class LargeRequests(unittest.TestCase):
         broker.wait(1)
         self.assertEqual([reply.error.code for reply in broker.happened()], ["request_timeout"] * 2)
 
+    def test_they_all_leave_when_the_client_closes(self) -> None:
+        core, broker = self.queue()
+        core.end()
+        self.assertEqual(broker.types(), ["enqueue"] * 4)
+
+    def test_the_question_about_a_job_does_not_overtake_it(self) -> None:
+        core, broker = self.queue()
+        core.follow(f"{3:032x}", 0.0)
+        self.assertEqual(broker.types(), ["enqueue"] * 4 + ["watch"])
+
     def test_a_cancel_overtakes_them_but_not_its_own_job(self) -> None:
         core, broker = self.queue()
         core.ask("cancel", {"job_id": f"{1:032x}"}, 0.0, wait=30)

@@ -167,6 +167,9 @@ class ClientCore(Link):
         if job_id not in self._followed:
             self._followed[job_id] = None
             if self.phase == "up":
+                if any(request.job_id == job_id for request in self._unsent.values()):
+                    # The broker must get the job before the question about it.
+                    self._transmit(is_paced=False)
                 self._ask_for([job_id], now)
             elif self.phase == "ended":
                 self._unfollow(job_id, BrokerError("client_closed", "the client was closed"))
@@ -199,6 +202,7 @@ class ClientCore(Link):
         self._polls.clear()
 
     def end(self, error: BrokerError | None = None) -> None:
+        self._transmit(is_paced=False)
         super().end(error)
         reason = error or BrokerError("client_closed", "the client was closed")
         for request in list(self._requests.values()):
@@ -229,11 +233,11 @@ class ClientCore(Link):
 
     # Requests.
 
-    def _transmit(self) -> None:
+    def _transmit(self, is_paced: bool = True) -> None:
         """Sends what waits, the oldest first. One place always stays free for requests with a quick reply."""
         most = self.terms.max_outstanding_requests
         while self.phase == "up" and self._unsent and len(self._sent) + len(self._questions) < most:
-            request = self._next_request()
+            request = self._next_request(is_paced)
             if request is None:
                 return
             del self._unsent[request.number]
@@ -247,14 +251,15 @@ class ClientCore(Link):
             watch = {"watch": True} if request.watches(self.terms) else {}
             self._sent[self._send(request.type, {**request.fields, **watch})] = request
 
-    def _next_request(self) -> Request | None:
+    def _next_request(self, is_paced: bool) -> Request | None:
         patient = size = 0
         for request in self._sent.values():
             patient += request.patient
             size += request.size
         while self._cancels and self._cancels[0].number not in self._unsent:
             del self._cancels[0]
-        waiting = self._unsent.values() if size < MAX_UNANSWERED_BYTES else filter(self._may_overtake, self._cancels)
+        is_full = is_paced and size >= MAX_UNANSWERED_BYTES
+        waiting = filter(self._may_overtake, self._cancels) if is_full else self._unsent.values()
         has_place = patient < self.terms.max_outstanding_requests - 1
         return next((one for one in waiting if has_place or not one.patient), None)
 
