@@ -26,6 +26,8 @@ class Requests(BrokerCase):
                 done, _ = await asyncio.wait(requests)
                 self.assertEqual(done, set(requests))
                 self.assertEqual([info["task"] for info in await asyncio.gather(*requests)], ["t", "forgotten"])
+                tasks = {request: asyncio.create_task(request) for request in [client.status(job.id)]}
+                self.assertEqual((await tasks.popitem()[1])["id"], job.id)
                 with self.assertRaises(BrokerError):
                     await asyncio.create_task(client.status("1" * 32))
                 task = asyncio.create_task(client.enqueue("t", timeout=9))

@@ -11,6 +11,8 @@ R = TypeVar("R")
 
 
 class _Reply(asyncio.Future[R]):
+    """A future that a task can drive. It lacks `close`, so asyncio does not take it for a coroutine."""
+
     def __init__(self, request: futures.Future[R]) -> None:
         super().__init__()
         source = asyncio.wrap_future(request)
@@ -26,16 +28,16 @@ class _Reply(asyncio.Future[R]):
         else:
             self.set_exception(error)
 
-
-class PendingReply(_Reply[R], Coroutine[Any, Any, R]):
-    """The request is on its way, whether or not anybody awaits this."""
-
     def send(self, value: Any, /) -> Any:
         return next(self.__await__())
 
     def throw(self, error: Any, value: Any = None, traceback: Any = None, /) -> Any:
         self.cancel()
         raise error if value is None else value
+
+
+class PendingReply(_Reply[R], Coroutine[Any, Any, R]):
+    """The request is on its way, whether or not anybody awaits this."""
 
     def close(self) -> None:
         self.cancel()
