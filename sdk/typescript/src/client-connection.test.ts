@@ -59,6 +59,12 @@ it('takes no outcome from the status of another job', async () => {
   expect(await end).toBe('protocol_violation');
 });
 
+it('gives a handle that works as a copy and through a proxy', async () => {
+  const job = (await connect()).client.attach(id(1));
+  void codeOf(job.outcome);
+  for (const other of [{ ...job }, new Proxy(job, {}), Object.create(job)]) expect(other.outcome).toBe(job.outcome);
+});
+
 it('lets a cancel overtake large requests but not its own job, and sends the rest at close', async () => {
   const { client, peer, enqueueLarge } = await connect();
   for (const digit of [1, 2, 3]) void enqueueLarge(digit);

@@ -30,21 +30,23 @@ export interface JobHandle {
   cancel(options?: { readonly waitMs?: number | undefined }): Promise<CancelReply>;
 }
 
+/** Not a private field, which a getter cannot read through a `Proxy`. */
+const WATCHED = Symbol('watched');
+
 /** A handle that notes whether its outcome is asked for. All members are its own, so a program may copy them. */
 export class Handle implements JobHandle {
   /** Shared, because a getter for each handle slows quick jobs down. */
   static readonly #OUTCOME: PropertyDescriptor = {
     enumerable: true,
     configurable: true,
-    get(this: Handle): Promise<JobOutcome> {
-      this.#watched.isAwaited = true;
-      return this.#watched.outcome.promise;
+    get(this: { readonly [WATCHED]: WatchedJob }): Promise<JobOutcome> {
+      this[WATCHED].isAwaited = true;
+      return this[WATCHED].outcome.promise;
     },
   };
   declare readonly outcome: Promise<JobOutcome>;
   readonly jobId: string;
   readonly progress: JobHandle['progress'];
-  readonly #watched: WatchedJob;
 
   constructor(
     watched: WatchedJob,
@@ -52,7 +54,7 @@ export class Handle implements JobHandle {
     readonly conflict: boolean,
     readonly cancel: JobHandle['cancel'],
   ) {
-    this.#watched = watched;
+    Object.defineProperty(this, WATCHED, { value: watched, configurable: true });
     this.jobId = watched.jobId;
     this.progress = () => watched.progress;
     Object.defineProperty(this, 'outcome', Handle.#OUTCOME);
