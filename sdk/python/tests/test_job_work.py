@@ -15,14 +15,14 @@ from reelhost import ClientJob, Executor, Job, TaskError
 
 
 class Work(BrokerCase):
-    def submit(self, handler: Any, **options: Any) -> ClientJob:
+    def submit(self, handler: Any, timeout: float = 600, **options: Any) -> ClientJob:
         executor = Executor(self.socket, keep_output=False)
         executor.task(self.id())(handler)
         executor.task("next")(lambda args, job: self.release.is_set())
         executor.start()
         self.addCleanup(executor.stop)
         self.addCleanup(self.release.set)
-        return self.client().enqueue(self.id(), timeout=600, **options)
+        return self.client().enqueue(self.id(), timeout=timeout, **options)
 
     def setUp(self) -> None:
         self.began, self.release = threading.Event(), threading.Event()
@@ -47,6 +47,7 @@ class Work(BrokerCase):
         async def handler(args: Any, job: Job) -> None:
             await asyncio.to_thread(self.infer)
 
+        mock.patch("reelhost.job_work.THREAD_GRACE", 0).start()
         job = self.submit(handler)
         until(self.began.is_set)
         job.cancel()
@@ -74,6 +75,38 @@ class Work(BrokerCase):
 
     def test_a_success_without_resources_may_leave_a_thread_for_good(self) -> None:
         self.assertEqual(self.submit(self.leave_thread).outcome(60).result, "started")
+
+    def test_a_thread_that_stays_for_good_does_not_hold_a_failure_with_resources(self) -> None:
+        async def handler(args: Any, job: Job) -> None:
+            raise TaskError("odd", await self.leave_thread(args, job))
+
+        mock.patch("reelhost.job_work.THREAD_GRACE", 0.2).start()
+        self.assertIn("started", str(self.submit(handler, exclusive=True).outcome(60).error))
+        self.assertIn("outlives its job", str(self.logged.call_args_list))
+
+    def test_a_thread_that_hangs_does_not_turn_a_result_into_a_timeout(self) -> None:
+        async def handler(args: Any, job: Job) -> str:
+            call = asyncio.get_running_loop().run_in_executor(None, self.infer)
+            self.began.wait()
+            call.cancel()
+            return "fallback"
+
+        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
+        self.assertEqual(self.submit(handler, timeout=3).outcome(60).result, "fallback")
+
+    def test_a_success_keeps_the_programs_that_it_has_left_with_keep_daemons(self) -> None:
+        file = self.folder / self.id()
+        self.addCleanup(file.unlink, missing_ok=True)
+        serve = ["sh", "-c", 'touch "$0"; while [ -e "$0" ]; do sleep 0.02; done', str(file)]
+        pool, calls = ThreadPoolExecutor(1), []
+
+        def handler(args: Any, job: Job) -> None:
+            calls.extend(pool.submit(job.run, argv, keep_daemons=True) for argv in (serve, ["true"]))
+            until(file.exists)
+
+        self.assertEqual(self.submit(handler).outcome(60).state, "completed")
+        file.unlink()
+        self.assertEqual([call.result(60).exit_code for call in calls], [0, 0])
 
     def sleeper(self) -> tuple[list[str], Path]:
         file = self.folder / self.id()

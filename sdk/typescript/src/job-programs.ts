@@ -1,6 +1,6 @@
 /**
- * The programs that one job starts with `run`. None outlives the job: after the handler has ended, they get a grace
- * period, are then terminated, and no more can start. The rejections that this causes must not end the executor.
+ * The programs that one job starts with `run`. At `end` they get a grace period, are then terminated, and no more can
+ * start. The rejections that this causes must not end the executor.
  */
 import { basename } from 'node:path';
 import type { CommandResult } from './command.js';

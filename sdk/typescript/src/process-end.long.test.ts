@@ -67,6 +67,29 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
     await says('Error: a bug');
   });
 
+  it('keeps an unawaited program with keepDaemons only after a success', async () => {
+    const { cwd, says } = await start(`
+      function serves(_, { run }) {
+        run(['sh', '-c', 'until test -e over; do sleep 0.1; done'], { keepDaemons: true })
+          .then(() => run(['true'], { keepDaemons: true }))
+          .then(() => console.error('served to its end'));
+      }
+      const breaks = (_, { run }) => Promise.all([run(['sleep', '600'], { keepDaemons: true }), run(['false'])]);
+      await createExecutor({ tasks: { serves, breaks } }).run();`);
+    expect((await outcomeOf('serves')).state).toBe('completed');
+    writeFileSync(join(cwd, 'over'), '');
+    await says('served to its end');
+    expect((await outcomeOf('breaks')).state).toBe('discarded');
+    await says('killed sleep');
+  });
+
+  it('can end itself with SIGTERM after run()', async () => {
+    const { child, exitCode } = await start(`await createExecutor({ tasks: {} }).run(); process.kill(process.pid);`);
+    child.kill('SIGTERM');
+    await exitCode;
+    expect(child.signalCode).toBe('SIGTERM');
+  });
+
   it('exits with an open client, after the cleanup that uses it', async () => {
     const id = 'c'.repeat(32);
     const { child, exitCode, says } = await start(`

@@ -24,7 +24,7 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   const stop = (signal?: NodeJS.Signals): void => {
     if (stoppedAt === undefined) {
       stoppedAt = performance.now();
-      ignoreRepeatedSignal();
+      if (signal === 'SIGINT') ignoreRepeatedInterrupt();
       void executor.stop();
     } else if (!isRepeat(signal, performance.now() - stoppedAt)) void executor.stop({ graceMs: 0 });
   };
@@ -58,10 +58,10 @@ function isRepeat(signal: NodeJS.Signals | undefined, sinceFirstMs: number): boo
 }
 
 /** An idle executor may have stopped before the repeat arrives, which would then kill the program's cleanup code. */
-function ignoreRepeatedSignal(): void {
+function ignoreRepeatedInterrupt(): void {
   const ignore = (): void => undefined;
-  process.on('SIGTERM', ignore).on('SIGINT', ignore);
-  setTimeout(() => process.off('SIGTERM', ignore).off('SIGINT', ignore), SAME_SIGNAL_MS).unref();
+  process.on('SIGINT', ignore);
+  setTimeout(() => process.off('SIGINT', ignore), SAME_SIGNAL_MS).unref();
 }
 
 /**

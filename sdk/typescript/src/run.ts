@@ -85,7 +85,9 @@ export class Run {
   #sinceHeld: ProgressReport | undefined;
   #leftovers: Succeeded['leftovers'];
   #programs: JobPrograms | undefined;
-  #hasHandlerEnded = false;
+  /** Those with `keepDaemons`. One that a successful handler leaves running is itself a daemon. */
+  #keptPrograms: JobPrograms | undefined;
+  #handlerEnd: Report['type'] | undefined;
   #ended = false;
   #giveUpTimer: NodeJS.Timeout | undefined;
 
@@ -108,9 +110,11 @@ export class Run {
     } catch (error) {
       report = this.#failure(error);
     }
-    this.#hasHandlerEnded = true;
-    if (this.#programs !== undefined) {
-      await this.#programs.end(report.type === 'succeeded' ? LEFTOVER_GRACE_MS : FAILED_GRACE_MS);
+    this.#handlerEnd = report.type;
+    const isSuccess = report.type === 'succeeded' && this.#cause === undefined;
+    if (this.#programs !== undefined || this.#keptPrograms !== undefined) {
+      if (isSuccess) await this.#programs?.end(LEFTOVER_GRACE_MS);
+      else await Promise.all([this.#programs?.end(FAILED_GRACE_MS), this.#keptPrograms?.end(FAILED_GRACE_MS)]);
     }
     this.#end(report.type === 'succeeded' && this.#leftovers ? { ...report, leftovers: this.#leftovers } : report);
   }
@@ -147,7 +151,7 @@ export class Run {
     const [code, message] = REASONS[cause];
     const graceMs = cause === 'stopping' ? Math.min(this.#graceMs, STOPPING_GRACE_MS) : this.#graceMs;
     this.#giveUpTimer = setTimeout(() => {
-      if (this.#hasHandlerEnded || this.#hooks.stuck(cause, graceMs) === 'wait') return;
+      if (this.#handlerEnd !== undefined || this.#hooks.stuck(cause, graceMs) === 'wait') return;
       this.#end(abortReport(cause, `${message}, and did not end within ${graceMs} ms`));
     }, graceMs);
     printingTo(this.#hooks.output, () => this.#abortController().abort(new TaskError(code, message)));
@@ -158,10 +162,14 @@ export class Run {
     return this.#controller;
   }
 
-  #jobPrograms(): JobPrograms {
-    this.#programs ??= new JobPrograms(this.#abortController().signal, (text) => this.#log('warn', redactLine(text)));
-    if (this.#ended) this.#programs.close();
-    return this.#programs;
+  #jobPrograms(keepDaemons: boolean): JobPrograms {
+    const existing = keepDaemons ? this.#keptPrograms : this.#programs;
+    if (existing !== undefined) return existing;
+    const programs = new JobPrograms(this.#abortController().signal, (text) => this.#log('warn', redactLine(text)));
+    if (this.#handlerEnd !== undefined && !(keepDaemons && this.#handlerEnd === 'succeeded')) programs.close();
+    if (keepDaemons) this.#keptPrograms = programs;
+    else this.#programs = programs;
+    return programs;
   }
 
   #context(): TaskContext {
@@ -170,7 +178,7 @@ export class Run {
       terms: this.#hooks.limits(),
       fetchOutcome: this.#hooks.fetchOutcome,
       signal: () => this.#abortController().signal,
-      programs: () => this.#jobPrograms(),
+      programs: (keepDaemons) => this.#jobPrograms(keepDaemons),
       reason: () => (this.#cause === 'not_wanted' ? 'cancel' : this.#cause),
       progress: (report) => this.#noteProgress(report),
       log: (level, message) => this.#log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),

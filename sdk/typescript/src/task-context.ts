@@ -6,6 +6,7 @@ import type { AbortReason } from './core/execution-table.js';
 import { type Dependency, dependencyOf, type OutcomeFetcher } from './dependency.js';
 import { TaskError } from './errors.js';
 import type { ConnectionTerms } from './hello-reply.js';
+import { hostSettings } from './host-settings.js';
 import type { JobPrograms } from './job-programs.js';
 import type { OutputSink } from './printed-output.js';
 import { Workspace } from './workspace.js';
@@ -76,7 +77,7 @@ export interface ContextSource {
   readonly order: Execute;
   readonly terms: ConnectionTerms;
   signal(): AbortSignal;
-  programs(): JobPrograms;
+  programs(keepDaemons: boolean): JobPrograms;
   log(level: keyof JobLog, message: string): void;
   readonly output?: OutputSink | undefined;
   reason(): AbortReason | undefined;
@@ -132,11 +133,11 @@ export function taskContext(source: ContextSource): TaskContext {
       return reason();
     },
     progress,
-    run: (argv, { cwd = sessionDir, env, ...options } = {}) =>
-      source.programs().run(String(argv[0]), (ending) =>
+    run: (argv, { cwd = sessionDir, env, keepDaemons = hostSettings().keepDaemons, ...options } = {}) =>
+      source.programs(keepDaemons).run(String(argv[0]), (ending) =>
         runCommand(
           argv,
-          { ...options, cwd, env: sessionId === undefined ? withJobId(env, order.job_id) : env },
+          { ...options, keepDaemons, cwd, env: sessionId === undefined ? withJobId(env, order.job_id) : env },
           ending,
           () => reason() === 'stopping',
           (text) => log('warn', text),

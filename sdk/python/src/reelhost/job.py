@@ -149,7 +149,9 @@ class Job:
         """
         own = {"REELHOST_JOB_ID": self.id} if self.session_id is None else {}
         self.check()
-        with self._work.program(os.path.basename(argv[0])) as cut_off:
+        if keep_daemons is None:
+            keep_daemons = host_settings.keeps_daemons()
+        with self._work.program(os.path.basename(argv[0]), keep_daemons) as cut_off:
             return command.run(
                 self,
                 argv,
@@ -159,7 +161,7 @@ class Job:
                 check=check,
                 max_output=max_output,
                 cut_off=cut_off,
-                keep_daemons=host_settings.keeps_daemons() if keep_daemons is None else keep_daemons,
+                keep_daemons=keep_daemons,
                 output=self._output,
             )
 
@@ -211,8 +213,12 @@ class Job:
 
     def _end_work(self, succeeded: bool, holds_resources: bool = False) -> None:
         """Waits for what the handler has left running."""
-        succeeded = succeeded and self.reason is None
-        self._work.end(succeeded=succeeded, holds_resources=holds_resources, warn=lambda text: self.log.warning(text))
+        self._work.end(
+            "stopped" if self.reason is not None else "succeeded" if succeeded else "failed",
+            holds_resources=holds_resources,
+            deadline=self.deadline,
+            warn=lambda text: self.log.warning(text),
+        )
 
     def _await_hooks(self) -> None:
         with self._lock:

@@ -1,6 +1,7 @@
 """What a handler has started and may leave running: programs, and calls in the event loop's thread pool.
 
-A report frees the job's slot and resources, so it waits for this work. Programs are ended; a thread cannot be.
+A report frees the job's slot and resources, so it waits for this work. Programs are ended. A thread cannot be, and
+it may be meant to stay, as that of a server is, so most waits for one have a limit.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent import futures
 from concurrent.futures import Future
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any, Literal, NamedTuple, TypeVar
 
 from . import command
 from .errors import TaskError
@@ -22,31 +23,39 @@ T = TypeVar("T")
 
 FAILED_GRACE = 1.0
 """How long the programs of a handler that has failed may go on: enough for a cleanup that it has not awaited."""
+THREAD_GRACE = 30.0
+"""How long a job waits for a thread that may never end."""
 
 current: ContextVar[JobWork | None] = ContextVar("reelhost_work", default=None)
+
+
+class _Program(NamedTuple):
+    name: str
+    keeps_daemons: bool
+    cut_off: Future[None]
 
 
 class JobWork:
     """The work of one job. Each piece is a future that is done when it has ended."""
 
     def __init__(self) -> None:
-        self._programs: dict[Future[None], tuple[str, Future[None]]] = {}
-        """The name of each program, and the future that ends it."""
+        self._programs: dict[Future[None], _Program] = {}
         self._calls: set[Future[None]] = set()
         self._given_up: set[Future[None]] = set()
         """The calls whose `await` was cancelled, as by `asyncio.wait_for`."""
+        self._has_failed = False
         self._is_closed = False
         self._lock = threading.Lock()
 
     @contextlib.contextmanager
-    def program(self, name: str) -> Iterator[Future[None]]:
+    def program(self, name: str, keeps_daemons: bool) -> Iterator[Future[None]]:
         """Run a program in this block, and end it when the future is done."""
         gone: Future[None] = Future()
         cut_off: Future[None] = Future()
         with self._lock:
-            if self._is_closed:
+            if self._is_closed and (self._has_failed or not keeps_daemons):
                 raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
-            self._programs[gone] = name, cut_off
+            self._programs[gone] = _Program(name, keeps_daemons, cut_off)
         try:
             yield cut_off
         finally:
@@ -72,35 +81,59 @@ class JobWork:
         call.cancel = give_up  # type: ignore[method-assign]
 
     def close_if_idle(self) -> bool:
-        """Whether nothing runs. If so, no program starts any more."""
+        """Whether nothing runs. If so, `end` will not block."""
         with self._lock:
             if not self._programs and not self._calls:
                 self._is_closed = True
             return self._is_closed
 
-    def end(self, *, succeeded: bool, holds_resources: bool, warn: Callable[[str], None]) -> None:
+    def end(
+        self,
+        how: Literal["succeeded", "failed", "stopped"],
+        *,
+        holds_resources: bool,
+        deadline: float,
+        warn: Callable[[str], None],
+    ) -> None:
         """The handler has ended. Blocks until its work has too."""
+        self._has_failed = how != "succeeded"
         if self.close_if_idle():
             return
         # Later calls belong to a task that outlives the job, and they may never stop coming.
         calls = self._calls.copy()
-        grace = command.LEFTOVER_GRACE if succeeded else FAILED_GRACE
-        until = time.monotonic() + grace
-        while (running := _running([*calls, *self._programs.copy()])) and time.monotonic() < until:
+        until = time.monotonic() + THREAD_GRACE
+        if how != "stopped":
+            # The broker would replace the handler's outcome with a timeout.
+            until = min(until, deadline)
+        self._end_programs(calls, until, warn)
+        if how == "succeeded" and not holds_resources:
+            calls &= self._given_up.copy()
+        if not _running(calls):
+            return
+        warn("the handler has ended, and its job waits for a call of to_thread or run_in_executor")
+        if holds_resources or how == "stopped":
+            futures.wait(calls & self._given_up.copy())
+        if futures.wait(calls, until - time.monotonic()).not_done:
+            warn("a call of to_thread or run_in_executor outlives its job")
+
+    def _end_programs(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
+        """During their grace period, one of `calls` may still start a program."""
+        grace = FAILED_GRACE if self._has_failed else command.LEFTOVER_GRACE
+        until = min(time.monotonic() + grace, deadline)
+        while (running := _running([*calls, *self._programs_to_end()])) and time.monotonic() < until:
             futures.wait(running, until - time.monotonic())
         with self._lock:
             self._is_closed = True
-            programs = self._programs.copy()
-        for name, cut_off in programs.values():
-            warn(f"killed {name}, still running {grace:g} s after the handler had ended")
-            cut_off.set_result(None)
+            programs = self._programs_to_end()
+        for program in programs.values():
+            warn(f"killed {program.name}, still running after the handler had ended")
+            program.cut_off.set_result(None)
         futures.wait(programs)
-        if succeeded and not holds_resources:
-            # Any other thread may be meant to stay, as that of a server is.
-            calls &= self._given_up.copy()
-        if futures.wait(calls, FAILED_GRACE).not_done:
-            warn("the handler has ended, and its job waits for a call of to_thread or run_in_executor")
-            futures.wait(calls)
+
+    def _programs_to_end(self) -> dict[Future[None], _Program]:
+        """With `keep_daemons`, a program that a successful handler leaves running is itself a daemon."""
+        programs = self._programs.copy()
+        return {gone: one for gone, one in programs.items() if self._has_failed or not one.keeps_daemons}
 
 
 def _running(work: Iterable[Future[None]]) -> list[Future[None]]:
