@@ -8,7 +8,7 @@ from typing import Any
 from corpus import files, messages
 
 from reelhost import BrokerError, RawJson
-from reelhost.client import _Requests
+from reelhost.client_requests import Requests
 from reelhost.protocol import ClientCore, ExecutorCore, FrameReader, ProtocolFault, Report, read_message, write_message
 
 
@@ -139,7 +139,7 @@ class Writing(unittest.TestCase):
         self.check("reelhost.1/interrupted", wire.sent()[-1])
 
     def test_clients_write_the_golden_messages(self) -> None:
-        requests: Any = _Requests.__new__(_Requests)
+        requests: Any = Requests.__new__(Requests)
         requests._jobs, requests._replies = {}, {}
         wire = requests.connection = Wire(ClientCore(runtime_id="c"), extension=True)
         job = "9b120abf30861b8423b982580ee5216b"
@@ -169,7 +169,7 @@ class Writing(unittest.TestCase):
         self.assertIn(exact.encode(), wire.core.outgoing)
 
     def test_what_no_broker_would_take_is_refused_before_it_is_sent(self) -> None:
-        requests: Any = _Requests.__new__(_Requests)
+        requests: Any = Requests.__new__(Requests)
         requests._jobs = {}
         deep: Any = 0
         for _ in range(40):
