@@ -4,6 +4,7 @@ import { hasChanged } from '../config/config-source.js';
 import { formatDuration } from '../terminal/amounts.js';
 import type { BrokerStatus } from './broker-status.js';
 import { enclosingJob } from './enclosing-job.js';
+import { possibleServers } from './part-tasks.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from './status-file.js';
 import type { Trouble } from './trouble.js';
 
@@ -34,13 +35,13 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
   });
 }
 
-/** For a job that lacks an executor. One that has never connected may serve any task, so each crashed one is named. */
-export function executorCrashes(stateDir: string): string[] {
+/** For a job that lacks an executor: the crashes of those that could serve its task. */
+export function executorCrashes(stateDir: string, task: string): string[] {
   // What a job prints may go to a gateway.
   const up = enclosingJob() === undefined ? readUpStatus(stateDir) : null;
   if (up === null || !isUpAlive(up)) return [];
-  return up.parts
-    .filter(({ executor, crashed, phase }) => executor !== undefined && (crashed === true || phase === 'failed'))
+  return possibleServers(up.parts, task)
+    .filter(({ crashed, phase }) => crashed === true || phase === 'failed')
     .map((part) => `${crashText(part)} (see: reelhost logs)`);
 }
 

@@ -23,8 +23,8 @@ export function showWaits(
   let running = { id: '', seenAt: 0 };
   let told: readonly string[] = [];
   // The progress line would cut an error short.
-  const tellCrashes = (): void => {
-    const crashes = executorCrashes(requireStateDir(client));
+  const tellCrashes = (task: string): void => {
+    const crashes = executorCrashes(requireStateDir(client), task);
     for (const crash of crashes.filter((each) => !told.includes(each))) {
       line.clear();
       remark(crash);
@@ -38,10 +38,11 @@ export function showWaits(
     }
     const id = awaited();
     if (!hasWaited && id === running.id && performance.now() - running.seenAt < WHILE_RUNNING_EVERY_MS) return;
-    const op = (await findEntries(client, id))[0]?.ops[0];
-    if (isOver || op === undefined) return;
+    const [job] = await findEntries(client, id);
+    const op = job?.ops[0];
+    if (isOver || job === undefined || op === undefined) return;
     if (op.state === 'running') running = { id, seenAt: performance.now() };
-    if (op.waiting?.reason === 'executor') tellCrashes();
+    if (op.waiting?.reason === 'executor') tellCrashes(job.task);
     if (op.waiting !== undefined) line.note(waitText(op.waiting), op.waiting.reason);
     else if (hasWaited && op.state === 'running') line.note('running', 'running');
     hasWaited = op.waiting !== undefined;

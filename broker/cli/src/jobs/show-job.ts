@@ -100,7 +100,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   printHead(job, place, colors);
   print(...(await deadlineLines(job, host.stateDir)));
   for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
-  if (waiting?.reason === 'executor') print(...executorCrashes(host.stateDir));
+  if (waiting?.reason === 'executor') print(...executorCrashes(host.stateDir, job.task));
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined)
     print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors));

@@ -8,6 +8,7 @@ import { asCommandError } from '../client/broker-access.js';
 import { inspect, isEarlierRelease, requireStateDir } from '../client/connection.js';
 import { fieldsOf, listOf } from '../client/json-fields.js';
 import { type HostChoice, keepHost, openHost } from '../client/local-host.js';
+import { INTERNAL, mayServe } from '../client/part-tasks.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/status-file.js';
 import { openJobHost, reportIfUnstored, stepOf } from '../client/step-request.js';
 import { hasChanged } from '../config/config-source.js';
@@ -21,10 +22,6 @@ import { readDemands } from './job-demands.js';
 const REGISTER_WITHIN_MS = 10_000;
 const LOOK_EVERY_MS = 100;
 const MAX_NAMES_SHOWN = 10;
-/** Tasks that only `run` and the bridges can use. */
-const INTERNAL = /^(?:reelhost|reelbolt|bencher)\./;
-/** The parts that serve only those. */
-const BUILT_IN = /^(?:executor (?:ffmpeg|remotion|benchmark)|commands|offers|transfers)(?: |$)/;
 const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
 
 /** What the host knows of a task. */
@@ -139,8 +136,7 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
       };
     }
     const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);
-    const mayServe = ({ name }: UpPartStatus): boolean => INTERNAL.test(task) || !BUILT_IN.test(name);
-    const absent = all.filter((part) => part.executor && !ready.includes(part.executor) && mayServe(part));
+    const absent = all.filter((part) => part.executor && !ready.includes(part.executor) && mayServe(part, task));
     const isLoading = absent.length > 0;
     const isNew = ({ since, restarts }: UpPartStatus): boolean =>
       restarts === 0 && Date.now() < Math.min(since, askedAt) + REGISTER_WITHIN_MS;
