@@ -119,3 +119,18 @@ test('a watcher that is behind can still cancel, and loses no outcome to `remove
   expect(await stalled.take('job_settled')).toMatchObject({ job_id: unserved, state: 'cancelled' });
   await expectResults(stalled, ids.slice(1));
 });
+
+test('`remove` keeps the outcomes that a watcher has no room for, until it has read them', async () => {
+  const { client, connect, enqueue, finish } = await start('frame_timeout_ms=600000');
+  const ids = await enqueue();
+  const stalled = await connect();
+  await stalled.request('watch', { job_ids: ids });
+  stalled.socket.pause();
+  await finish();
+  const removeAll = () => Promise.all(ids.map((job_id) => client.request('remove', { job_id })));
+  const replies = await removeAll();
+  stalled.socket.resume();
+  await expectResults(stalled, ids);
+  expect(JSON.stringify(replies.at(-1))).toContain('"reason":"needed"');
+  expect((await removeAll()).filter(({ type }) => type !== 'removed')).toEqual([]);
+});

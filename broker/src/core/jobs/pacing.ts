@@ -65,6 +65,13 @@ export function flushOutcome(core: Core, jobId: string): void {
   for (const peer of core.owedOutcomes.get(jobId) ?? []) pushOwed(core, peer, jobId);
 }
 
+/** Whether {@link flushOutcome} would get nobody cut off. One window is left for replies. */
+export function canFlushOutcome(core: Core, jobId: string): boolean {
+  const room = core.settings.maxUnreadBytes - windowBytes(core);
+  const peers = [...(core.owedOutcomes.get(jobId) ?? [])];
+  return peers.every((peer) => peer.untakenBytes + (peer.owedOutcomes.get(jobId) ?? 0) <= room);
+}
+
 export function forgetOwed(core: Core, peer: Peer, jobId: string): void {
   peer.owedOutcomes.delete(jobId);
   const peers = core.owedOutcomes.get(jobId);

@@ -155,5 +155,6 @@ function longestIdle(core: Core, newcomer: Peer, open: readonly Peer[]): Peer | 
 
 /** Whether a connection serves tasks, or waits for news of jobs or executors. */
 function isUsed(core: Core, peer: Peer): boolean {
-  return peer.tasks.size + peer.watches.size > 0 || core.registrySubscribers.has(peer) || core.endWatchers.has(peer);
+  const awaited = peer.watches.size + peer.owedOutcomes.size;
+  return peer.tasks.size + awaited > 0 || core.registrySubscribers.has(peer) || core.endWatchers.has(peer);
 }
