@@ -59,6 +59,28 @@ describe('the op of a supervised executor', () => {
     expect(h.executorOf(h.op('ffprobe'))).toBe(h.builtIn);
   });
 
+  it('goes to the others when that executor withdraws all its tasks and does not stop after its jobs', () => {
+    const h = new Host();
+    const model = h.startModel();
+    const running = h.submit('media', { timeout_ms: HOUR_MS }, { args: { op: 'ffprobe' } });
+    h.started();
+    h.request(model, 'unregister_tasks', { tasks: ['media'] });
+    const id = h.op('ffprobe');
+    h.pass(60_000);
+    h.finish(running);
+    h.pass(14_000);
+    expect(h.started()).toEqual([]);
+    h.pass(2_000);
+    expect(h.executorOf(id)).toBe(h.builtIn);
+  });
+
+  it('is neither dropped nor added by another user who takes its name as a runtime id', () => {
+    const h = new Host();
+    h.disconnect(h.startModel());
+    h.disconnect(h.executor('media', { runtime_id: 'model', isForeign: true }, { ops: ['stage'] }));
+    expect([h.executorOf(h.op('ffprobe')), h.executorOf(h.op('stage'))]).toEqual([undefined, h.builtIn]);
+  });
+
   it('is not kept for a new executor with the name of a removed one', () => {
     const h = new Host();
     h.disconnect(h.startModel());
@@ -73,6 +95,16 @@ describe('the op of a supervised executor', () => {
     [
       'an orderly stop',
       (h, model) => [h.request(model, 'unregister_tasks', { tasks: ['media'] }), h.disconnect(model)],
+    ],
+    [
+      'a slow stop that its supervisor has asked for',
+      (h, model) => {
+        h.reload({ executors: { model: { keeps_ops: true, draining: true } } });
+        h.request(model, 'unregister_tasks', { tasks: ['media'] });
+        h.pass(60_000);
+        h.disconnect(model);
+        h.reload(KEPT);
+      },
     ],
     ['a restart of the host', (h) => h.restartBroker()],
     [

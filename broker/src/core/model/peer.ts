@@ -101,6 +101,8 @@ export class Peer {
   /** Monotonic ms from which an executor counts as idle. */
   workedAt: number;
   idleTimer: Timer | null = null;
+  /** Runs after it has withdrawn its last task. See sharing/kept-ops.ts. */
+  withdrawalTimer: Timer | null = null;
   /** It was found idle and is about to be stopped. It gets no more jobs. */
   isRetired = false;
   /** It stands in for an executor on standby. */

@@ -4,17 +4,40 @@
  */
 import type { Policy } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
-import type { Core } from '../state.js';
+import { after, type Core } from '../state.js';
 
-/** Call it when a peer has changed its tasks. One that withdraws them all is about to stop, and keeps its ops. */
-export function recordOps(core: Core, { name, tasks }: Peer): void {
-  if (name === null || tasks.size === 0 || !keepsOps(core, name)) return;
+const LOOK_MS = 1000;
+
+/** Call it when a peer has changed its tasks. One that has none may be starting or stopping, and keeps its ops. */
+export function recordOps(core: Core, peer: Peer): void {
+  if (peer.tasks.size === 0) return;
+  peer.withdrawalTimer?.cancel();
+  record(core, keeperName(peer));
+}
+
+/** Call it when a peer has withdrawn its last task. If it stays after its jobs, it is not stopping, and its ops are free. */
+export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
+  if (peer.closed || peer.rules.keeps_ops !== true) return;
+  const mayBeStopping = peer.inFlight > 0 || peer.rules.draining === true;
+  if (!mayBeStopping && core.now.mono >= Math.max(since, peer.workedAt) + core.settings.resumeWindowMs)
+    record(core, keeperName(peer));
+  else peer.withdrawalTimer = after(core, LOOK_MS, () => awaitStop(core, peer, since));
+}
+
+/** On the main socket another user can claim any name. */
+function keeperName({ name, isForeign, socket }: Peer): string | null {
+  return isForeign && socket === null ? null : name;
+}
+
+function record(core: Core, name: string | null): void {
+  if (name === null || !keepsOps(core, name)) return;
   const lists = [...core.peers.values()]
-    .filter((peer) => peer.name === name)
+    .filter((peer) => keeperName(peer) === name)
     .flatMap((peer) => [...peer.tasks].flatMap(([task, { ops }]) => (ops === null ? [] : { task, ops })));
   if (JSON.stringify(lists) === JSON.stringify(core.keptOps.get(name))) return;
   core.keptOps.set(name, lists);
   core.records.keptOps.set(name, lists);
+  core.dispatchWanted = true;
 }
 
 /** Call it when the policy has changed. An executor may have registered before its new rules were in force. */

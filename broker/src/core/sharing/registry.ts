@@ -10,7 +10,7 @@ import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
 import { takenSlots } from './coordinators.js';
-import { recordOps } from './kept-ops.js';
+import { awaitStop, recordOps } from './kept-ops.js';
 import { isRepeatableWithWaiters, stalledWaiters, waitersOf } from './nested-waits.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
@@ -197,8 +197,10 @@ export function serve(core: Core, peer: Peer, task: string, declaration: TaskDec
 /** `unregister_tasks`: what runs goes on. */
 export function unregisterTasks(core: Core, peer: Peer, request: RequestOf<'unregister_tasks'>): void {
   if (peer.mode === 'client') return refuseClient(core, peer, request);
+  const hadTasks = peer.tasks.size > 0;
   for (const task of request.tasks) withdraw(core, peer, task);
-  recordOps(core, peer);
+  if (hadTasks && peer.tasks.size === 0) awaitStop(core, peer);
+  else recordOps(core, peer);
   registryChanged(core);
   reply(core, peer, 'tasks_unregistered', request.request_id, `,"tasks":${JSON.stringify(request.tasks)}`);
 }
