@@ -36,11 +36,13 @@ export class Delivery {
   #folder: string;
   readonly #name: string;
 
+  /** @param taskFiles real paths that each job of the task reads. Their logs are protected as those of an input are */
   constructor(
     out: string,
     private readonly input: InputGuard,
     private readonly job: Pick<TaskContext, 'jobId' | 'task' | 'umask'>,
     private readonly replace?: boolean,
+    private readonly taskFiles: readonly string[] = [],
   ) {
     this.#folder = outFolderOf(out);
     this.#name = outNameOf(out);
@@ -149,7 +151,8 @@ export class Delivery {
   async #moveAll(places: Places): Promise<Move[]> {
     const inputs = await inputSetOf(this.input);
     const out = join(this.#folder, '/', this.#name);
-    const moves = new OutputMoves(places, this.#folder, inputs, { out, replace: this.replace });
+    const inputPaths = new Set([...inputs.paths, ...this.taskFiles]);
+    const moves = new OutputMoves(places, this.#folder, inputs, { out, inputPaths, replace: this.replace });
     const reserved = this.#name === '' && (await readdir(places.from)).find((name) => /^\.reelhost-/i.test(name));
     if (reserved)
       throw new TaskError(

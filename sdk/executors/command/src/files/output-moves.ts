@@ -30,7 +30,7 @@ export class OutputMoves {
     private readonly places: Places,
     private readonly folder: string,
     private readonly inputs: InputSet,
-    private readonly rules: Omit<ReplaceRules, 'inputPaths'>,
+    private readonly rules: ReplaceRules,
   ) {}
 
   /** @throws TaskError `output_blocked` */
@@ -58,9 +58,8 @@ export class OutputMoves {
     const output = await lstat(from);
     const facts = { path, kind: kindOf(existing), mode: existing.mode, isInput: this.inputs.has(path, existing) };
     const kind = output.isDirectory() ? 'folder' : 'file';
-    const rules = { ...this.rules, inputPaths: this.inputs.paths };
-    const ifSame = fateOf({ ...facts, hasSameBytes: true }, kind, rules);
-    const otherwise = fateOf({ ...facts, hasSameBytes: false }, kind, rules);
+    const ifSame = fateOf({ ...facts, hasSameBytes: true }, kind, this.rules);
+    const otherwise = fateOf({ ...facts, hasSameBytes: false }, kind, this.rules);
     const mustCompare = ifSame.action !== otherwise.action && existing.size === output.size;
     const fate = mustCompare && (await haveSameBytes(from, to)) ? ifSame : otherwise;
     if (fate.action === 'block')

@@ -11,6 +11,8 @@ import { type JobView, openExactly, pathOf } from './job-view.js';
 export const MAX_COVERED_ENTRIES = 500;
 /** Further files are read-only. */
 const MAX_COPIED_BYTES = 16 * 1024 ** 2;
+/** What SQLite, DuckDB and LMDB add to the name of a database that is open. */
+const DATABASE_LOG = /(?:-wal|-shm|-journal|\.wal|-lock)$/;
 
 export interface Cover {
   /** The real path of the covered folder. */
@@ -38,12 +40,14 @@ export async function showEntries(
   out: string,
 ): Promise<Copies> {
   const copies = new Map<string, Stats>();
+  const databases = databaseFilesIn(entries);
   let room = MAX_COPIED_BYTES;
   for (const entry of entries) {
     const [path, to] = [`${folder}/${entry.name}`, `${from}/${entry.name}`];
     // A mask stays a mask, and the input stays read-only.
     if (view.layout.mountOf(path)?.path === path) continue;
-    const copy = entry.name.startsWith(out) ? await copyWithin(room, path, to).catch(() => undefined) : undefined;
+    const mayBeOutput = entry.name.startsWith(out) && !databases.has(entry.name);
+    const copy = mayBeOutput ? await copyWithin(room, path, to).catch(() => undefined) : undefined;
     if (copy !== undefined) {
       copies.set(to, copy);
       room -= copy.size;
@@ -60,6 +64,12 @@ export async function removeUnchanged(copies: Copies): Promise<void> {
     const now = await entryAt(path);
     if (now?.ino === ino && now.ctimeMs === ctimeMs && now.mtimeMs === mtimeMs) await unlink(path);
   }
+}
+
+/** Even a query changes these files, so their copies would replace a database that is in use. */
+function databaseFilesIn(entries: readonly Dirent[]): Set<string> {
+  const logs = entries.filter(({ name }) => DATABASE_LOG.test(name));
+  return new Set(logs.flatMap(({ name }) => [name, name.replace(DATABASE_LOG, '')]));
 }
 
 /** Undefined unless `path` is a regular file that fits. */

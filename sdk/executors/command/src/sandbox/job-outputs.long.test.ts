@@ -1,7 +1,9 @@
 /** Where a sandboxed job's files go, and what it says about those that it drops. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';
 
 const isUsable = requires('bubblewrap');
@@ -62,5 +64,39 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     expect(error.message).toContain('a.txt both through {out} and directly');
     expect(readdirSync(desk.path('work')).sort()).toEqual(['a.log', 'a.txt']);
     expect(readFileSync(desk.path('work/a.txt'), 'utf8')).toBe('new');
+  });
+});
+
+describe.runIf(isUsable && requires('program:sqlite3'))('a query leaves a live database in its place', SLOW, () => {
+  async function liveShop() {
+    const desk = await makeDesk();
+    const database = desk.path('work/shop.db');
+    const writer = spawn('sqlite3', [database]);
+    onTestFinished(() => void writer.kill());
+    writer.stdin.write('create table t(a);\n.once /dev/null\npragma journal_mode=wal;\n');
+    writer.stdin.write('insert into t values(7); select 1;\n');
+    await once(writer.stdout, 'data');
+    const inodes = () => ['', '-wal', '-shm'].map((ending) => statSync(database + ending).ino);
+    async function query(words: string[], read: string[], args = {}) {
+      const before = inodes();
+      const command = sh('out=$1; shift; sqlite3 "$@" "select a from t" >"$out.csv"', '{out}', ...words);
+      const options = { args: { out: 'shop', ...args }, sandbox: { read }, flags: ['--replace', 'true'] };
+      const { error } = await desk.run(command, options);
+      expect(inodes()).toEqual(before);
+      return error?.code ?? readFileSync(desk.path('work/shop.csv'), 'utf8');
+    }
+    return { folder: desk.path('work'), database, query };
+  }
+
+  test('and reads its log, if its folder is granted', async () => {
+    const { folder, database, query } = await liveShop();
+    expect(await query(['shop.db'], [folder])).toBe('7\n');
+    expect(await query(['-readonly', '{file}'], [folder], { file: database })).toBe('7\n');
+  });
+
+  test('and fails, if the task names only the database', async () => {
+    const { database, query } = await liveShop();
+    expect(await query(['-readonly', 'shop.db'], [database])).toBe('output_blocked');
+    expect(await query(['-readonly', database], [])).toBe('output_blocked');
   });
 });

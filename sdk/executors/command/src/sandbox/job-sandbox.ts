@@ -85,7 +85,7 @@ export class JobSandbox {
     try {
       const inputs = await showInputs(view, files, { task, cwd, inMemory, mayFollowLinks, canOverlay }, job);
       if (out !== undefined) {
-        const delivery = new Delivery(out.path, inputs.guard, job, task.replace);
+        const delivery = new Delivery(out.path, inputs.guard, job, task.replace, common.files);
         const workFolders = [(await routeOf(cwd))?.real, inputs.fileFolder];
         outputs = await JobOutputs.open(view, { out, delivery, workFolders, mayFollowLinks });
       }

@@ -29,6 +29,8 @@ export interface TaskView {
   /** What is shown for the program and its fonts, although the owner has not named it. */
   readonly inferred: readonly Route[];
   readonly otherFonts: readonly string[];
+  /** The real paths of the single files that `read` and `command` name. */
+  readonly files: readonly string[];
 }
 
 /** The paths that the task's own settings name. Any may be on a mount that hangs. */
@@ -68,7 +70,8 @@ export async function taskView(
   const inferred = [...installation.routes, ...fonts.routes];
   for (const route of [...system, ...inferred, ...grants, ...files]) if (route) layout.show(route);
   maskAll(layout, secrets, memoryFolder);
-  return { layout, home: places.home, inferred, otherFonts: fonts.others };
+  const single = [...grants, ...files].flatMap((route) => (route?.stats.isFile() ? [route.real] : []));
+  return { layout, home: places.home, inferred, otherFonts: fonts.others, files: single };
 }
 
 /** reelhost's own files and folders, the outer ones first. */
