@@ -20,7 +20,6 @@ import { MAX_OUTPUTS, shortList } from './output-rule.js';
 const FILES_AT_ONCE = 8;
 /** One process serves a task, so the task's folders with another id are left from a crash. */
 const PROCESS_ID = randomUUID();
-const SPARE = '-spare';
 /** The end of the latest commit into each folder. */
 const turns = new Map<string, Promise<unknown>>();
 
@@ -79,12 +78,6 @@ export class Delivery {
     return this.#partial;
   }
 
-  /** Makes a second folder on the same disk, which is never delivered, and returns its path. Call it after `open`. */
-  openSpare(): string {
-    mkdirSync(this.#partial + SPARE, { mode: 0o700 });
-    return this.#partial + SPARE;
-  }
-
   /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, `invalid_args`, and what `publish` throws */
   async fetch(session: Pick<MediaSession, 'publish'>, outputs: readonly Output[]): Promise<void> {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
@@ -126,7 +119,7 @@ export class Delivery {
   /** @param folder another path to the folder of `out`, from a caller that holds it open */
   async discard(folder = this.#folder): Promise<void> {
     const through = (path: string): string => folder + path.slice(this.#folder.length);
-    await Promise.all(['', SPARE].map((ending) => removeTree(through(this.#partial + ending))));
+    await removeTree(through(this.#partial));
     try {
       rmdirSync(through(this.#hidden));
     } catch {

@@ -3,14 +3,11 @@ import { dirname } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
 import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import { outFolderOf, outNameOf } from './out-name.js';
+import { outNameOf } from './out-name.js';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';
 
 /** As on a fleet, outputs begin in an empty folder of their own, which hides no input. */
 export const OUT_FOLDER = '/reelhost/out';
-/** Succeeds if the folder `$1` is one of the other arguments, or lies in one. A shell asks, because a mount may hang. */
-const LIES_IN = `cd -P "$1" || exit; shift
-until for grant do [ . -ef "$grant" ] && exit; done; [ . -ef .. ]; do cd -P .. || exit; done; exit 1`;
 
 /** What a job's values open to its sandbox. All paths are absolute. */
 export type JobFiles = (OneFile | NamedInputs | FleetCopy) & { readonly out: JobOut | undefined };
@@ -39,11 +36,8 @@ interface FleetCopy {
 
 export interface JobOut {
   readonly path: string;
-  /**
-   * Where the program sees the folder of `out`. Apart, it is at {@link OUT_FOLDER}. `apartFromGrant` is for a folder
-   * that would be at its own path, but would hide files there that the task may read.
-   */
-  readonly place: 'ownPath' | 'apart' | 'apartFromGrant';
+  /** Where the program sees the folder of `out`. Apart, it is at {@link OUT_FOLDER}. */
+  readonly place: 'ownPath' | 'apart';
 }
 
 export const NO_FILES: JobFiles = { kind: 'oneFile', file: undefined, out: undefined };
@@ -59,7 +53,6 @@ export interface JobPaths {
 interface PathKeys {
   readonly templates: readonly string[];
   readonly inputs: readonly string[];
-  readonly workingDir: string | undefined;
   readonly sandbox: TaskSandbox | undefined;
 }
 
@@ -80,7 +73,7 @@ export async function jobPaths(
   const plain = (name: string): string | undefined =>
     isSandboxed && used.includes(name) && Object.hasOwn(given, name) ? pathOf(name, given[name], directory) : undefined;
   if (task.inputs.length === 0) {
-    const [file, out] = [plain('file'), await outOf(plain('out'), task, signal)];
+    const [file, out] = [plain('file'), outOf(plain('out'), task)];
     return { values: { ...(file && { file }), ...outValue(out) }, files: { kind: 'oneFile', file, out } };
   }
   const names = [...new Set([...(isSandboxed ? ['file'] : []), ...task.inputs])];
@@ -93,7 +86,7 @@ export async function jobPaths(
   if (!isSandboxed) return { values, files: NO_FILES };
   const named = Object.fromEntries(entries);
   const [file] = named['file']?.paths ?? [];
-  const out = await outOf(plain('out'), task, signal);
+  const out = outOf(plain('out'), task);
   const others = entries.flatMap(([, { paths }]) => paths).filter((path) => !copy || !isWithin(path, copy));
   const isInFile = file !== undefined && (await isFolder(file, signal));
   if (isInFile && !task.inputs.includes('file'))
@@ -117,13 +110,9 @@ export function originalsOf(files: JobFiles): readonly string[] {
   }
 }
 
-async function outOf(path: string | undefined, task: PathKeys, signal: AbortSignal): Promise<JobOut | undefined> {
+function outOf(path: string | undefined, { inputs }: PathKeys): JobOut | undefined {
   if (path === undefined) return undefined;
-  if (task.inputs.length > 0 || outNameOf(path) === '') return { path, place: 'apart' };
-  const grants = [...(task.sandbox?.read ?? []), ...(task.workingDir === undefined ? [] : [task.workingDir])];
-  const isGranted =
-    grants.length > 0 && (await runScript(LIES_IN, [outFolderOf(path), ...grants], signal)).exitCode === 0;
-  return { path, place: isGranted ? 'apartFromGrant' : 'ownPath' };
+  return { path, place: inputs.length > 0 || outNameOf(path) === '' ? 'apart' : 'ownPath' };
 }
 
 function outValue(out: JobOut | undefined): { out?: string } {

@@ -1,7 +1,7 @@
 /** Finds what a program has written into the sandbox's memory, where it ends with the job. */
 import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { relative } from 'node:path';
+import { dirname, relative } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import type { ShownInputs } from './job-inputs.js';
 import type { Layout } from './layout.js';
@@ -15,10 +15,11 @@ export class DroppedFiles {
   /** The layout is complete, and the paths are real. */
   constructor(
     private readonly layout: Layout,
-    { fileFolder, overlays }: ShownInputs,
+    { file, overlays }: ShownInputs,
     workingDir: string,
     private readonly home: string | undefined,
   ) {
+    const fileFolder = file && dirname(file);
     if (fileFolder !== undefined && this.#isInMemory(fileFolder)) this.#likely.set(fileFolder, 'beside file: ');
     if (this.#isInMemory(workingDir)) this.#likely.set(workingDir, './');
     for (const folder of overlays) {

@@ -1,89 +1,125 @@
 /**
- * Keeps the entries of a folder readable although a writable stand-in covers it. They are mounted one by one. A file
- * that the program may make again is copied instead, because nothing can replace a mount.
+ * Deals with a granted folder that the stand-in for outputs covers. Its entries can be mounted one by one, except
+ * those that the program may make again. A program can succeed without a hidden file, so that is checked afterwards.
  */
-import type { Dirent, Stats } from 'node:fs';
-import { constants, copyFile, lstat, opendir, readlink, unlink, utimes } from 'node:fs/promises';
+import { createReadStream, type Dirent } from 'node:fs';
+import { readdir, readlink } from 'node:fs/promises';
+import { basename, dirname, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { isWithin } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
 import { entryAt } from '../files/output-moves.js';
-import { type JobView, openExactly, pathOf } from './job-view.js';
+import { shortList } from '../files/output-rule.js';
+import { type JobView, openExactly, pathOf, type StandIn } from './job-view.js';
+import type { Layout } from './layout.js';
 
 /** Each takes a descriptor and a mount. */
-export const MAX_COVERED_ENTRIES = 500;
-/** Further files are read-only. */
-const MAX_COPIED_BYTES = 16 * 1024 ** 2;
-/** What SQLite, DuckDB and LMDB add to the name of a database that is open. */
-const DATABASE_LOG = /(?:-wal|-shm|-journal|\.wal|-lock)$/;
+const MAX_COVERED_ENTRIES = 500;
+const MAX_SEARCHED_BYTES = 1024 ** 2;
+/** What surrounds a path in a document or a message. The second allows spaces in it. */
+const PATH_ENDS = [/[\s"'`‘’()<>{}[\]=:,;]+/, /[\n"'`‘’()<>{}[\]]+/];
+const ADVICE = 'choose another folder for out';
 
-export interface Cover {
-  /** The real path of the covered folder. */
-  readonly folder: string;
-  /** Leads to the stand-in. */
-  readonly from: string;
+/** All paths are real. */
+export interface CoverRequest {
+  /** The shown folder that is the covered one, or holds it. */
+  readonly grant: string;
+  /** What the name of an output begins with. */
+  readonly out: string;
+  readonly cwd: string | undefined;
+  readonly file: string | undefined;
 }
 
-/** The copies as they were made, by path. */
-export type Copies = ReadonlyMap<string, Stats>;
+export class FolderCover {
+  private constructor(
+    private readonly layout: Layout,
+    private readonly standIn: StandIn,
+    private readonly request: CoverRequest,
+    /** Empty for a folder that only collects results, which is not even listed. */
+    private readonly hidden: ReadonlySet<string>,
+  ) {}
 
-/** Undefined if the folder has too many entries, of which it then reads only the first. */
-export async function entriesToCover(folder: string): Promise<Dirent[] | undefined> {
-  const entries: Dirent[] = [];
-  for await (const entry of await opendir(folder, { bufferSize: MAX_COVERED_ENTRIES }))
-    if (!entry.name.startsWith('.reelhost-') && entries.push(entry) > MAX_COVERED_ENTRIES) return undefined;
-  return entries;
-}
-
-/** @param out what the name of an output begins with */
-export async function showEntries(
-  view: JobView,
-  { folder, from }: Cover,
-  entries: readonly Dirent[],
-  out: string,
-): Promise<Copies> {
-  const copies = new Map<string, Stats>();
-  const databases = databaseFilesIn(entries);
-  let room = MAX_COPIED_BYTES;
-  for (const entry of entries) {
-    const [path, to] = [`${folder}/${entry.name}`, `${from}/${entry.name}`];
-    // A mask stays a mask, and the input stays read-only.
-    if (view.layout.mountOf(path)?.path === path) continue;
-    const mayBeOutput = entry.name.startsWith(out) && !databases.has(entry.name);
-    const copy = mayBeOutput ? await copyWithin(room, path, to).catch(() => undefined) : undefined;
-    if (copy !== undefined) {
-      copies.set(to, copy);
-      room -= copy.size;
-    } else if (entry.isSymbolicLink())
-      view.layout.lead({ links: [{ path, target: await readlink(path) }], detours: [] });
-    else await view.show(path, false).catch(() => undefined);
+  /** Call it when the stand-in is in the view. @throws TaskError `invalid_args` */
+  static async open(view: JobView, standIn: StandIn, request: CoverRequest): Promise<FolderCover> {
+    const { folder } = standIn;
+    const { layout } = view;
+    const isRead = [request.grant, ...basesOf(request)].some((base) => isWithin(base, folder));
+    const entries = (isRead ? await readdir(standIn.to, { withFileTypes: true }) : []).filter(({ name }) => {
+      const path = `${folder}/${name}`;
+      // A mask stays a mask.
+      return !name.startsWith('.reelhost-') && !layout.has(path) && layout.mountOf(path)?.path !== path;
+    });
+    const others = entries.filter(({ name }) => !name.startsWith(request.out));
+    const hidden = new Set(entries.map(({ name }) => name));
+    if (others.length <= MAX_COVERED_ENTRIES) {
+      for (const entry of others) {
+        // Another job may replace the entry in this very moment.
+        if ((await tryShow(view, folder, entry)) || (await tryShow(view, folder, entry))) hidden.delete(entry.name);
+      }
+    } else if (folder === request.grant) {
+      const problem = `out lies in ${folder}, which the task reads, and which has over ${MAX_COVERED_ENTRIES} entries`;
+      throw new TaskError('invalid_args', `${problem}; ${ADVICE}`);
+    }
+    return new FolderCover(layout, standIn, request, hidden);
   }
-  return copies;
-}
 
-/** Leaves the copies that the program has written to, which are outputs. Call it when the program is gone. */
-export async function removeUnchanged(copies: Copies): Promise<void> {
-  for (const [path, { ino, ctimeMs, mtimeMs }] of copies) {
-    const now = await entryAt(path);
-    if (now?.ino === ino && now.ctimeMs === ctimeMs && now.mtimeMs === mtimeMs) await unlink(path);
+  /**
+   * Call it after a success, when the stand-in holds only the outputs.
+   * @param scratch the other names that the program has written there
+   * @returns the job's warnings
+   * @throws TaskError `invalid_args`
+   */
+  async check(stderr: string, scratch: readonly string[]): Promise<string[]> {
+    const { folder, from, to } = this.standIn;
+    const find = (path: string) => entryAt(path).catch(() => undefined);
+    for (const path of this.#pathsIn(`${stderr}\n${await headOf(this.request.file)}`)) {
+      const inner = path.slice(folder.length);
+      if (this.layout.has(path) || scratch.some((name) => isWithin(inner, `/${name}`))) continue;
+      if ((await find(to + inner))?.isDirectory() !== false || (await find(from + inner)) !== undefined) continue;
+      const problem = `the job's file or its program refers to ${path}, which the sandbox hides beside out`;
+      throw new TaskError('invalid_args', `${problem}; ${ADVICE}, or add that file to sandbox.read`, { final: true });
+    }
+    const written = new Set([...(await readdir(from)), ...scratch]);
+    const unseen = [...this.hidden].filter((name) => !written.has(name)).sort();
+    if (unseen.length === 0) return [];
+    return [`the program could not see ${shortList(unseen).join(', ')} in ${folder}; if it reads that, ${ADVICE}`];
+  }
+
+  /** The paths in the covered folder to which a text may refer. */
+  #pathsIn(content: string): Set<string> {
+    const { folder } = this.standIn;
+    const isHidden = (path: string): boolean => path.split('/').some((part) => this.hidden.has(part));
+    const startsThere = basesOf(this.request).some((base) => isHidden(base.slice(folder.length)));
+    const leadsThere = (word: string): boolean =>
+      word.includes(`${basename(folder)}/`) || isHidden(word) || (startsThere && /\.[a-z]/i.test(word));
+    const words = PATH_ENDS.flatMap((end) => content.split(end)).filter((word) => /[./]/.test(word));
+    const paths = words.filter(leadsThere).flatMap((word) => basesOf(this.request).map((base) => resolve(base, word)));
+    return new Set(paths.filter((path) => path.startsWith(`${folder}/`)));
   }
 }
 
-/** Even a query changes these files, so their copies would replace a database that is in use. */
-function databaseFilesIn(entries: readonly Dirent[]): Set<string> {
-  const logs = entries.filter(({ name }) => DATABASE_LOG.test(name));
-  return new Set(logs.flatMap(({ name }) => [name, name.replace(DATABASE_LOG, '')]));
+/** Where a program's relative paths start. */
+function basesOf({ cwd, file }: CoverRequest): string[] {
+  return [cwd, file && dirname(file)].filter((base) => base !== undefined);
 }
 
-/** Undefined unless `path` is a regular file that fits. */
-async function copyWithin(maxBytes: number, path: string, to: string): Promise<Stats | undefined> {
-  const file = await openExactly(path, true);
-  if (file === undefined) return undefined;
+async function tryShow(view: JobView, folder: string, entry: Dirent): Promise<boolean> {
+  const path = `${folder}/${entry.name}`;
   try {
-    const { size, atime, mtime } = await file.stat();
-    if (size > maxBytes) return undefined;
-    await copyFile(pathOf(file), to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-    // Some file systems keep no times.
-    await utimes(to, atime, mtime).catch(() => undefined);
-    return await lstat(to);
-  } finally {
-    await file.close();
+    if (entry.isSymbolicLink()) view.layout.lead({ links: [{ path, target: await readlink(path) }], detours: [] });
+    else await view.show(path, false);
+    return true;
+  } catch (error) {
+    // An entry that is gone is not hidden.
+    return (error as NodeJS.ErrnoException).code === 'ENOENT';
   }
+}
+
+/** Empty for a binary file, whose metadata may name its source. */
+async function headOf(file: string | undefined): Promise<string> {
+  const handle = file === undefined ? undefined : await openExactly(file, true).catch(() => undefined);
+  if (handle === undefined) return '';
+  const head = await text(createReadStream(pathOf(handle), { end: MAX_SEARCHED_BYTES - 1 })).catch(() => '');
+  await handle.close();
+  return head.includes('\0') ? '' : head;
 }

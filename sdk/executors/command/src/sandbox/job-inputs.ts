@@ -1,5 +1,4 @@
 /** Shows a job's inputs in its sandbox, for each of the three cases of `JobFiles`. */
-import { dirname } from 'node:path';
 import type { TaskContext } from '@reelhost/sdk';
 import type { InputGuard } from '../files/input-guard.js';
 import { type JobFiles, originalsOf } from '../files/job-files.js';
@@ -8,8 +7,8 @@ import { checkInputs, type NamedInputs, type StartFolders, showNamedInputs } fro
 
 export interface ShownInputs extends StartFolders {
   readonly guard: InputGuard;
-  /** The real folder of a single `file`. */
-  readonly fileFolder?: string | undefined;
+  /** The real path of a single `file`. */
+  readonly file?: string | undefined;
 }
 
 /** @throws TaskError `invalid_args`, `input_changed` */
@@ -22,8 +21,8 @@ export async function showInputs(
   const paths = originalsOf(files);
   switch (files.kind) {
     case 'oneFile': {
-      const fileFolder = files.file && dirname(await view.addInput(files.file, options.mayFollowLinks));
-      return { overlays: [], readOnly: [], guard: files.file ?? '', fileFolder };
+      const file = files.file && (await view.addInput(files.file, options.mayFollowLinks));
+      return { overlays: [], readOnly: [], guard: files.file ?? '', file };
     }
     case 'namedInputs': {
       const folders = await showNamedInputs(view, { ...options, paths });

@@ -1,7 +1,7 @@
 /** Where a sandboxed job's files go, and what it says about those that it drops. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';
@@ -29,29 +29,47 @@ describe.runIf(isUsable)('files in the home', SLOW, () => {
 
 describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
   test.each([
-    ['itself', 'docs/a', 0],
-    ['through its parent', 'docs', 0],
-    ['through a link', 'link', 0],
-    ['with many entries', 'docs/a', 600],
-  ])('hides nothing if it is granted %s, and {out} is free again for a second run', async (_, grant, more) => {
+    ['paper-1.png', 'paper', 'docs/a', 0],
+    ['paper_files/b.png', 'paper', 'docs', 0],
+    ['my paper 1.png', 'my paper', 'link', 0],
+    ['logo.png', 'paper', 'docs', 600],
+    ['logo.png', '../a', 'docs', 0],
+    ['build/logo.png', 'build/paper', 'docs', 0],
+  ])('fails a document without its %s (out=%s, read %s, %d more files)', async (name, out, grant, more) => {
     const desk = await makeDesk();
-    const image = desk.write('docs/a/paper-1.png', 'image ');
-    desk.write('docs/a/paper_files/b', 'nested ');
+    const image = desk.write(`docs/a/${name}`, 'image');
     for (let at = 0; at < more; at += 1) desk.write(`docs/a/other-${at}`);
     symlinkSync('docs', desk.path('link'));
-    const { ino } = statSync(image);
-    const command = sh('set -C; cat paper-1.png paper_files/b "$1" >"$2.html"', '{file}', '{out}');
-    for (const text of ['first', 'second']) {
-      const { error, log } = await desk.run(command, {
-        args: { file: desk.write('docs/a/paper.md', text), out: 'paper' },
-        sandbox: { read: [desk.path(grant)] },
-        flags: ['--replace', 'true'],
-        job: { cwd: desk.path('docs/a') },
-      });
-      expect([error, log]).toEqual([undefined, []]);
-      expect(readFileSync(desk.path('docs/a/paper.html'), 'utf8')).toBe(`image nested ${text}`);
+    const args = { file: desk.write('docs/a/paper.md', `See ![this](${name}).`), out };
+    const command = sh(`cat "${name}" >"$2.html" 2>/dev/null; :`, '{file}', '{out}');
+    const run = (...read: string[]) =>
+      desk.run(command, { args, sandbox: { read }, job: { cwd: desk.path('docs/a') } });
+    const result = desk.path(`docs/a/${out}.html`);
+    expect((await run(desk.path(grant))).error.message).toContain(`refers to ${image}, which the sandbox hides`);
+    expect(existsSync(result)).toBe(false);
+    await run(desk.path(grant), image);
+    expect(readFileSync(result, 'utf8')).toBe('image');
+  });
+
+  test('warns of a hidden file, and fails if the program has missed it', async () => {
+    const desk = await makeDesk();
+    desk.write('work/a.srt');
+    const options = { args: { out: 'a' }, flags: ['--working-dir', desk.path('work')] };
+    const { result } = await desk.run(sh(': >"$1.mp4"', '{out}'), options);
+    expect(result.warnings).toEqual([expect.stringContaining('could not see a.srt in ')]);
+    expect((await desk.run(sh('cat a.srt >"$1.mp4"; :', '{out}'), options)).error.message).toContain('a.srt, which');
+  });
+
+  test.each(['paper', 'docs/paper', 'results/paper'])('keeps the path of out=%s, which is free again', async (out) => {
+    const desk = await makeDesk();
+    desk.write('work/docs/logo', 'logo ');
+    const script = `set -eC; mkdir "$2"; cat docs/logo "$1" >"$2.html"; echo "$2"; cat ${out}.html`;
+    const flags = ['--working-dir', desk.path('work'), '--replace', 'true'];
+    for (const text of ['first', `second ${out}.html`]) {
+      const args = { file: desk.write('work/docs/paper.md', text), out };
+      const { result } = await desk.run(sh(script, '{file}', '{out}'), { args, flags });
+      expect(result).toEqual({ exitCode: 0, stdout: `${desk.path('work')}/${out}\nlogo ${text}`, stderr: '' });
     }
-    expect([readdirSync(desk.path('docs/a')).length, statSync(image).ino]).toEqual([4 + more, ino]);
   });
 
   test('takes scratch files and outputs by relative paths from a program that starts there', async () => {
@@ -60,8 +78,6 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     const options = { args: { out: 'a' }, flags: ['--working-dir', desk.path('work')] };
     const { result } = await desk.run(sh('printf new >scratch; cp scratch a.txt; : >"$1.log"', '{out}'), options);
     expect(result.warnings.join('\n')).toMatch(/^not kept: scratch; .*\nreplaced a\.txt in /);
-    const { error } = await desk.run(sh('echo 1 >"$1.txt"; echo 2 >>a.txt', '{out}'), options);
-    expect(error.message).toContain('a.txt both through {out} and directly');
     expect(readdirSync(desk.path('work')).sort()).toEqual(['a.log', 'a.txt']);
     expect(readFileSync(desk.path('work/a.txt'), 'utf8')).toBe('new');
   });
@@ -83,15 +99,16 @@ describe.runIf(isUsable && requires('program:sqlite3'))('a query leaves a live d
       const options = { args: { out: 'shop', ...args }, sandbox: { read }, flags: ['--replace', 'true'] };
       const { error } = await desk.run(command, options);
       expect(inodes()).toEqual(before);
-      return error?.code ?? readFileSync(desk.path('work/shop.csv'), 'utf8');
+      return error?.code ?? readFileSync(desk.path('work/rows.csv'), 'utf8');
     }
     return { folder: desk.path('work'), database, query };
   }
 
-  test('and reads its log, if its folder is granted', async () => {
+  test('and reads its log in a granted folder, unless out hides it', async () => {
     const { folder, database, query } = await liveShop();
-    expect(await query(['shop.db'], [folder])).toBe('7\n');
-    expect(await query(['-readonly', '{file}'], [folder], { file: database })).toBe('7\n');
+    expect(await query(['shop.db'], [folder])).toBe('command_failed');
+    expect(await query(['-readonly', '{file}'], [folder], { file: database })).toBe('output_blocked');
+    expect(await query(['-readonly', '{file}'], [folder], { file: database, out: 'rows' })).toBe('7\n');
   });
 
   test('and fails, if the task names only the database', async () => {

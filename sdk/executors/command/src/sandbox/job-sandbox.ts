@@ -86,8 +86,8 @@ export class JobSandbox {
       const inputs = await showInputs(view, files, { task, cwd, inMemory, mayFollowLinks, canOverlay }, job);
       if (out !== undefined) {
         const delivery = new Delivery(out.path, inputs.guard, job, task.replace, common.files);
-        const workFolders = [(await routeOf(cwd))?.real, inputs.fileFolder];
-        outputs = await JobOutputs.open(view, { out, delivery, workFolders, mayFollowLinks });
+        const start = (await routeOf(cwd))?.real;
+        outputs = await JobOutputs.open(view, { out, delivery, cwd: start, file: inputs.file, mayFollowLinks });
       }
       const workingDir = await view.addWorkingDir(cwd, inMemory);
       if (workingDir === undefined) return await release({ view, outputs });
@@ -136,12 +136,12 @@ export class JobSandbox {
     if (!this.#start.isBuilt) throw brokenSandbox(stderr.trim().split('\n')[0] || 'bwrap has ended without a message');
   }
 
-  /** Puts the outputs on the disk and into their place. @throws TaskError */
-  async deliver(): Promise<Omit<RunFiles, 'out'> & { warnings: readonly string[] }> {
+  /** Puts the outputs on the disk and into their place. @param stderr its end @throws TaskError */
+  async deliver(stderr: string): Promise<Omit<RunFiles, 'out'> & { warnings: readonly string[] }> {
     const { launch, job } = this.request;
     const { outputs, dropped } = this.parts;
     const committed = await outputs
-      ?.commit(launch.outputs?.length !== 0, job.signal)
+      ?.commit(launch.outputs?.length !== 0, stderr, job.signal)
       .catch((error: unknown) => Promise.reject(fileError(error)));
     const besideOut = committed === undefined ? [] : dropped.withoutSettings(committed.folder, committed.ignored);
     return {

@@ -94,15 +94,10 @@ export class JobView {
     if (this.#outFolder === undefined) throw swapped(outFolderOf(out), 'write there');
     const folder = at ?? route.real;
     if (at === undefined) this.layout.lead(route);
-    return { path: standIn, folder, from: await this.cover(folder, standIn), to: pathOf(this.#outFolder) };
-  }
-
-  /** Mounts `standIn` at `folder`, writable. @returns a path to it through a descriptor @throws TaskError `output_blocked` */
-  async cover(folder: string, standIn: string): Promise<string> {
     const handle = await this.#pin(standIn, folder, 'standIn', false);
     if (handle === undefined)
       throw new TaskError('output_blocked', `the outputs cannot wait in ${standIn}: it is a link`);
-    return pathOf(handle);
+    return { path: standIn, folder, from: pathOf(handle), to: pathOf(this.#outFolder) };
   }
 
   /** @returns its real path, or undefined if it cannot be entered */
