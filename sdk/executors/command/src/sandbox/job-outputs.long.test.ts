@@ -72,6 +72,18 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     }
   });
 
+  test('shows a file that is replaced while the sandbox is built', async () => {
+    const desk = await makeDesk();
+    const move = `mv ${desk.write('next', 'new')} ${desk.write('work/logo', 'old')} 2>/dev/null`;
+    desk.write('late/bwrap', `#!/bin/sh\n[ "$1" = --help ] || ${move}\nexec /usr/bin/bwrap "$@"\n`, 0o755);
+    const { result } = await desk.run(sh('cat logo', '{out}'), {
+      args: { out: 'a' },
+      flags: ['--working-dir', desk.path('work')],
+      env: { REELHOST_SANDBOX_PATH: desk.path('late') },
+    });
+    expect(result).toEqual({ exitCode: 0, stdout: 'new', stderr: '' });
+  });
+
   test('takes scratch files and outputs by relative paths from a program that starts there', async () => {
     const desk = await makeDesk();
     desk.write('work/a.txt', 'old');

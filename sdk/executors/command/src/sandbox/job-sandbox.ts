@@ -131,6 +131,16 @@ export class JobSandbox {
   /** The size of the sandbox's files in memory. */
   readonly fileBytes = (): number => this.#start.fileBytes();
 
+  /** Until then, all output is bubblewrap's. */
+  get isBuilt(): boolean {
+    return this.#start.isBuilt;
+  }
+
+  /** Whether the program has not started, and a new sandbox may succeed because this one's files have changed. */
+  async isOutdated(): Promise<boolean> {
+    return !this.isBuilt && (await this.parts.view.isOutdated());
+  }
+
   /** @param stderr the beginning of that stream @throws SandboxUnavailable if the run has ended before its program */
   requireBuilt(stderr: string): void {
     if (!this.#start.isBuilt) throw brokenSandbox(stderr.trim().split('\n')[0] || 'bwrap has ended without a message');

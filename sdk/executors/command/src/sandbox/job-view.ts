@@ -28,6 +28,7 @@ export class JobView {
   readonly handles: FileHandle[] = [];
   /** The real folder of `out`, which the sandbox must not get. */
   #outFolder: FileHandle | undefined;
+  readonly #sources = new Map<FileHandle, string>();
 
   constructor(readonly layout: Layout) {}
 
@@ -114,6 +115,12 @@ export class JobView {
     return path;
   }
 
+  /** Whether a file has been replaced, moved or removed since it was opened. bubblewrap refuses to mount it then. */
+  async isOutdated(): Promise<boolean> {
+    const found = await Promise.all([...this.#sources].map(([handle, source]) => isAt(pathOf(handle), source)));
+    return found.includes(false);
+  }
+
   async close(): Promise<void> {
     await Promise.all([...this.handles.splice(0), this.#outFolder].map((handle) => handle?.close()));
   }
@@ -122,6 +129,7 @@ export class JobView {
   async #pin(source: string, path: string, kind: MountKind, mustBeFile: boolean): Promise<FileHandle | undefined> {
     const handle = await openExactly(source, mustBeFile);
     if (handle === undefined) return undefined;
+    this.#sources.set(handle, source);
     const fd = String(SANDBOX_FDS.files + this.handles.push(handle) - 1);
     const words = [kind === 'shown' ? '--ro-bind-fd' : '--bind-fd', fd, path];
     this.layout.mount({ path, kind, words, isPinned: true });

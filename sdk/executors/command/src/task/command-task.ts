@@ -40,6 +40,9 @@ interface JobRun {
   readonly launch: Launch;
 }
 
+/** The jobs of a batch replace files in a granted folder while the sandboxes of the others are built. */
+const MAX_SANDBOX_BUILDS = 20;
+
 const START_PROBLEMS: Readonly<Record<string, string>> = {
   ENOENT: 'it or its interpreter was not found; install it, or put its full path in the command',
   EACCES: 'permission denied; make it executable',
@@ -75,7 +78,13 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
   };
 }
 
-async function runJob(task: CommandTask, host: TaskHost, scripts: ScriptPool, given: TaskContext): Promise<JsonObject> {
+async function runJob(
+  task: CommandTask,
+  host: TaskHost,
+  scripts: ScriptPool,
+  given: TaskContext,
+  builds = 1,
+): Promise<JsonObject> {
   const capture = new Capture(task.maxStdoutBytes, given);
   const { job } = capture;
   const launch = await launchOf(task, host.env, job);
@@ -89,9 +98,12 @@ async function runJob(task: CommandTask, host: TaskHost, scripts: ScriptPool, gi
   if (sandbox === undefined) throw startError(launch, NO_DIRECTORY);
   try {
     return await runLaunched({ ...run, task: { ...task, limits } }, sandbox);
+  } catch (error) {
+    if (job.signal.aborted || builds === MAX_SANDBOX_BUILDS || !(await sandbox.isOutdated())) throw error;
   } finally {
     await sandbox.close();
   }
+  return runJob(task, host, scripts, given, builds + 1);
 }
 
 async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promise<JsonObject> {

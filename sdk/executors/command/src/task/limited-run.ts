@@ -60,7 +60,7 @@ export async function runLimited(
   };
   const onStderr = (chunk: Buffer): void => {
     if (firstWords.length < FIRST_WORDS) firstWords += chunk.toString('utf8', 0, FIRST_WORDS);
-    readers.onStderr(chunk);
+    if (sandbox?.isBuilt !== false) readers.onStderr(chunk);
   };
   // Through /dev/stdin a program could write to the stored file, so a confined one gets a copy.
   const stdin = sandbox !== undefined && typeof launch.stdin === 'string' ? bytesOf(launch.stdin) : launch.stdin;
