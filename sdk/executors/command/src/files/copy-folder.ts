@@ -1,7 +1,11 @@
 /** Where an offered job has the copies of its inputs: in `SESSION/task-ID/in`. */
+import { join } from 'node:path';
 import type { TaskContext } from '@reelhost/sdk';
 
-export const COPY_FOLDER = 'in';
+/** @param home the name of the run's folder in the session */
+export function copyFolderIn(sessionDir: string, home: string): string {
+  return join(sessionDir, home, 'in');
+}
 
 /**
  * Set only for a job that starts among these copies, which are its own to change. The broker says whether a job is the
@@ -11,5 +15,8 @@ export function copyFolderOf({ cwd, stepRules, terms }: TaskContext): string | u
   const sessions = `${terms.sessionsDir}/`;
   if (stepRules?.session_flushed !== true || !cwd?.startsWith(sessions)) return undefined;
   const names = cwd.slice(sessions.length).split('/', 3);
-  return names[2] === COPY_FOLDER && !names.includes('..') ? sessions + names.join('/') : undefined;
+  const [session = '', home = ''] = names;
+  const folder = copyFolderIn(sessions + session, home);
+  const isPlain = names.length === 3 && !names.includes('..');
+  return isPlain && folder === join(sessions, ...names) ? folder : undefined;
 }

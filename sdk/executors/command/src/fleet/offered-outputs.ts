@@ -5,7 +5,7 @@ import { removeTree } from '@reelhost/daemon/folder-tree';
 import { flushTree, MAX_DEPTH, outputDirOf, readJobWarnings, readOutput, stateDirOf } from '@reelhost/daemon/internal';
 import { type JobOutcome, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignStart, TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { COPY_FOLDER } from '../files/copy-folder.js';
+import { copyFolderIn } from '../files/copy-folder.js';
 import type { Output } from '../files/delivery.js';
 import { shortList, sortOutputs } from '../files/output-rule.js';
 import { changesIn, type InputMarks } from './input-changes.js';
@@ -37,7 +37,7 @@ export async function collectOutputs(
     outputs.push({ suffix: name.slice(out?.length), ...(file && { file }) });
   }
   const ignored = written.others.map(({ name }) => name);
-  const { added, changed } = await changesIn(join(sessionDir, home, COPY_FOLDER), marks);
+  const { added, changed } = await changesIn(copyFolderIn(sessionDir, home), marks);
   ignored.push(...changed.map((name) => `changes to ${name}`), ...added.map((name) => `beside file: ${name}`));
   // A program may have removed its working directory.
   for (const name of await readdir(cwd).catch(() => [])) ignored.push(`./${name}`);
@@ -74,6 +74,6 @@ export async function collectStreams(
 
 /** A session outlives a reboot, and an executor need not have flushed its files. */
 export async function flushRun({ sessionDir, home }: RunPlace): Promise<void> {
-  await removeTree(join(sessionDir, home, COPY_FOLDER));
+  await removeTree(copyFolderIn(sessionDir, home));
   await flushTree(join(sessionDir, home), { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true);
 }

@@ -15,7 +15,7 @@ import {
   refusesWrites,
   type SessionBounds,
 } from '@reelhost/session-ops/session/disk-usage';
-import { COPY_FOLDER } from '../files/copy-folder.js';
+import { copyFolderIn } from '../files/copy-folder.js';
 import { outNameOf } from '../files/out-name.js';
 import type { BlockedTasks } from './blocked-tasks.js';
 import { markInputs } from './input-changes.js';
@@ -57,7 +57,7 @@ export async function runOffered(
     const home = `task-${crypto.randomUUID()}`;
     const written = join(sessionDir, home, 'run');
     const place = { sessionDir, home, cwd: join(written, 'work'), outDir: join(written, 'out') };
-    const copies = join(sessionDir, home, COPY_FOLDER);
+    const copies = copyFolderIn(sessionDir, home);
     const inputs = await prepareInputs(offer, request, copies, job);
     const marks = await markInputs(copies);
     makePrivateFolder(place.cwd);
