@@ -135,6 +135,16 @@ class Work(BrokerCase):
         self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
         self.assertRaisesRegex(TaskError, "sh was not started", calls[1].result, 60)
 
+    def test_a_handler_that_stops_its_executor_still_delivers_its_result(self) -> None:
+        for task, kind in (("renew", "def"), ("renew-async", "async def")):
+            with self.subTest(kind):
+                job, following = (self.client().enqueue(task, timeout=600, exclusive=True) for _ in range(2))
+                source = f"@executor.task({task!r})\n{kind} renew(args, job): executor.stop(600); return os.getpid()"
+                for each in (job, following):
+                    executor = self.start_executor(source)
+                    self.assertEqual(each.outcome(60).result, executor.pid)
+                    self.assertEqual(executor.wait(60), 0)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -77,7 +77,7 @@ export interface Executor {
   /**
    * Takes no more jobs, gives running ones `graceMs` (default `stopGraceMs`) and then their abort signal, delivers
    * reports and disconnects within 4 s more. A job that does not end in time is interrupted, not failed: if it is
-   * idempotent, it runs again.
+   * idempotent, it runs again. A handler must not await this, because it would wait for its own job.
    */
   stop(options?: { readonly graceMs?: number | undefined }): Promise<void>;
   /** Adds or replaces a task; jobs already running are not touched. */

@@ -193,12 +193,17 @@ class Executor:
         return self._connection
 
     def stop(self, grace: float | None = None) -> None:
-        """Takes no more jobs, cancels the running ones after `grace` seconds, and returns when all is reported."""
+        """Takes no more jobs, cancels the running ones after `grace` seconds, and returns when all is reported.
+
+        In a handler it returns at once, because that handler's job is among the running ones.
+        """
         connection = self._connection
         if connection is None or connection.is_inherited:
             return
         if not connection.ended.is_set():
             connection.call(partial(ExecutorCore.stop, grace=host_settings.stop_grace() if grace is None else grace))
+            if self._threads.is_current() or self._loop.is_current_and_busy():
+                return
             connection.ended.wait()
         _exit_for_restart(connection)
         self._threads.stop()

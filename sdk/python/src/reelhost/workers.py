@@ -53,8 +53,12 @@ class Threads:
         """Does `work` soon. It must not raise."""
         with self._lock:
             self._waiting.append(work)
-            if threading.get_ident() not in self._threads:
+            if not self.is_current():
                 self._call_another()
+
+    def is_current(self) -> bool:
+        """Whether the caller runs in one of these threads."""
+        return threading.get_ident() in self._threads
 
     def will_look(self) -> bool:
         """Whether a thread is on its way and more jobs wait. It then also does what others have left to it."""
@@ -124,6 +128,13 @@ class Loop:
         """Does something in the thread of the loop."""
         if self._loop is not None:
             self._loop.call_soon_threadsafe(action)
+
+    def is_current_and_busy(self) -> bool:
+        """Whether the caller runs in this loop, and would hold up a job by blocking."""
+        try:
+            return bool(self._tasks) and asyncio.get_running_loop() is self._loop
+        except RuntimeError:
+            return False
 
     def stop(self) -> None:
         """Ends the thread."""
