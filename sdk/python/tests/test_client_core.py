@@ -212,7 +212,7 @@ class Outcomes(unittest.TestCase):
             self.assertEqual((settled.state, settled.result), (state, "null" if code else "1.5"))
 
     def test_a_job_that_nobody_serves_is_named(self) -> None:
-        for served, says in (("other", ["no executor takes jobs of t now"]), ("t", [])):
+        for served, says in (("other", ["no executor takes jobs of t now (see: reelhost status)"]), ("t", [])):
             core, broker = client()
             broker.connect()
             broker.send("enqueued", self.enqueue(broker, core), job={"task": "t", "state": "available"})

@@ -212,6 +212,14 @@ class Programs(unittest.TestCase):
             assert error is not None
             self.assertEqual((error.type, error.message), ("command_failed", message))
 
+    def test_a_string_is_a_program_without_arguments(self) -> None:
+        def handler(args: dict[str, Any], job: Job) -> int:
+            return job.run(args["line"]).exit_code
+
+        self.assertEqual(testing.run(handler, {"line": "true"}).result, 0)
+        self.assertIn("false ended with code 1", str(testing.run(handler, {"line": "false"}).error))
+        self.assertRegex(str(testing.run(handler, {"line": "echo a"}).error), "echo a cannot be started.*as a list")
+
     def test_only_a_program_that_cannot_start_is_the_hosts_fault(self) -> None:
         def handler(args: dict[str, Any], job: Job) -> None:
             job.run([args["program"]], cwd=args["cwd"])

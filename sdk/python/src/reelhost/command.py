@@ -141,6 +141,11 @@ def _end_all() -> None:
         program.kill()
 
 
+def name_of(argv: Sequence[str | os.PathLike[str]]) -> str:
+    """What messages call a program. As in `subprocess`, a string is a program without arguments."""
+    return os.path.basename(argv if isinstance(argv, str) else argv[0])
+
+
 def run(
     job: _Cancellable,
     argv: Sequence[str | os.PathLike[str]],
@@ -156,7 +161,7 @@ def run(
 ) -> Completed:
     """See `Job.run`. `cut_off` ends the program, because its handler has ended."""
     job.check()
-    name = os.path.basename(argv[0])
+    name = name_of(argv)
     # The broker would keep the resources of a dead executor for as long as a daemon's marker begins with its id.
     marker = f"{'daemon:' if keep_daemons else ''}{instance_id()}:{uuid.uuid4().hex}:"
     guard = Guard(marker)
@@ -176,6 +181,8 @@ def run(
             # Another host may have the program. Overlong arguments and a missing `cwd` would fail there too.
             host_fault = error.errno != errno.E2BIG and (cwd is None or os.path.isdir(cwd))
             message = f"{name} cannot be started: {error.strerror}"
+            if isinstance(argv, str) and " " in argv:
+                message += "; job.run uses no shell, so pass the program and its arguments as a list"
             details = {"notStarted": True} if host_fault else None
             raise TaskError("command_failed", message, details=details) from error
         raise

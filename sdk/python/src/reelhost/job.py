@@ -151,7 +151,7 @@ class Job:
         self.check()
         if keep_daemons is None:
             keep_daemons = host_settings.keeps_daemons()
-        with self._work.program(os.path.basename(argv[0]), keep_daemons) as cut_off:
+        with self._work.program(command.name_of(argv), keep_daemons) as cut_off:
             return command.run(
                 self,
                 argv,

@@ -305,7 +305,7 @@ class ClientCore(Link):
         if message.type == "inspected":
             served = {task for runtime in message.fields.get("data") or () for task in runtime.get("tasks") or ()}
             for task in (set(about) & set(self._followed.values())) - served:
-                self._log_once(logging.WARNING, f"no executor takes jobs of {task} now", now)
+                self._log_once(logging.WARNING, f"no executor takes jobs of {task} now (see: reelhost status)", now)
             return
         if message.type == "watching":
             for job_id in message.fields.get("unknown") or ():
