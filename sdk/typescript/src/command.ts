@@ -38,6 +38,11 @@ export interface CommandOptions {
   readonly keepDaemons?: boolean | undefined;
 }
 
+/** What `run` accepts. As in `process.env`, a variable may be undefined, and is then not set. */
+export type CommandInput = Omit<CommandOptions, 'env'> & {
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+};
+
 /** A program that has ended. */
 export interface CommandResult {
   /** 128 and the number of the signal, if a signal ended the program. */
@@ -64,7 +69,7 @@ const MAX_LINE_CHARACTERS = 500;
  */
 export async function runCommand(
   argv: readonly string[],
-  options: CommandOptions,
+  options: CommandInput,
   signal: AbortSignal,
   isStopping: () => boolean,
   warn: (message: string) => void,

@@ -1,7 +1,7 @@
 /** What a handler knows of its job, and what it can do with it. */
 import type { Execute, ProgressReport } from '@reelhost/protocol';
 import type { LeftoverPeriod } from '@reelhost/protocol/internal';
-import { type CommandOptions, type CommandResult, runCommand } from './command.js';
+import { type CommandInput, type CommandResult, runCommand } from './command.js';
 import type { AbortReason } from './core/execution-table.js';
 import { type Dependency, dependencyOf, type OutcomeFetcher } from './dependency.js';
 import { TaskError } from './errors.js';
@@ -62,7 +62,7 @@ export interface TaskContext {
    * of the job.
    * @throws TaskError `command_failed` if it fails, with the last line of its standard error
    */
-  run(argv: readonly string[], options?: CommandOptions): Promise<CommandResult>;
+  run(argv: readonly string[], options?: CommandInput): Promise<CommandResult>;
   /**
    * For a handler that starts a script without `run`: says when the script's processes outlived it. The broker then
    * fails the job if the script has not waited for a step.
@@ -151,6 +151,6 @@ export function taskContext(source: ContextSource): TaskContext {
 }
 
 /** The job's id replaces one that this process has inherited, but not one that the handler names. */
-function withJobId(env: CommandOptions['env'], id: string): CommandOptions['env'] {
+function withJobId(env: CommandInput['env'], id: string): CommandInput['env'] {
   return env === undefined ? { ...process.env, REELHOST_JOB_ID: id } : { REELHOST_JOB_ID: id, ...env };
 }

@@ -244,3 +244,10 @@ describe('an op of a media session', () => {
     expect(await runTask(definition, {})).toMatchObject({ error: { type: 'invalid_args' } });
   });
 });
+
+it('a program gets an environment with the type of process.env, without its undefined variables', async () => {
+  const env: NodeJS.ProcessEnv = { PATH: process.env.PATH, SET: 'a', UNSET: undefined };
+  const handler: TaskHandler = async (_, { run }) =>
+    String((await run(['sh', '-c', 'env | grep SET='], { env })).stdout);
+  expect(await runTask(handler, {})).toMatchObject({ result: 'SET=a\n' });
+});
