@@ -22,3 +22,19 @@ test('what a program leaves behind may finish, and what is cut off is named', as
     ['', expect.stringContaining('still has the output of sh open')],
   ]);
 });
+
+test('output that arrives while another handler blocks the event loop is kept', async () => {
+  const late = '{ sleep 0.4; echo late; } &';
+  const { signal } = new AbortController();
+  const warnings = [];
+  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4_000);
+  const { stdout } = await runCommand(
+    ['sh', '-c', `setsid -w sh -c '${late}'; echo ends >&2`],
+    { keepDaemons: true },
+    signal,
+    () => false,
+    (text) => warnings.push(text),
+    () => void setTimeout(() => setImmediate(block), 200),
+  );
+  expect([stdout.toString(), ...warnings]).toEqual(['late\n']);
+});

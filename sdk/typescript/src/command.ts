@@ -218,7 +218,10 @@ function collect(
 /** Resolves with whether the output ended in time. */
 async function withinDrain(closed: Promise<unknown>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<boolean>((resolve) => (timer = setTimeout(resolve, DRAIN_MS, false)));
+  const late = new Promise<boolean>((resolve) => {
+    // After a blocked event loop, the timer fires first. One turn then reads the pipes, and the next one closes them.
+    timer = setTimeout(() => setImmediate(() => setImmediate(resolve, false)), DRAIN_MS);
+  });
   const isInTime = await Promise.race([closed.then(() => true), late]);
   clearTimeout(timer);
   return isInTime;

@@ -265,7 +265,10 @@ function ended(stream: NodeJS.ReadableStream): Promise<void> {
 /** Resolves with whether the work ended in time. */
 async function withDeadline(work: Promise<unknown>, ms: number): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<boolean>((resolve) => (timer = setTimeout(resolve, ms, false)));
+  const late = new Promise<boolean>((resolve) => {
+    // After a stall, timers fire before pending I/O. Give the pipes a turn to be read, and one to close.
+    timer = setTimeout(() => setImmediate(() => setImmediate(resolve, false)), ms);
+  });
   const isInTime = await Promise.race([work.then(() => true), late]);
   clearTimeout(timer);
   return isInTime;
