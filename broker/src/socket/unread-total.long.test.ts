@@ -10,7 +10,8 @@ let broker: DaemonProcess;
 let good: RawPeer;
 
 beforeAll(async () => {
-  broker = await home.start(['--limit', 'max_unread_total_bytes=32MiB']);
+  // Only the bound may end an unfinished frame, however long the flood takes.
+  broker = await home.start(['--limit', 'max_unread_total_bytes=32MiB', '--limit', 'frame_timeout_ms=3600000']);
   good = await RawPeer.client(home.socket);
 });
 afterAll(async () => {
