@@ -91,7 +91,7 @@ test('retention removes the oldest jobs by age, number and size, but no unfinish
   journal.commit({ ...recordsOf([...jobs, old, unfinished, ancient]), sessions: new Set([session]) });
   expect(maintain(journal, {})).toBe(1002);
   expect(journal.findJob(ancient.id)).toBeNull();
-  expect(maintain(journal, { maxJobs: 301 })).toBe(302);
+  expect(maintain(journal, { maxJobs: 301 })).toBe(303);
   expect(journal.findJob((jobs[0] as { id: string }).id)).toBeNull();
   expect(journal.findJob((jobs[999] as { id: string }).id)).not.toBeNull();
   maintain(journal, { maxBytes: 65_536 });

@@ -68,13 +68,14 @@ export class Maintenance {
 
   /** Removes some jobs that ended before a time. Closed sessions follow when the jobs are gone. */
   #dropOld(before: number): boolean {
-    if (this.#dropBatch(endedBefore(before), BATCH) > 0) return true;
+    if (this.#dropBatch(endedBefore(before)) > 0) return true;
     const old = 'SELECT id FROM sessions WHERE closed_at < ? ORDER BY closed_at LIMIT ?';
     return this.#sql(`DELETE FROM sessions WHERE id IN (${old})`).run(before, BATCH).changes > 0;
   }
 
+  /** The latest jobs stay, however many older ones cannot be removed. */
   #dropSurplus(): boolean {
-    const surplus = Math.min(this.census.total() - this.retention.maxJobs, BATCH);
+    const surplus = this.census.total() - this.retention.maxJobs;
     const dropped = surplus > 0 ? this.#dropBatch(endedBefore(Number.MAX_SAFE_INTEGER), surplus) : 0;
     if (dropped > 0) this.host?.onEvicted('retain_jobs', dropped);
     return dropped > 0;
@@ -83,7 +84,7 @@ export class Maintenance {
   #dropOversized(elapsedMs: number): boolean {
     const before = this.#oversized ?? this.#sizeLimit.advance(this.#usedBytes, elapsedMs);
     if (before === null || before === 'counting') return before === 'counting';
-    const dropped = this.#dropBatch(before, BATCH);
+    const dropped = this.#dropBatch(before);
     this.#oversized = dropped > 0 ? before : null;
     if (dropped > 0) this.host?.onEvicted('retain_mib', dropped);
     return dropped > 0;
@@ -97,9 +98,9 @@ export class Maintenance {
     return this.#usedBytes > this.retention.maxBytes;
   }
 
-  /** Removes the oldest finished jobs, and returns their number. */
-  #dropBatch(before: EndKey, limit: number): number {
-    const jobs = this.#finished(before, limit);
+  /** Removes some of the `oldest` finished jobs before a place, and returns their number. */
+  #dropBatch(before: EndKey, oldest = Number.MAX_SAFE_INTEGER): number {
+    const jobs = this.#finished(before, oldest);
     if (jobs.length === 0) return 0;
     const removed: Counted[] = [];
     this.database
@@ -116,16 +117,17 @@ export class Maintenance {
   }
 
   /** The jobs that ended before a place, without dependencies, steps and those of open sessions. */
-  #finished(before: EndKey, limit: number): { seq: number; id: string }[] {
-    const text = `SELECT outcomes.seq, jobs.id FROM outcomes CROSS JOIN jobs USING (seq)
-      WHERE (completed_at, outcomes.state, outcomes.seq) < (?, ?, ?)
-      AND NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
+  #finished(before: EndKey, oldest: number): { seq: number; id: string }[] {
+    const text = `SELECT seq, jobs.id
+      FROM (SELECT seq FROM outcomes WHERE (completed_at, state, seq) < (?, ?, ?) ORDER BY completed_at LIMIT ?)
+      CROSS JOIN jobs USING (seq)
+      WHERE NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
       AND NOT EXISTS (SELECT 1 FROM steps WHERE job = jobs.id)
-      AND ${IS_OUTSIDE_OPEN_SESSIONS} ORDER BY completed_at`;
+      AND ${IS_OUTSIDE_OPEN_SESSIONS}`;
     const owed = this.host?.owedOutcomes;
     const jobs: { seq: number; id: string }[] = [];
-    for (const job of this.#sql(text).iterate(...before) as Iterable<{ seq: number; id: string }>)
-      if (owed?.has(job.id) !== true && jobs.push(job) === limit) break;
+    for (const job of this.#sql(text).iterate(...before, oldest) as Iterable<{ seq: number; id: string }>)
+      if (owed?.has(job.id) !== true && jobs.push(job) === BATCH) break;
     return jobs;
   }
 

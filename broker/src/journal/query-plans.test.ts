@@ -95,6 +95,8 @@ test('the statements of a job find it by its key, and opening reads only unfinis
     'SEARCH jobs USING INTEGER PRIMARY KEY (rowid=?)',
   );
   expect(planOf(/WHERE jobs\.seq >= \?/)[0]).toBe('SEARCH jobs USING INTEGER PRIMARY KEY (rowid>?)');
+  // Retention reads the oldest jobs only until its batch is full.
+  expect(planOf(/^SELECT seq, jobs\.id/).join()).not.toMatch(/MATERIALIZE|TEMP B-TREE/);
   expect(planOf(/^SELECT max\(seq\)/)[0]).toMatch(/^SEARCH jobs/);
 });
 

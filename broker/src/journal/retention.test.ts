@@ -104,3 +104,13 @@ test('the steps of a finished job count against the size limit, and so do many s
   expect(gone.length).toBeGreaterThan(2000);
   expect(gone.length).toBeLessThan(3500);
 });
+
+test('old jobs that must stay do not make the limit of jobs remove the latest ones', () => {
+  const journal = new Journal(':memory:', 'normal');
+  onTestFinished(() => journal.close());
+  const all = [...twenty({ sessionId: 's' }), ...[30, 31, 32].map((seq) => finishedJob(seq, NOW + seq))];
+  journal.commit({ ...recordsOf(all), sessions: new Set([new Session('s', 't', '{}', NOW)]) });
+  const maintenance = new Maintenance(journal.database, { maxAgeMs: 1e9, maxJobs: 2, maxBytes: 1e12 });
+  while (maintenance.slice(NOW, () => 0));
+  expect(all.filter(({ id }) => journal.findJob(id) === null).map(({ seq }) => seq)).toEqual([30]);
+});
