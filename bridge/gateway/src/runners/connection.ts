@@ -9,21 +9,12 @@
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import type { EventLog } from '@reelhost/daemon/bounded-log';
-import {
-  type Capabilities,
-  CLOSE_CODES,
-  type GatewayDraft,
-  type Inbound,
-  readInbound,
-  writeOutbound,
-} from '@reelhost/reelbolt-protocol';
+import { CLOSE_CODES, type GatewayDraft, type Inbound, readInbound, writeOutbound } from '@reelhost/reelbolt-protocol';
 import type { GatewayClock } from '../clock.js';
-import type { Drain } from '../core/causes.js';
 import type { GatewayLimits } from '../core/limits.js';
-import type { RunnerIdentity } from '../core/routing.js';
-import type { Hold } from '../store/rows.js';
 import type { Channel, ChannelListener } from './channel.js';
 import { type Draft, type Interrupted, Outbox, requestOf } from './outbox.js';
+import { type Held, RunnerSlots, type Welcomed } from './runner-slots.js';
 import type { Speaker } from './silence.js';
 
 /** What was read from a runner. */
@@ -58,68 +49,19 @@ export interface Stranger {
   readonly known: () => void;
 }
 
-/** A welcomed runner. `link` is the number of this connection among all of that runner. */
-export interface Welcomed {
-  readonly identity: RunnerIdentity;
-  readonly capabilities: Capabilities;
-  readonly link: number;
-  readonly since: number;
-  readonly isOutdated: boolean;
-  /** What a pool worker came in with. */
-  readonly poolCredential: string | undefined;
-}
-
-/** A job in the hands of a connected runner. */
-export interface Held {
-  readonly hold: Hold;
-  readonly sessionId: string | undefined;
-  readonly timeoutSec: number;
-  /** The token of its offer, until `endsAt`. Undefined if the offer came from another gateway, or an earlier connection. */
-  readonly token: { readonly text: string; readonly endsAt: number } | undefined;
-  /** An offer becomes `running` when the runner accepts it. */
-  state: 'offered' | 'running';
-  leaseEndsAt: number;
-  /** The runner was told to stop. */
-  isCancelled: boolean;
-  /** The latest progress as JSON text. The next renewal takes it along. */
-  progress: string | undefined;
-  /** The task that it runs. Unknown for a job that was resumed from an earlier connection. */
-  readonly taskOp?: string | undefined;
-  /** The op that ended last, and the progress at that moment. */
-  answered?: { readonly opId: string; readonly progress: string | undefined };
-}
-
 /** Frames that wait for their turn. At the first number the gateway stops reading, at the second it goes on. */
 const [MANY_FRAMES, FEW_FRAMES] = [64, 16];
 /** If a peer does not answer the close frame, its socket is cut. */
 const CLOSE_WITHIN_MS = 5_000;
 
-export type { Draft };
+export type { Draft, Held, Welcomed };
 
 /** Thousands of idle runners share these. */
 const NOTHING: Promise<void> = Promise.resolve();
-const NO_JOBS: ReadonlyMap<string, Held> = new Map();
-const NO_REJECTIONS: ReadonlyMap<string, number> = new Map();
 const NO_ENDS: readonly string[] = [];
 
-export class Connection implements ChannelListener, Speaker {
-  #held: Map<string, Held> | undefined;
-  #rejections: Map<string, number> | undefined;
-  welcomed: Welcomed | undefined;
-  declaredFreeSlots = 0;
-  /** Slots for which a claim is under way. */
-  reservedSlots = 0;
-  isDraining = false;
-  /** The runner's latest `drain`. */
-  drain: Drain | undefined;
-  /** The operator paused this runner. It gets no `drain`, which would end a pool worker for good. */
-  isPaused = false;
+export class Connection extends RunnerSlots implements ChannelListener, Speaker {
   #isPauseAnnounced = false;
-  /** 0 in quarantine, 1 on trial. */
-  slotLimit: number | undefined;
-  /** The tasks that could not start now. Undefined if the runner does not report them. */
-  blockedOps: readonly string[] | undefined;
-  saidBye = false;
   /** Ends when all heartbeats so far have their answer. */
   answers = NOTHING;
   lateAnswers = 0;
@@ -161,55 +103,19 @@ export class Connection implements ChannelListener, Speaker {
     public stranger: Stranger | undefined,
     private readonly around: Surroundings,
   ) {
+    super();
     this.openedAt = around.clock.now();
     this.#lastSeenAt = this.openedAt;
     channel.listen(this);
   }
 
-  /** The jobs in the runner's hands. */
-  get held(): ReadonlyMap<string, Held> {
-    return this.#held ?? NO_JOBS;
-  }
-
-  take(held: Held): void {
-    this.#held ??= new Map();
-    this.#held.set(held.hold.jobId, held);
-  }
-
-  drop(jobId: string): void {
-    this.#held?.delete(jobId);
+  override drop(jobId: string): void {
+    super.drop(jobId);
     this.#outbox?.withdraw(jobId);
-  }
-
-  /** jobId → earliest time of the next offer to this runner. */
-  get rejections(): ReadonlyMap<string, number> {
-    return this.#rejections ?? NO_REJECTIONS;
-  }
-
-  /** The runner does not get this job until then. */
-  spare(jobId: string, until: number): void {
-    this.#rejections ??= new Map();
-    this.#rejections.set(jobId, until);
-  }
-
-  forgetRejections(now: number): void {
-    for (const [jobId, until] of this.rejections) if (until <= now) this.#rejections?.delete(jobId);
-    if (this.#rejections?.size === 0) this.#rejections = undefined;
   }
 
   get isOver(): boolean {
     return this.#phase === 'over';
-  }
-
-  /** Slots for new work: the declared free ones, at most all slots minus the jobs in hand. */
-  get freeSlots(): number {
-    const { welcomed } = this;
-    if (welcomed === undefined || this.isOver || this.saidBye) return 0;
-    if (this.isDraining || this.isPaused) return 0;
-    if (welcomed.capabilities.jobTypes.length === 0) return 0;
-    const { slots } = welcomed.capabilities;
-    const unused = Math.min(slots, this.slotLimit ?? slots) - this.held.size;
-    return Math.max(0, Math.min(this.declaredFreeSlots, unused) - this.reservedSlots);
   }
 
   /** Memory that the runner fills: the text that waits here, and the frame that is not complete yet. */

@@ -1,0 +1,102 @@
+/** The jobs that a connected runner holds, and how many more it may get. `connection.ts` adds the wire. */
+import type { Capabilities } from '@reelhost/reelbolt-protocol';
+import type { Drain } from '../core/causes.js';
+import type { RunnerIdentity } from '../core/routing.js';
+import type { Hold } from '../store/rows.js';
+
+/** A welcomed runner. `link` is the number of this connection among all of that runner. */
+export interface Welcomed {
+  readonly identity: RunnerIdentity;
+  readonly capabilities: Capabilities;
+  readonly link: number;
+  readonly since: number;
+  readonly isOutdated: boolean;
+  /** What a pool worker came in with. */
+  readonly poolCredential: string | undefined;
+}
+
+/** A job in the hands of a connected runner. */
+export interface Held {
+  readonly hold: Hold;
+  readonly sessionId: string | undefined;
+  readonly timeoutSec: number;
+  /** The token of its offer, until `endsAt`. Undefined if the offer came from another gateway, or an earlier connection. */
+  readonly token: { readonly text: string; readonly endsAt: number } | undefined;
+  /** An offer becomes `running` when the runner accepts it. */
+  state: 'offered' | 'running';
+  leaseEndsAt: number;
+  /** The runner was told to stop. */
+  isCancelled: boolean;
+  /** The latest progress as JSON text. The next renewal takes it along. */
+  progress: string | undefined;
+  /** The task that it runs. Unknown for a job that was resumed from an earlier connection. */
+  readonly taskOp?: string | undefined;
+  /** The op that ended last, and the progress at that moment. */
+  answered?: { readonly opId: string; readonly progress: string | undefined };
+}
+
+/** Thousands of idle runners share these. */
+const NO_JOBS: ReadonlyMap<string, Held> = new Map();
+const NO_REJECTIONS: ReadonlyMap<string, number> = new Map();
+
+export abstract class RunnerSlots {
+  #held: Map<string, Held> | undefined;
+  #rejections: Map<string, number> | undefined;
+  welcomed: Welcomed | undefined;
+  declaredFreeSlots = 0;
+  /** Slots for which a claim is under way. */
+  reservedSlots = 0;
+  isDraining = false;
+  /** The runner's latest `drain`. */
+  drain: Drain | undefined;
+  /** The operator paused this runner. It gets no `drain`, which would end a pool worker for good. */
+  isPaused = false;
+  /** 0 in quarantine, 1 on trial. */
+  slotLimit: number | undefined;
+  /** The tasks that could not start now. Undefined if the runner does not report them. */
+  blockedOps: readonly string[] | undefined;
+  saidBye = false;
+
+  abstract get isOver(): boolean;
+
+  /** The jobs in the runner's hands. */
+  get held(): ReadonlyMap<string, Held> {
+    return this.#held ?? NO_JOBS;
+  }
+
+  take(held: Held): void {
+    this.#held ??= new Map();
+    this.#held.set(held.hold.jobId, held);
+  }
+
+  drop(jobId: string): void {
+    this.#held?.delete(jobId);
+  }
+
+  /** jobId → earliest time of the next offer to this runner. */
+  get rejections(): ReadonlyMap<string, number> {
+    return this.#rejections ?? NO_REJECTIONS;
+  }
+
+  /** The runner does not get this job until then. */
+  spare(jobId: string, until: number): void {
+    this.#rejections ??= new Map();
+    this.#rejections.set(jobId, until);
+  }
+
+  forgetRejections(now: number): void {
+    for (const [jobId, until] of this.rejections) if (until <= now) this.#rejections?.delete(jobId);
+    if (this.#rejections?.size === 0) this.#rejections = undefined;
+  }
+
+  /** Slots for new work: the declared free ones, at most all slots minus the jobs in hand. */
+  get freeSlots(): number {
+    const { welcomed } = this;
+    if (welcomed === undefined || this.isOver || this.saidBye) return 0;
+    if (this.isDraining || this.isPaused) return 0;
+    if (welcomed.capabilities.jobTypes.length === 0) return 0;
+    const { slots } = welcomed.capabilities;
+    const unused = Math.min(slots, this.slotLimit ?? slots) - this.held.size;
+    return Math.max(0, Math.min(this.declaredFreeSlots, unused) - this.reservedSlots);
+  }
+}
