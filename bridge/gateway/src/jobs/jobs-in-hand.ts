@@ -3,6 +3,7 @@
  * the next claim. The database has decided before; this file tells everybody concerned.
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
+import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { JobTokens, TokenClaims } from '../auth/tokens.js';
 import type { Context } from '../context.js';
 import { isTerminal } from '../core/transitions.js';
@@ -21,6 +22,9 @@ import type { Ops } from './ops.js';
 /** The token may outlive the job's timeout by this much (Job token). */
 const TOKEN_SPARE_SEC = 300;
 
+/** How long the gateway remembers that a job's spec was on the line in vain. */
+const KEEP_LOST_OFFERS_MS = 3_600_000;
+
 type OfferToken = NonNullable<Held['token']>;
 
 interface JobsInHandParts extends Context {
@@ -37,6 +41,8 @@ interface JobsInHandParts extends Context {
 export class JobsInHand {
   /** Offers by the time of their answer. Nearly all are answered long before, so one timer serves them. */
   #offers: { readonly held: Held; readonly answerBy: number }[] = [];
+  /** By job, how long its offers were on the line in vain. */
+  readonly #lostMs = new Map<string, number>();
 
   constructor(private readonly parts: JobsInHandParts) {}
 
@@ -65,7 +71,7 @@ export class JobsInHand {
     token: OfferToken = this.#blockingTokenFor(job),
     taskOp?: string,
   ): void {
-    const { clock, runners, tally, log } = this.parts;
+    const { clock, limits, runners, tally, log } = this.parts;
     const { id: jobId, leaseEpoch: epoch, timeoutSec } = job;
     const sessionId = job.sessionId ?? undefined;
     if (sessionId === undefined && job.isOneShot === 0) {
@@ -85,9 +91,25 @@ export class JobsInHand {
     runners.take(connection, held);
     tally.claims += 1;
     connection.declaredFreeSlots -= 1;
-    connection.send(assignOf(job, token.text));
-    this.#offers.push({ held, answerBy: job.answerBy ?? clock.now() });
+    connection.send(assignOf(job, token.text), (lostMs) => this.#offerInterrupted(job, lostMs));
+    const answerBy = job.answerBy ?? clock.now();
+    // A large spec has more time, and would hold up the shared timer.
+    if (answerBy > clock.now() + limits.acceptWithinMs) return this.#atDeadline(answerBy);
+    this.#offers.push({ held, answerBy });
     if (this.#offers.length === 1) this.#awaitFirst();
+  }
+
+  /** Fails a job whose spec has proven unable to cross the line. */
+  #offerInterrupted({ id: jobId, spec }: Offered, triedMs: number): void {
+    const { clock, limits, availability, log } = this.parts;
+    if (!this.#lostMs.has(jobId)) clock.at(clock.now() + KEEP_LOST_OFFERS_MS, () => this.#lostMs.delete(jobId));
+    const lostMs = (this.#lostMs.get(jobId) ?? 0) + triedMs;
+    this.#lostMs.set(jobId, lostMs);
+    if (!cannotCross(lostMs, limits.leaseMs)) return;
+    const message = slowLineText('spec', Buffer.byteLength(spec), limits.leaseMs);
+    log('warn', 'request.abandoned', { jobId, reason: message });
+    const failure: NewFailure = { op: '', code: 'input_too_large', fault: 'input', message, log: null };
+    availability.inBackground('offer', async () => void (await this.cancel(jobId, 'user', 'failed', failure)));
   }
 
   #awaitFirst(): void {

@@ -110,8 +110,15 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   }
 
   override drop(jobId: string): void {
+    if (this.held.has(jobId) && this.#outbox?.crossingOffer === jobId) this.#outbox.interrupt(this.#lastSeenAt);
     super.drop(jobId);
     this.#outbox?.withdraw(jobId);
+  }
+
+  /** An offer behind one that has lapsed on the line would lapse too, and so on without end. */
+  override get freeSlots(): number {
+    const jobId = this.#outbox?.crossingOffer;
+    return jobId === undefined || this.held.has(jobId) ? super.freeSlots : 0;
   }
 
   get isOver(): boolean {
@@ -185,8 +192,8 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.#flush();
   }
 
-  /** The runner has answered this op, so a repeat of its request is needless. */
-  opAnswered({ hold, token }: Held, opId: string): void {
+  /** The runner has answered this op, or without `opId` the offer. */
+  requestAnswered({ hold, token }: Held, opId?: string): void {
     this.#outbox?.answered(hold.jobId, opId, token === undefined);
     this.#flush();
   }
@@ -252,7 +259,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   #over(code: number): void {
     if (this.isOver) return;
     this.#phase = 'over';
-    this.#outbox?.end(this.#lastSeenAt);
+    this.#outbox?.interrupt(this.#lastSeenAt);
     this.#outbox = undefined;
     // Its runner has what it has sent, and sends it again.
     this.#waiting = undefined;

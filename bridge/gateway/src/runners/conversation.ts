@@ -229,6 +229,7 @@ export class Conversation {
     const { store, clock, ops, jobsInHand, health, watch } = this.parts;
     switch (message.type) {
       case 'accept': {
+        connection.requestAnswered(held);
         if (held.state === 'running') return true;
         if (!(await store.jobs.accept(held.hold, clock.now()))) return false;
         held.state = 'running';
@@ -249,9 +250,10 @@ export class Conversation {
         return true;
       }
       case 'op.response':
-        connection.opAnswered(held, message.payload.opId);
+        connection.requestAnswered(held, message.payload.opId);
         return await ops.answered(held, message);
       case 'reject': {
+        connection.requestAnswered(held);
         if (held.state === 'running') return true;
         this.parts.log('info', 'job.rejected', { jobId: message.jobId, reason: message.payload.reason });
         const moved = await store.jobs.settle(held.hold, 'rejected', clock.now());

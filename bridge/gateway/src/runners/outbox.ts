@@ -20,7 +20,7 @@ export type Draft = GatewayDraft extends infer One
     : never
   : never;
 
-/** The connection ended after the request had been on the line for `lostMs`. */
+/** The request was on the line for `lostMs` in vain. Called at most once. */
 export type Interrupted = (lostMs: number) => void;
 
 export interface Request {
@@ -29,7 +29,7 @@ export interface Request {
   readonly bytes: number;
   /** It becomes text only in its turn, so waiting arguments are in memory once. */
   readonly draft: Draft;
-  readonly interrupted: Interrupted | undefined;
+  interrupted: Interrupted | undefined;
 }
 
 /** Undefined for the types of message that are always small. */
@@ -56,6 +56,12 @@ export class Outbox {
     return crossing !== undefined && clock.now() > crossing.since + RECEIPT_WITHIN_LEASES * limits.leaseMs;
   }
 
+  /** The job whose `assign` is on the line. */
+  get crossingOffer(): string | undefined {
+    const request = this.#queue.crossing?.message;
+    return request?.draft.type === 'assign' ? request.job : undefined;
+  }
+
   /** Returns false if the request need not wait, and the caller writes it. */
   defer(request: Request): boolean {
     return this.#queue.defer(request);
@@ -77,8 +83,8 @@ export class Outbox {
     return this.#queue.acknowledge(mark, this.around.clock.now());
   }
 
-  /** The runner has answered an op. That is a receipt too, unless an earlier connection may have carried the request. */
-  answered(jobId: string, opId: string, isResumed: boolean): void {
+  /** The runner has answered a request. That is a receipt too, unless an earlier connection may have carried it. */
+  answered(jobId: string, opId: string | undefined, isResumed: boolean): void {
     const isIt = (request: Request): boolean => request.job === jobId && request.opId === opId;
     this.#queue.withdraw(isIt);
     const unread = this.#queue.unread.find(({ message }) => isIt(message));
@@ -89,10 +95,15 @@ export class Outbox {
     this.#queue.withdraw(({ job }) => job === jobId);
   }
 
-  /** The connection is over. The time after the runner's last message does not count, because a receipt may be lost. */
-  end(lastSeenAt: number): void {
+  /**
+   * The request on the line has come too late, because its connection or its offer has ended. The time after the runner's
+   * last message does not count, because a receipt may be lost.
+   */
+  interrupt(lastSeenAt: number): void {
     const { crossing } = this.#queue;
-    if (crossing === undefined || lastSeenAt <= crossing.since) return;
+    // A runner that held on for so long has read the renewals behind the request, and only its pong is missing.
+    if (crossing === undefined || lastSeenAt <= crossing.since || this.isStuck) return;
     crossing.message.interrupted?.(Math.min(lastSeenAt - crossing.since, this.around.limits.leaseMs));
+    crossing.message.interrupted = undefined;
   }
 }

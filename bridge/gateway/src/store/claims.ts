@@ -18,7 +18,10 @@ export interface Share {
   readonly lane?: string;
 }
 
-/** The times of a claim. */
+/** The time that an offer gets for its spec to cross the slowest supported line: a second for each full 100 kB. */
+const SPEC_MS = 'CAST(octet_length(spec) AS BIGINT) / 100000 * 1000';
+
+/** The times of a claim, before {@link SPEC_MS} is added. */
 export interface ClaimTimes {
   readonly now: number;
   readonly leaseEndsAt: number;
@@ -147,8 +150,9 @@ export class Queue {
            FROM organisations WHERE id IN (SELECT org FROM free WHERE place = 'CloudPool')),
          allowed AS MATERIALIZED (SELECT counted.* FROM counted LEFT JOIN room ON room.id = org
            WHERE place <> 'CloudPool' OR place_in_org <= slots)
-         UPDATE runner_jobs SET state = '${to}', lease_epoch = lease_epoch + 1, lease_expires_at = :ends,
-           answer_by = :answer, runner_key = runner, link = number, gateway_instance = :instance, session_id = session
+         UPDATE runner_jobs SET state = '${to}', lease_epoch = lease_epoch + 1,
+           lease_expires_at = :ends + ${SPEC_MS}, answer_by = :answer + ${SPEC_MS},
+           runner_key = runner, link = number, gateway_instance = :instance, session_id = session
          FROM allowed WHERE runner_jobs.id = job RETURNING ${OFFERED}`,
         { ...values, slots: this.slotsPerOrg, ends: leaseEndsAt, answer: answerBy },
       ],

@@ -150,7 +150,7 @@ export function moveText(event: JobEvent, where: string, set = ''): string {
   const states = from.map((state) => `'${state}'`).join(', ');
   // SQLite uses a partial index only if a statement repeats its condition word for word.
   const index = from.includes('Queued') ? 'finished_at IS NULL' : `state IN ${HELD}`;
-  // Only its engine client's report gives an unfinished job a failure.
+  // Only a cancel with a report gives an unfinished job a failure.
   const state = to === 'Cancelled' ? "CASE WHEN failure IS NULL THEN 'Cancelled' ELSE 'Failed' END" : `'${to}'`;
   return `UPDATE runner_jobs SET state = ${state}, answer_by = NULL${more}${set}
     WHERE ${index} AND state IN (${states}) AND ${where}

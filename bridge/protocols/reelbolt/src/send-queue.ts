@@ -121,8 +121,9 @@ export function cannotCross(lostMs: number, leaseMs: number): boolean {
   return lostMs >= (4 * leaseMs) / 3;
 }
 
-export function slowLineText(what: 'answer' | 'request', bytes: number, leaseMs: number): string {
+export function slowLineText(what: 'answer' | 'request' | 'spec', bytes: number, leaseMs: number): string {
   const line = what === 'answer' ? 'from the runner to the gateway' : 'from the gateway to the runner';
   const remedy = what === 'answer' ? 'publish' : 'stage';
-  return `the ${what} has ${bytes} bytes, and the line ${line} is too slow to carry it within a lease of ${leaseMs / 1_000} s; ${remedy} the data as a file, or use a faster line`;
+  const time = what === 'spec' ? 'before the offer lapses' : `within a lease of ${leaseMs / 1_000} s`;
+  return `the ${what} has ${bytes} bytes, and the line ${line} is too slow to carry it ${time}; ${remedy} the data as a file, or use a faster line`;
 }

@@ -169,7 +169,7 @@ function brake(turn: Turn, firstPauseMs: number): void {
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
   const { deadAfterMs, heartbeatMs, lastHeardAt } = link;
-  if (!holdsLease(state, state.lastStepAt)) return lastHeardAt + deadAfterMs;
+  if (!holdsLease(state, state.lastStepAt)) return Math.max(lastHeardAt, link.receivingSince ?? 0) + deadAfterMs;
   const crossingBy = crossingDeadline(state, link);
   if (crossingBy !== null) return Math.max(crossingBy, link.openedAt + MIN_SILENCE_MS);
   const withJobs = lastHeardAt + Math.min(deadAfterMs, Math.max(2 * heartbeatMs, MIN_SILENCE_MS));

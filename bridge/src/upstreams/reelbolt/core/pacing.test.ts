@@ -125,3 +125,8 @@ test('a gateway that asks on and never reads is cut off', () => {
   for (let count = 0; count < 13; count += 1) read(rig, 'a', largest, `op-${count}`);
   expect([answered(rig).length, rig.did('destroyLink').length]).toEqual([1, 1]);
 });
+
+test('an idle runner counts the silence from the start of a large offer', () => {
+  const rig = new Rig().connected().advance(14_000).input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
+  expect([rig.advance(44_000).generation, rig.advance(2_000).generation]).toEqual([1, 2]);
+});
