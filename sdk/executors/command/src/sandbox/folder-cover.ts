@@ -67,19 +67,26 @@ export class FolderCover {
    * Call it after a success, when the stand-in holds only the outputs.
    * @param scratch the other names that the program has written there
    * @returns the job's warnings
-   * @throws TaskError `invalid_args`
+   * @throws TaskError `invalid_args`, `output_blocked`
    */
   async check(stderr: string, scratch: readonly string[]): Promise<string[]> {
     const { folder, from, to } = this.standIn;
     const find = (path: string) => entryAt(path).catch(() => undefined);
-    for (const path of this.#pathsIn(`${stderr}\n${await headOf(this.request.file)}`)) {
+    const head = await headOf(this.request.file);
+    // The metadata of a binary file may name its source.
+    for (const path of this.#pathsIn(isBinary(head) ? stderr : `${stderr}\n${head}`)) {
       const inner = path.slice(folder.length);
       if (this.layout.has(path) || scratch.some((name) => isWithin(inner, `/${name}`))) continue;
       if ((await find(to + inner))?.isDirectory() !== false || (await find(from + inner)) !== undefined) continue;
-      const problem = `the job's file or its program refers to ${path}, which the sandbox hides beside out`;
-      throw new TaskError('invalid_args', `${problem}; ${ADVICE}, or add that file to sandbox.read`, { final: true });
+      throw missed('invalid_args', `the job's file or its program refers to ${path}`);
     }
     const written = new Set([...(await readdir(from)), ...scratch]);
+    for (const name of written) {
+      // SQLite leaves an empty file where it has found no database. A log of text may rightly become empty.
+      const isEmptied = this.hidden.has(name) && (await find(`${from}/${name}`))?.size === 0;
+      if (isEmptied && isBinary(await headOf(`${folder}/${name}`)))
+        throw missed('output_blocked', `an empty output cannot replace ${folder}/${name}`);
+    }
     const unseen = [...this.hidden].filter((name) => !written.has(name)).sort();
     if (unseen.length === 0) return [];
     return [`the program could not see ${shortList(unseen).join(', ')} in ${folder}; if it reads that, ${ADVICE}`];
@@ -115,11 +122,20 @@ async function tryShow(view: JobView, folder: string, entry: Dirent): Promise<bo
   }
 }
 
-/** Empty for a binary file, whose metadata may name its source. */
+/** Empty unless the real path is that of a readable file. */
 async function headOf(file: string | undefined): Promise<string> {
   const handle = file === undefined ? undefined : await openExactly(file, true).catch(() => undefined);
   if (handle === undefined) return '';
   const head = await text(createReadStream(pathOf(handle), { end: MAX_SEARCHED_BYTES - 1 })).catch(() => '');
   await handle.close();
-  return head.includes('\0') ? '' : head;
+  return head;
+}
+
+function isBinary(head: string): boolean {
+  return head.includes('\0');
+}
+
+function missed(code: string, what: string): TaskError {
+  const problem = `${what}, which the sandbox hides beside out`;
+  return new TaskError(code, `${problem}; ${ADVICE}, or add that file to sandbox.read`, { final: true });
 }

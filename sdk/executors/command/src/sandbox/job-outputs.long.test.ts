@@ -87,9 +87,10 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
   test('takes scratch files and outputs by relative paths from a program that starts there', async () => {
     const desk = await makeDesk();
     desk.write('work/a.txt', 'old');
+    desk.write('work/a.log', 'old');
     const options = { args: { out: 'a' }, flags: ['--working-dir', desk.path('work')] };
     const { result } = await desk.run(sh('printf new >scratch; cp scratch a.txt; : >"$1.log"', '{out}'), options);
-    expect(result.warnings.join('\n')).toMatch(/^not kept: scratch; .*\nreplaced a\.txt in /);
+    expect(result.warnings.join('\n')).toMatch(/^not kept: scratch; .*\nreplaced a\.log, a\.txt in /);
     expect(readdirSync(desk.path('work')).sort()).toEqual(['a.log', 'a.txt']);
     expect(readFileSync(desk.path('work/a.txt'), 'utf8')).toBe('new');
   });
@@ -118,6 +119,7 @@ describe.runIf(isUsable && requires('program:sqlite3'))('a query leaves a live d
 
   test('and reads its log in a granted folder, unless out hides it', async () => {
     const { folder, database, query } = await liveShop();
+    expect(await query(['shop.db', '.dump', '.quit'], [folder])).toBe('output_blocked');
     expect(await query(['shop.db'], [folder])).toBe('command_failed');
     expect(await query(['-readonly', '{file}'], [folder], { file: database })).toBe('output_blocked');
     expect(await query(['-readonly', '{file}'], [folder], { file: database, out: 'rows' })).toBe('7\n');
