@@ -36,7 +36,7 @@ export async function openFolder(path: string | Buffer): Promise<Folder> {
     const stats = await (handle?.stat() ?? lstat(path));
     if (!stats.isDirectory()) throw Object.assign(new Error(`ENOTDIR: not a folder, '${path}'`), { code: 'ENOTDIR' });
     // We cannot change the mode of another user's folder. If it is closed to us, reading it fails.
-    if ((stats.mode & 0o700) !== 0o700) await chmod(real, 0o700).catch(() => undefined);
+    if ((stats.mode & 0o700) !== 0o700) await chmod(real, (stats.mode & 0o7777) | 0o700).catch(() => undefined);
   } catch (error) {
     await handle?.close();
     throw error;
