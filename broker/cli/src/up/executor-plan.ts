@@ -105,6 +105,7 @@ export function offersOf(config: UpConfig): Offer[] {
     task,
     executors,
     ...offeredArgsOf(block.offer_args),
+    ...(block.offer === true && { isCommand: true }),
     ...(block.offer === true && placeholdersOf(block.command).includes('file') && { needsFile: true }),
     ...(block.inputs?.length && { inputs: block.inputs, inputLimits: inputLimitsOf(block) }),
     isIdempotent: block.idempotent === true,

@@ -41,6 +41,8 @@ export interface Offer extends OfferedArgs {
   readonly task: string;
   /** The broker's names of the processes that the owner has configured for this task. */
   readonly executors: readonly string[];
+  /** It is a `[[task]]`, so reelhost makes its result. */
+  readonly isCommand?: true | undefined;
   /** Its command has `{file}`, which the owner's `defaults` must not fill for a sender. */
   readonly needsFile?: true | undefined;
   /** The arguments whose files and folders a sender may bring. Unset if there are none. */

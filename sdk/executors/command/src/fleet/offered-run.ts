@@ -82,7 +82,7 @@ export async function runOffered(
     const files = end.exitCode === 0 && (await collectOutputs(place, request.out && outNameOf(request.out), marks));
     const streams = await collectStreams(place, step.jobId, outcome, job.terms);
     await flushRun(place);
-    return { ...end, ...files, ...streams } as JsonObject;
+    return { ...end, ...files, ...streams, ...(offer.isCommand && { isCommand: true }) } as JsonObject;
   } catch (cause) {
     job.signal.throwIfAborted();
     if (cause instanceof TaskError) throw cause;

@@ -91,9 +91,10 @@ async function sendAndDeliver(
       return { ...reply, error: { ...error, message: error.message + (await slashAdvice(out, job.signal)) } };
     if (reply.exitCode !== 0) return reply;
     output.checkLeftovers(reply, out && outNameOf(out));
-    output.warn(await delivery?.commit());
+    const replaced = (await delivery?.commit()) ?? [];
+    output.warn(replaced);
     output.keepWarnings(reply);
-    return reply;
+    return withResultWarnings(reply, replaced);
   } finally {
     files.release();
     await delivery?.discard().catch(() => undefined);
@@ -141,6 +142,14 @@ function withRealName(reply: TaskReply, out: string): TaskReply {
     warnings: warnings.map(rename),
     stderr: rename(stderr),
   };
+}
+
+/** An executor's result stays untouched, because its fields are its author's. */
+function withResultWarnings(reply: TaskReply, added: readonly string[]): TaskReply {
+  if (reply.isCommand !== true || added.length === 0) return reply;
+  const result = fieldsOf(JSON.parse(reply.resultJson));
+  const warnings = [result['warnings'] ?? [], added].flat();
+  return { ...reply, resultJson: JSON.stringify({ ...result, warnings }) };
 }
 
 function isJson(text: string): boolean {

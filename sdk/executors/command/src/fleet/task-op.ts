@@ -38,6 +38,8 @@ export const TaskReply = z.object({
   exitCode: z.number(),
   stderrTail: z.string().optional(),
   resultJson: z.string().default('null'),
+  /** The result is that of a `[[task]]`, not of an executor. A host before 0.8.0 does not say. */
+  isCommand: z.boolean().optional(),
   error: z
     .object({ type: z.string(), message: z.string(), retryable: z.boolean(), details: z.unknown().optional() })
     .optional(),
