@@ -15,6 +15,9 @@ import { readStepViews } from './steps.js';
 
 /** A host that stops with its last job may be gone before it answers. */
 const ANSWER_WITHIN_MS = 5_000;
+/** A batch that runs again has this warning for every job, each with other names. */
+const REPLACED = /^warning: .*: replaced .*; set replace = /s;
+const MAX_REPLACED_SHOWN = 3;
 
 /** For jobs that have ended. It never fails, and leaves out a job for which the broker gives no answer. */
 export async function readStepWarnings(client: BrokerClient, ids: readonly string[]): Promise<string[]> {
@@ -25,7 +28,18 @@ export async function readStepWarnings(client: BrokerClient, ids: readonly strin
   const scripts = (await ask(() => withSteps(client, ids))) ?? [];
   const ofSteps = await inBatches(scripts, async (id) => (await ask(() => warningsOf(client, id))) ?? []);
   const labels = new Map(ids.map((id) => [id, shortId({ id })]));
-  return [...executorWarnings(client, labels), ...ofSteps.flat()];
+  return withFewReplaced([...executorWarnings(client, labels), ...ofSteps.flat()]);
+}
+
+function withFewReplaced(warnings: string[]): string[] {
+  const replaced = warnings.filter((each) => REPLACED.test(each));
+  const left = replaced.length - MAX_REPLACED_SHOWN;
+  if (left <= 0) return warnings;
+  return [
+    ...warnings.filter((each) => !REPLACED.test(each)),
+    ...replaced.slice(0, MAX_REPLACED_SHOWN),
+    `warning: ${count(left, 'more warning')} about replaced files; see: reelhost logs --since 24h`,
+  ];
 }
 
 /** What executors have noted for jobs that are done, each text once. @param labels what to call each job, by id */
