@@ -13,7 +13,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 from .client_requests import REPLY_WITHIN, Followed, Requests, job_id_of
 from .client_views import JobInfo, Outcome, ScheduleInfo, SessionInfo, outcome_of
 from .errors import BrokerError
-from .pending_reply import PendingReply
+from .pending_reply import AwaitableReply, PendingReply
 
 __all__ = [
     "REPLY_WITHIN",
@@ -123,8 +123,8 @@ def _blocking(
 
 def _awaitable(
     request: Callable[Concatenate[Requests[AsyncClientJob], P], Future[R]],
-) -> Callable[Concatenate[AsyncClient, P], PendingReply[R]]:
-    def call(client: AsyncClient, /, *args: P.args, **options: P.kwargs) -> PendingReply[R]:
+) -> Callable[Concatenate[AsyncClient, P], AwaitableReply[R]]:
+    def call(client: AsyncClient, /, *args: P.args, **options: P.kwargs) -> AwaitableReply[R]:
         return PendingReply(request(client._requests.here(), *args, **options))
 
     functools.update_wrapper(call, request)
