@@ -135,6 +135,17 @@ class Work(BrokerCase):
         self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
         self.assertRaisesRegex(TaskError, "sh was not started", calls[1].result, 60)
 
+    def test_a_stop_does_not_lose_a_result_that_waits_for_a_background_thread(self) -> None:
+        executor = Executor(self.socket, keep_output=False)
+        executor.task(self.id())(self.leave_thread)
+        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
+        self.addCleanup(self.release.set)
+        with executor:
+            job = self.client().enqueue(self.id(), timeout=600, exclusive=True)
+            until(lambda: "waits for a call of to_thread" in str(self.logged.call_args_list))
+            executor.stop(0)
+        self.assertEqual(job.outcome(20).result, "started")
+
     def test_a_handler_that_stops_its_executor_still_delivers_its_result(self) -> None:
         for task, kind in (("renew", "def"), ("renew-async", "async def")):
             with self.subTest(kind):

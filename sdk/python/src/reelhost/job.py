@@ -193,6 +193,8 @@ class Job:
             if self.reason is not None:
                 return
             self.reason = reason
+            if reason == "stopping":
+                self._work.hurry()
             if not self._hooks:
                 return
             hooks = list(self._hooks)

@@ -43,6 +43,7 @@ class JobWork:
         self._calls: set[Future[None]] = set()
         self._given_up: set[Future[None]] = set()
         """The calls whose `await` was cancelled, as by `asyncio.wait_for`."""
+        self._last_chance: Future[None] = Future()
         self._has_failed = False
         self._is_closed = False
         self._lock = threading.Lock()
@@ -80,6 +81,10 @@ class JobWork:
         # A running future does not record that asyncio has tried to cancel it.
         call.cancel = give_up  # type: ignore[method-assign]
 
+    def hurry(self) -> None:
+        """The executor is about to leave, and a result that still waits then is lost. Call this once."""
+        self._last_chance.set_result(None)
+
     def close_if_idle(self) -> bool:
         """Whether nothing runs. If so, `end` will not block."""
         with self._lock:
@@ -113,15 +118,15 @@ class JobWork:
         warn("the handler has ended, and its job waits for a call of to_thread or run_in_executor")
         if holds_resources or how == "stopped":
             futures.wait(calls & self._given_up.copy())
-        if futures.wait(calls, until - time.monotonic()).not_done:
+        self._wait(lambda: calls, until)
+        if _running(calls):
             warn("a call of to_thread or run_in_executor outlives its job")
 
     def _end_programs(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
         """During their grace period, one of `calls` may still start a program."""
         grace = FAILED_GRACE if self._has_failed else command.LEFTOVER_GRACE
         until = min(time.monotonic() + grace, deadline)
-        while (running := _running([*calls, *self._programs_to_end()])) and time.monotonic() < until:
-            futures.wait(running, until - time.monotonic())
+        self._wait(lambda: [*calls, *self._programs_to_end()], until)
         with self._lock:
             self._is_closed = True
             programs = self._programs_to_end()
@@ -129,6 +134,12 @@ class JobWork:
             warn(f"killed {program.name}, still running after the handler had ended")
             program.cut_off.set_result(None)
         futures.wait(programs)
+
+    def _wait(self, work: Callable[[], Iterable[Future[None]]], until: float) -> None:
+        hurry = [] if self._has_failed else [self._last_chance]
+        while (running := _running(work())) and (left := until - time.monotonic()) > 0:
+            if self._last_chance in futures.wait([*running, *hurry], left, futures.FIRST_COMPLETED).done:
+                return
 
     def _programs_to_end(self) -> dict[Future[None], _Program]:
         """With `keep_daemons`, a program that a successful handler leaves running is itself a daemon."""
