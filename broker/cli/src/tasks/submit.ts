@@ -95,6 +95,7 @@ export function submitTask(
       return followSubmitted(client, jobs[0].handle, task, interrupt);
     if (wait && failure === undefined)
       return follow(client, jobs, { asRecords: json || (jsonl ?? batch) !== undefined, interrupt, cancels: true });
+    if (wait) remark('The submitted jobs go on, but this command does not wait for them; "reelhost wait ID" does.');
     // Only now: a reader that leaves early, such as `head`, ends this process.
     for (const { handle, line } of jobs) {
       if (json)

@@ -206,7 +206,8 @@ describe('job commands', { timeout: 180_000 }, () => {
   it('submit every line of a batch but those that are too large', async () => {
     const lengths = [1, 9_000_000, 5_000_000, ...Array(67).fill(1)];
     user.write('large.jsonl', lengths.map((length) => file('a'.repeat(length))).join('\n'));
-    const batch = await user.run('submit', 'show', '--jsonl', 'large.jsonl', '--json');
+    const batch = await user.run('submit', 'show', '--jsonl', 'large.jsonl', '--json', '--wait');
+    expect(batch.err).toContain('does not wait for them');
     expect(batch).toMatchObject(refusal('68 of 70 jobs were submitted; not confirmed: line 2, line 3'));
     expect(batch.err).toMatch(/line 2: the request has \d+ bytes, but max_frame_bytes is 8388608/);
     expect(records(batch.out)[67].line).toBe(70);
