@@ -53,6 +53,8 @@ export interface Stranger {
 const [MANY_FRAMES, FEW_FRAMES] = [64, 16];
 /** If a peer does not answer the close frame, its socket is cut. */
 const CLOSE_WITHIN_MS = 5_000;
+/** No event tells that a large answer has begun to arrive, so waiting requests are looked at this often. */
+const FLUSH_EVERY_MS = 1_000;
 
 export type { Draft, Held, Welcomed };
 
@@ -94,6 +96,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   #renewedAt = Number.NEGATIVE_INFINITY;
   /** The number of the first frame after the latest receipt. Earlier ones may be heartbeats, whose answers go first. */
   #frameAfterReceipt = 0;
+  #isFlushPlanned = false;
   readonly openedAt: number;
 
   constructor(
@@ -199,8 +202,16 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   }
 
   #flush(): void {
+    const outbox = this.#outbox;
+    if (!outbox?.hasWaiting) return;
     const mayOweAnswers = this.lateAnswers > 0 || (this.#isHandling && this.#handled < this.#frameAfterReceipt);
-    if (!mayOweAnswers) this.#outbox?.flush(this.#renewedAt);
+    if (!mayOweAnswers) outbox.flush(this.#renewedAt, this.channel.receivedBytes - this.#receivedBytes);
+    if (!outbox.hasWaiting || this.#isFlushPlanned) return;
+    this.#isFlushPlanned = true;
+    this.around.clock.at(this.around.clock.now() + FLUSH_EVERY_MS, () => {
+      this.#isFlushPlanned = false;
+      this.#flush();
+    });
   }
 
   #writePaced(draft: Draft, mark: number | undefined): void {

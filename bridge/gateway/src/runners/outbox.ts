@@ -3,7 +3,7 @@
  * request starts only when its heartbeats have been answered, and the last of them is recent.
  */
 import { type GatewayDraft, RawJson } from '@reelhost/reelbolt-protocol';
-import { SendQueue } from '@reelhost/reelbolt-protocol/internal';
+import { LARGE_MESSAGE_BYTES, SendQueue } from '@reelhost/reelbolt-protocol/internal';
 import type { Context } from '../context.js';
 
 /** The greatest age of the last heartbeat, in heartbeat intervals. An overdue one is stuck behind a large answer. */
@@ -62,21 +62,27 @@ export class Outbox {
     return request?.draft.type === 'assign' ? request.job : undefined;
   }
 
+  get hasWaiting(): boolean {
+    return this.#queue.waiting.length > 0;
+  }
+
   /** Returns false if the request need not wait, and the caller writes it. */
   defer(request: Request): boolean {
     return this.#queue.defer(request);
   }
 
-  /** Writes what may leave. `renewedAt` is the time of the last answer to a heartbeat. */
-  flush(renewedAt: number): void {
-    if (this.#queue.waiting.length === 0) return;
+  /**
+   * Writes what may leave. `renewedAt` is the time of the last answer to a heartbeat, and `arrivingBytes` is what has come
+   * of the runner's next message.
+   */
+  flush(renewedAt: number, arrivingBytes: number): void {
     const now = this.around.clock.now();
     const { heartbeatEveryMs } = this.around.limits;
     const mayStart = ({ bytes }: Request): boolean => {
       const isLong = this.#queue.expectedMs(bytes) > LONG_REQUEST * heartbeatEveryMs;
       return now - renewedAt <= heartbeatEveryMs * (isLong ? MAX_BEAT_AGE.beforeLongRequest : MAX_BEAT_AGE.usual);
     };
-    this.#queue.flush(now, mayStart, this.write);
+    this.#queue.flush(now, mayStart, this.write, arrivingBytes > LARGE_MESSAGE_BYTES);
   }
 
   acknowledge(mark: number): boolean {

@@ -12,6 +12,8 @@ import { HEARTBEAT_SEC, MAX_PAYLOAD_BYTES } from './limits.js';
 export const LARGE_MESSAGE_BYTES = 32 * 1024;
 const WINDOW_MS = (HEARTBEAT_SEC * 1_000) / 10;
 const MIN_WINDOW_BYTES = 2 * LARGE_MESSAGE_BYTES;
+/** What may be unread while no receipt can come. The slowest supported line carries it in less than half a lease. */
+const CREDIT_BYTES = MAX_PAYLOAD_BYTES / 2;
 /** Lower marks are left to the connection's other pings. */
 const FIRST_MARK = 2 ** 52;
 
@@ -76,15 +78,22 @@ export class SendQueue<M extends Queued> {
 
   /**
    * Writes what may leave now. `mayStart` is asked right before each large message. If `write` gets a mark, it must send a
-   * ping with that mark after the message.
+   * ping with that mark after the message. `areReceiptsHeld` says that they wait behind a large message of the peer.
    */
-  flush(now: number, mayStart: (message: M) => boolean, write: (message: M, mark?: number) => void): void {
+  flush(
+    now: number,
+    mayStart: (message: M) => boolean,
+    write: (message: M, mark?: number) => void,
+    areReceiptsHeld = false,
+  ): void {
     // The line may have become slow during a pause.
     if (this.#unread.length === 0 && now > this.#receiptAt + WINDOW_MS) this.#windowBytes = MIN_WINDOW_BYTES;
+    const creditBytes = areReceiptsHeld ? CREDIT_BYTES : 0;
+    const fits = ({ bytes }: M): boolean => !this.isFull || this.#unreadBytes + bytes <= creditBytes;
     const heldJobs = new Set<unknown>();
     for (const message of this.#waiting.splice(0)) {
       const isLarge = message.bytes > LARGE_MESSAGE_BYTES;
-      if (isLarge ? heldJobs.size > 0 || this.isFull || !mayStart(message) : heldJobs.has(message.job)) {
+      if (isLarge ? heldJobs.size > 0 || !fits(message) || !mayStart(message) : heldJobs.has(message.job)) {
         heldJobs.add(message.job);
         this.#waiting.push(message);
       } else if (isLarge) {

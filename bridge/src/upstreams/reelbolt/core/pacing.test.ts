@@ -55,6 +55,13 @@ test('a small answer overtakes waiting ones, and a heartbeat reply is a receipt 
   expect(answered(rig.answer())).toEqual(['a', 'c', 'b']);
 });
 
+test('answers leave together while their receipts wait behind a slow request', () => {
+  const rig = withSessions().input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
+  read(read(read(rig, 'a'), 'b'), 'c', JSON.stringify({ content: 'x'.repeat(1_800_000) }));
+  expect(answered(rig)).toEqual(['a']);
+  expect(answered(rig.advance(1_000))).toEqual(['a', 'b']);
+});
+
 test('an answer that cannot cross fails after two tries, and alone, however much the gateway says', () => {
   const rig = withSessions();
   for (const generation of [2, 3]) {

@@ -14,6 +14,8 @@ import { keepJob, log, openLink, type Turn } from './turn.js';
 const BEATS_PER_INTERVAL = 4;
 /** What must be left of a lease to renew it on a new connection. */
 const RECONNECT_MS = 5_000;
+/** A request that arrives faster holds up no receipt for long. */
+const SLOW_ARRIVAL_MS = 500;
 /** A session waits for one answer. These are for a gateway that repeats earlier ops too. */
 const SPARE_ANSWERS = 8;
 const MAX_WAITING_PER_SLOT = 2_000;
@@ -39,7 +41,13 @@ export function pace(turn: Turn, link: OpenLink): void {
       writeAnswer(turn, link, message);
       if (mark !== undefined) orders.push({ kind: 'ping', generation: state.generation, mark });
     },
+    areReceiptsHeld(link, now),
   );
+}
+
+/** Later than a heartbeat interval into a request, more answers would delay the renewal that must follow it. */
+function areReceiptsHeld({ receivingSince, heartbeatMs }: OpenLink, now: number): boolean {
+  return receivingSince !== null && now >= receivingSince + SLOW_ARRIVAL_MS && now <= receivingSince + heartbeatMs;
 }
 
 function refreshLeases(turn: Turn, link: OpenLink): void {
