@@ -12,12 +12,15 @@ import { entryAt } from '../files/output-moves.js';
 import { shortList } from '../files/output-rule.js';
 import { type JobView, openExactly, pathOf, type StandIn } from './job-view.js';
 import type { Layout } from './layout.js';
+import { routeOf } from './route.js';
 
 /** Each takes a descriptor and a mount. */
 const MAX_COVERED_ENTRIES = 500;
 const MAX_SEARCHED_BYTES = 1024 ** 2;
 /** What surrounds a path in a document or a message. The second allows spaces in it. */
 const PATH_ENDS = [/[\s"'`‘’()<>{}[\]=:,;]+/, /[\n"'`‘’()<>{}[\]]+/];
+/** In HTML, and in Markdown, where the label may be an image. */
+const HYPERLINK = /<a\s[^<>]*>|(?<!!)\[(?:(!\[[^[\]]*\]\([^()]*\))|[^[\]<]*)\]\([^()]*\)/gi;
 const ADVICE = 'choose another folder for out';
 
 /** All paths are real. */
@@ -73,11 +76,12 @@ export class FolderCover {
     const { folder, from, to } = this.standIn;
     const find = (path: string) => entryAt(path).catch(() => undefined);
     const head = await headOf(this.request.file);
-    // The metadata of a binary file may name its source.
-    for (const path of this.#pathsIn(isBinary(head) ? stderr : `${stderr}\n${head}`)) {
+    // The metadata of a binary file may name its source. A converter does not open the target of a hyperlink.
+    for (const path of this.#pathsIn(isBinary(head) ? stderr : `${stderr}\n${head.replace(HYPERLINK, ' $1 ')}`)) {
       const inner = path.slice(folder.length);
       if (this.layout.has(path) || scratch.some((name) => isWithin(inner, `/${name}`))) continue;
       if ((await find(to + inner))?.isDirectory() !== false || (await find(from + inner)) !== undefined) continue;
+      if (await this.#isShownThroughLinks(path)) continue;
       throw missed('invalid_args', `the job's file or its program refers to ${path}`);
     }
     const written = new Set([...(await readdir(from)), ...scratch]);
@@ -90,6 +94,13 @@ export class FolderCover {
     const unseen = [...this.hidden].filter((name) => !written.has(name)).sort();
     if (unseen.length === 0) return [];
     return [`the program could not see ${shortList(unseen).join(', ')} in ${folder}; if it reads that, ${ADVICE}`];
+  }
+
+  async #isShownThroughLinks(path: string): Promise<boolean> {
+    const route = await routeOf(path);
+    return (
+      route !== undefined && this.layout.has(route.real) && route.links.every((link) => this.layout.has(link.path))
+    );
   }
 
   /** The paths in the covered folder to which a text may refer. */

@@ -51,6 +51,39 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     expect(readFileSync(result, 'utf8')).toBe('image');
   });
 
+  test.each([
+    ['itself and similar names', 'ch1.md ch10.md.bak xch10.md ch1-%03d.png https://example.com/work/ch10.md'],
+    ['hyperlinks', '[ch10.md](ch10.md) [![up](art/a.png)](ch10.md) <a class="b" href="ch10.md">'],
+    ['a file in a shown folder', '../work/art/a.png'],
+    ['a file behind a shown link', '../work/pictures/a.png'],
+    ['a file in a folder that is granted by itself', 'ch1_files/a.png'],
+  ])('accepts a document that names %s', async (_, text) => {
+    const desk = await makeDesk();
+    for (const name of ['ch10.md', 'ch10-001.png', 'ch1.html', 'art/a.png', 'ch1_files/a.png'])
+      desk.write(`work/${name}`);
+    symlinkSync('art', desk.path('work/pictures'));
+    const script = 'echo "$1" >&2; cat pictures/a.png ch1_files/a.png && cat "$1" >"$2.html"';
+    const { error } = await desk.run(sh(script, '{file}', '{out}'), {
+      args: { file: desk.write('work/ch1.md', text), out: 'ch1' },
+      sandbox: { read: [desk.path('work'), desk.path('work/ch1_files')] },
+    });
+    expect(error).toBeUndefined();
+    expect(readFileSync(desk.path('work/ch1.html'), 'utf8')).toBe(text);
+  });
+
+  test.each(['[![b](a-1.png)](b.html)', '<a href="b.html"><img src="a-1.png"></a>'])(
+    'fails %s without its image',
+    async (text) => {
+      const desk = await makeDesk();
+      desk.write('work/a-1.png');
+      const options = {
+        args: { file: desk.write('work/a.md', text), out: 'a' },
+        sandbox: { read: [desk.path('work')] },
+      };
+      expect((await desk.run(sh(': >"$2.pdf"', '{file}', '{out}'), options)).error.message).toContain('a-1.png, which');
+    },
+  );
+
   test('warns of a hidden file, and fails if the program has missed it', async () => {
     const desk = await makeDesk();
     desk.write('work/a.srt');
