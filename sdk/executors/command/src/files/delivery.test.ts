@@ -55,6 +55,12 @@ test.each([
   expect(contents()).toEqual(before);
 });
 
+test.each(['a.txt/', 'a.txt/b', 'a.txt/b/c'])('out=%s says that a file is in the way', async (out) => {
+  const { dir } = await prepared();
+  const delivery = new Delivery(`${dir}/done/${out}`, '', { jobId: 'job', task: 'ocr' });
+  await expect(delivery.prepare()).rejects.toThrow(/needs the folder .*a\.txt.*choose another out/);
+});
+
 test('the folders within names count against the limit of outputs', async () => {
   const { deliver, contents } = await prepared();
   const before = contents();

@@ -59,6 +59,11 @@ export class Delivery {
 
   /** Fails before any work is done, if the outputs could not be written. @returns the real path of their folder */
   async prepare(): Promise<string> {
+    await access(`${this.#folder}/.`).catch(({ code }: NodeJS.ErrnoException) => {
+      if (code !== 'ENOTDIR') return;
+      const problem = `out needs the folder ${this.#folder}, but a file is in the way`;
+      throw new TaskError('file_error', `${problem}; move that file, or choose another out`);
+    });
     if ((await entryAt(this.#folder)) === undefined) makeFolder(this.#folder);
     this.#folder = await realpath(this.#folder);
     await access(`${this.#folder}/.`, constants.W_OK);

@@ -26,6 +26,7 @@ function folderWith(files: Files) {
 
 const PROTECTED = [
   ['shop.db-wal', 'shop', 0o644, true, 'declare it as an input'],
+  ['shop.db.enc', 'shop.db', 0o644, true, 'remove it if it is an earlier output'],
   ['shop.db-wal', 'shop.db', 0o644, undefined, 'declare it as an input'],
   ['shop.txt', 'shop', 0o444, true, 'read-only'],
   ['shop.txt', 'shop', 0o644, false, 'replace = false'],

@@ -46,7 +46,7 @@ function protectionOf({ path, mode }: ExistingFile, { out, inputPaths, replace }
   for (let length = out.length; length < path.length; length += 1) {
     const input = path.slice(0, length);
     if (inputPaths.has(input))
-      return `it may belong to the input ${input}; declare it as an input too, or choose another out`;
+      return `it may belong to the input ${input}; declare it as an input too, remove it if it is an earlier output, or choose another out`;
   }
   if ((mode & 0o222) === 0) return 'it is read-only; make it writable, remove it, or choose another out';
   return replace === false ? 'the task has replace = false; remove the file, or choose another out' : undefined;
