@@ -134,3 +134,27 @@ test('`remove` keeps the outcomes that a watcher has no room for, until it has r
   expect(JSON.stringify(replies.at(-1))).toContain('"reason":"needed"');
   expect((await removeAll()).filter(({ type }) => type !== 'removed')).toEqual([]);
 });
+
+test('`remove` keeps a script while a watcher has no room for the outcomes of its steps', async () => {
+  const { client, connect, serve, enqueue, finish } = await start('frame_timeout_ms=600000');
+  const [job_id] = await enqueue({}, 1, 'script');
+  const script = await serve('script');
+  const run = await script.execute();
+  const ids: unknown[] = [];
+  while (ids.length < JOBS) {
+    const options = { parent: job_id, step: `step-${ids.length}` };
+    const reply = await script.request('enqueue', { task: 't', args: {}, options });
+    expect(reply).toMatchObject({ type: 'enqueued' });
+    ids.push(reply['job_id']);
+  }
+  const stalled = await connect();
+  await stalled.request('watch', { job_ids: ids });
+  stalled.socket.pause();
+  await finish();
+  await script.request('succeeded', { ...run.ids, result: null });
+  const refusal = await client.request('remove', { job_id });
+  stalled.socket.resume();
+  await expectResults(stalled, ids);
+  expect(refusal).toMatchObject({ error: { reason: 'needed' } });
+  expect((await client.request('remove', { job_id })).type).toBe('removed');
+});

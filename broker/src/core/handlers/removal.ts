@@ -5,7 +5,7 @@
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isRemoteWork } from '@reelhost/protocol/internal';
 import { dependentsFinder } from '../jobs/dependencies.js';
-import { canFlushOutcome } from '../jobs/pacing.js';
+import { canFlushOutcomes } from '../jobs/pacing.js';
 import { bury } from '../jobs/tombstones.js';
 import { findDurableJob } from '../lookup.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
@@ -38,10 +38,11 @@ function removalFault(core: Core, peer: Peer, job: Job | 'expired'): Fault | nul
   if (!isFinal(job.state)) return ['unfinished', 'it has not finished; cancel it first'];
   if ([...core.holds.values()].some(({ jobId }) => jobId === job.id))
     return ['still_running', 'its last run has not stopped yet; try again when it has'];
-  if (!canFlushOutcome(core, job.id))
+  const withSteps = [job, ...recordedSteps(core, job.id)];
+  if (!canFlushOutcomes(core, withSteps))
     return ['needed', 'a waiting client has yet to read its outcome; try again when it has'];
   const dependentsOf = dependentsFinder(core);
-  for (const dependent of [job, ...recordedSteps(core, job.id)].flatMap(({ id }) => [...dependentsOf(id)])) {
+  for (const dependent of withSteps.flatMap(({ id }) => [...dependentsOf(id)])) {
     if (!isFinal(dependent.state)) return ['needed', `the unfinished job ${dependent.id} depends on it`];
     if (hasFailed(dependent)) return ['needed', `a retry of job ${dependent.id} would need it; remove that job first`];
   }

@@ -65,11 +65,12 @@ export function flushOutcome(core: Core, jobId: string): void {
   for (const peer of core.owedOutcomes.get(jobId) ?? []) pushOwed(core, peer, jobId);
 }
 
-/** Whether {@link flushOutcome} would get nobody cut off. One window is left for replies. */
-export function canFlushOutcome(core: Core, jobId: string): boolean {
+/** Whether {@link flushOutcome} of all these jobs would get nobody cut off. One window is left for replies. */
+export function canFlushOutcomes(core: Core, jobs: readonly Job[]): boolean {
   const room = core.settings.maxUnreadBytes - windowBytes(core);
-  const peers = [...(core.owedOutcomes.get(jobId) ?? [])];
-  return peers.every((peer) => peer.untakenBytes + (peer.owedOutcomes.get(jobId) ?? 0) <= room);
+  const peers = new Set(jobs.flatMap(({ id }) => [...(core.owedOutcomes.get(id) ?? [])]));
+  const owedTo = (peer: Peer): number => jobs.reduce((sum, { id }) => sum + (peer.owedOutcomes.get(id) ?? 0), 0);
+  return [...peers].every((peer) => peer.untakenBytes + owedTo(peer) <= room);
 }
 
 export function forgetOwed(core: Core, peer: Peer, jobId: string): void {
