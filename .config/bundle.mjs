@@ -4,7 +4,7 @@
  * outside. Does nothing if no input has changed. `--clean` removes the output.
  */
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative, sep } from 'node:path';
+import { basename, dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildPage, cleanPage } from './fleet-page.mjs';
 import { licenses } from './licenses.mjs';
@@ -14,7 +14,16 @@ const LOCK = join(ROOT, 'node_modules', '.package-lock.json');
 const OWN = ['bundle.mjs', 'licenses.mjs'].map((file) => fileURLToPath(new URL(file, import.meta.url)));
 const INPUTS = 'bundle-inputs.json';
 
-const PROGRAMS = ['broker', 'bridge', 'bridge/gateway', 'sdk/executors/ffmpeg', 'sdk/executors/command', 'broker/cli'];
+/** The modules at which a process or a thread starts. `main` becomes `bundle.cjs`, and any other `bundle-NAME.cjs`. */
+const ENTRIES = {
+  broker: ['main'],
+  bridge: ['main'],
+  'bridge/gateway': ['main'],
+  'sdk/executors/session-ops': ['process/guardian-main'],
+  'sdk/executors/ffmpeg': ['main', 'argv-thread'],
+  'sdk/executors/command': ['main'],
+  'broker/cli': ['main'],
+};
 const OUTSIDE = ['better-sqlite3', '@reelhost/broker/main', '@reelhost/bridge/main', '@reelhost/gateway/main'].concat(
   ['main', 'argv-check', 'host-checks'].map((name) => `@reelhost/executor-ffmpeg/${name}`),
   '@reelhost/executor-remotion/main',
@@ -61,9 +70,8 @@ function clean(dist) {
     if (/^bundle(?:$|-.*\.(?:json|txt)$)|\.cjs$/.test(file)) rmSync(join(dist, file), { recursive: true });
 }
 
-async function bundle(dist) {
-  if (isFresh(dist)) return;
-  clean(dist);
+/** Returns the modules that went into the bundle. */
+async function bundleEntry(dist, entry) {
   const { build } = await import('vite');
   const modules = new Set();
   await build({
@@ -81,7 +89,7 @@ async function bundle(dist) {
     ],
     ssr: { noExternal: true, external: OUTSIDE },
     build: {
-      ssr: join(dist, 'main.js'),
+      ssr: join(dist, `${entry}.js`),
       outDir: dist,
       emptyOutDir: false,
       minify: false,
@@ -89,9 +97,9 @@ async function bundle(dist) {
       rolldownOptions: {
         output: {
           format: 'cjs',
-          entryFileNames: 'bundle.cjs',
+          entryFileNames: entry === 'main' ? 'bundle.cjs' : `bundle-${basename(entry)}.cjs`,
           chunkFileNames: 'bundle-[name].cjs',
-          codeSplitting: { groups: GROUPS },
+          codeSplitting: entry === 'main' && { groups: GROUPS },
           // require() spares a command the start of the ES module loader.
           dynamicImportInCjs: false,
           comments: { annotation: false, jsdoc: false, legal: true },
@@ -99,17 +107,24 @@ async function bundle(dist) {
       },
     },
   });
-  const files = [...modules].filter((id) => !id.startsWith('\0') && existsSync(id));
+  return modules;
+}
+
+async function bundle(dist, entries) {
+  if (isFresh(dist)) return;
+  clean(dist);
+  const modules = [];
+  for (const entry of entries) modules.push(...(await bundleEntry(dist, entry)));
+  const files = modules.filter((id) => !id.startsWith('\0') && existsSync(id));
   const builds = [...new Set(files.map(buildOf))].filter((record) => record !== undefined);
   writeFileSync(join(dist, 'bundle-licenses.txt'), licenses(files));
   writeFileSync(join(dist, INPUTS), JSON.stringify(builds.map((record) => relative(dist, record)).sort()));
 }
 
-const folders = PROGRAMS.map((program) => join(ROOT, program, 'dist'));
 if (process.argv[2] === '--clean') {
   cleanPage();
-  for (const dist of folders) clean(dist);
+  for (const folder of Object.keys(ENTRIES)) clean(join(ROOT, folder, 'dist'));
 } else {
   await buildPage();
-  for (const dist of folders) await bundle(dist);
+  for (const [folder, entries] of Object.entries(ENTRIES)) await bundle(join(ROOT, folder, 'dist'), entries);
 }

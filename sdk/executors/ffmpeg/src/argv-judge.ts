@@ -85,7 +85,7 @@ function tooMuch(rule: string, bound: string): Denial {
 }
 
 function startThread(): Worker {
-  const thread = new Worker(builtFile('./argv-thread.js', import.meta.url), {
+  const thread = new Worker(builtFile('./bundle-argv-thread.cjs', import.meta.url), {
     env: {},
     resourceLimits: { maxOldGenerationSizeMb: MAX_JUDGE_MIB, maxYoungGenerationSizeMb: 16 },
   });

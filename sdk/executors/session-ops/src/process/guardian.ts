@@ -6,5 +6,6 @@ export type Guardian = ProgramGuard;
 
 /** `owner` is the marker prefix of this executor. For `isTrusted`, see `ProcessTree`. */
 export function createGuardian(owner: string, isTrusted = false): Guardian {
-  return createProgramGuard(ownFile('process/guardian-main').href, owner, String(isTrusted));
+  const bundle = new URL('../bundle-guardian-main.cjs', ownFile('process/guardian-main'));
+  return createProgramGuard(bundle.href, owner, String(isTrusted));
 }
