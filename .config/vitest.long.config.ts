@@ -26,6 +26,7 @@ export default defineConfig({
     ...TEST_SETTINGS,
     include: ['**/*.long.test.ts', '.config/*.long.test.ts'],
     exclude: NOT_TESTS,
+    globalSetup: [...TEST_SETTINGS.globalSetup, '.config/long-setup.ts'],
     // Many files mostly wait. More workers would starve those with real deadlines.
     maxWorkers: 4,
     sequence: { sequencer: SlowFirst },
