@@ -1,7 +1,7 @@
 /** Where a sandboxed job's files go, and what it says about those that it drops. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';
@@ -29,13 +29,12 @@ describe.runIf(isUsable)('files in the home', SLOW, () => {
 
 describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
   test.each([
-    ['paper-1.png', 'paper', 'docs/a', 0],
-    ['paper_files/b.png', 'paper', 'docs', 0],
-    ['my paper 1.png', 'my paper', 'link', 0],
-    ['logo.png', 'paper', 'docs', 600],
-    ['logo.png', '../a', 'docs', 0],
-    ['build/logo.png', 'build/paper', 'docs', 0],
-  ])('fails a document without its %s (out=%s, read %s, %d more files)', async (name, out, grant, more) => {
+    ['paper-1.png', 'paper', 'docs/a', 0, 'paper-1.png'],
+    ['paper_files/b.png', 'paper', 'docs', 0, 'paper_files'],
+    ['my paper 1.png', 'my paper', 'link', 0, 'my paper 1.png'],
+    ['logo.png', 'paper', 'docs', 600, 'logo.png'],
+    ['logo.png', '../a', 'docs', 0, 'a in'],
+  ])('warns of a hidden %s (out=%s, read %s, %d more files)', async (name, out, grant, more, named) => {
     const desk = await makeDesk();
     const image = desk.write(`docs/a/${name}`, 'image');
     for (let at = 0; at < more; at += 1) desk.write(`docs/a/other-${at}`);
@@ -45,52 +44,24 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     const run = (...read: string[]) =>
       desk.run(command, { args, sandbox: { read }, job: { cwd: desk.path('docs/a') } });
     const result = desk.path(`docs/a/${out}.html`);
-    expect((await run(desk.path(grant))).error.message).toContain(`refers to ${image}, which the sandbox hides`);
-    expect(existsSync(result)).toBe(false);
+    expect((await run(desk.path(grant))).result.warnings).toEqual([expect.stringContaining(`could not see ${named}`)]);
     await run(desk.path(grant), image);
     expect(readFileSync(result, 'utf8')).toBe('image');
   });
 
-  test.each([
-    ['itself and similar names', 'ch1.md ch10.md.bak xch10.md ch1-%03d.png https://example.com/work/ch10.md'],
-    ['hyperlinks', '[ch10.md](ch10.md) [![up](art/a.png)](ch10.md) <a class="b" href="ch10.md">'],
-    ['a file in a shown folder', '../work/art/a.png'],
-    ['a file behind a shown link', '../work/pictures/a.png'],
-    ['a file in a folder that is granted by itself', 'ch1_files/a.png'],
-  ])('accepts a document that names %s', async (_, text) => {
+  test('accepts a document and a message that mention a hidden file', async () => {
+    const text = 'The story goes on in ch10.md';
     const desk = await makeDesk();
     for (const name of ['ch10.md', 'ch10-001.png', 'ch1.html', 'art/a.png', 'ch1_files/a.png'])
       desk.write(`work/${name}`);
     symlinkSync('art', desk.path('work/pictures'));
-    const script = 'echo "$1" >&2; cat pictures/a.png ch1_files/a.png && cat "$1" >"$2.html"';
+    const script = 'cat "$1" >&2; cat pictures/a.png ch1_files/a.png && cat "$1" >"$2.html"';
     const { error } = await desk.run(sh(script, '{file}', '{out}'), {
       args: { file: desk.write('work/ch1.md', text), out: 'ch1' },
       sandbox: { read: [desk.path('work'), desk.path('work/ch1_files')] },
     });
     expect(error).toBeUndefined();
     expect(readFileSync(desk.path('work/ch1.html'), 'utf8')).toBe(text);
-  });
-
-  test.each(['[![b](a-1.png)](b.html)', '<a href="b.html"><img src="a-1.png"></a>'])(
-    'fails %s without its image',
-    async (text) => {
-      const desk = await makeDesk();
-      desk.write('work/a-1.png');
-      const options = {
-        args: { file: desk.write('work/a.md', text), out: 'a' },
-        sandbox: { read: [desk.path('work')] },
-      };
-      expect((await desk.run(sh(': >"$2.pdf"', '{file}', '{out}'), options)).error.message).toContain('a-1.png, which');
-    },
-  );
-
-  test('warns of a hidden file, and fails if the program has missed it', async () => {
-    const desk = await makeDesk();
-    desk.write('work/a.srt');
-    const options = { args: { out: 'a' }, flags: ['--working-dir', desk.path('work')] };
-    const { result } = await desk.run(sh(': >"$1.mp4"', '{out}'), options);
-    expect(result.warnings).toEqual([expect.stringContaining('could not see a.srt in ')]);
-    expect((await desk.run(sh('cat a.srt >"$1.mp4"; :', '{out}'), options)).error.message).toContain('a.srt, which');
   });
 
   test.each(['paper', 'docs/paper', 'results/paper'])('keeps the path of out=%s, which is free again', async (out) => {
@@ -120,7 +91,7 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
   test('takes scratch files and outputs by relative paths from a program that starts there', async () => {
     const desk = await makeDesk();
     desk.write('work/a.txt', 'old');
-    desk.write('work/a.log', 'old');
+    desk.write('work/a.log', 'old\0');
     const options = { args: { out: 'a' }, flags: ['--working-dir', desk.path('work')] };
     const { result } = await desk.run(sh('printf new >scratch; cp scratch a.txt; : >"$1.log"', '{out}'), options);
     expect(result.warnings.join('\n')).toMatch(/^not kept: scratch; .*\nreplaced a\.log, a\.txt in /);

@@ -50,7 +50,7 @@ export class JobOutputs {
   }
 
   /** Puts the outputs on the disk and into their place. @throws TaskError */
-  async commit(mustFlush: boolean, stderr: string, signal: AbortSignal): Promise<Committed> {
+  async commit(mustFlush: boolean, signal: AbortSignal): Promise<Committed> {
     const { folder, from, path } = this.standIn;
     const scaffold = new Set([...this.layout.scaffoldIn(folder)].map((each) => relative(folder, each)));
     const { hasOutputs, ignored } = await prune(`${from}/.`, this.name, scaffold);
@@ -59,7 +59,7 @@ export class JobOutputs {
         'output_blocked',
         `the outputs waited in ${folder}, but were moved or removed while the job ran`,
       );
-    const unseen = (await this.cover?.check(stderr, ignored)) ?? [];
+    const unseen = (await this.cover?.check(ignored)) ?? [];
     if (hasOutputs && mustFlush)
       await flushTree(path, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true).catch(flushFailed);
     signal.throwIfAborted();

@@ -146,12 +146,12 @@ export class JobSandbox {
     if (!this.#start.isBuilt) throw brokenSandbox(stderr.trim().split('\n')[0] || 'bwrap has ended without a message');
   }
 
-  /** Puts the outputs on the disk and into their place. @param stderr its end @throws TaskError */
-  async deliver(stderr: string): Promise<Omit<RunFiles, 'out'> & { warnings: readonly string[] }> {
+  /** Puts the outputs on the disk and into their place. @throws TaskError */
+  async deliver(): Promise<Omit<RunFiles, 'out'> & { warnings: readonly string[] }> {
     const { launch, job } = this.request;
     const { outputs, dropped } = this.parts;
     const committed = await outputs
-      ?.commit(launch.outputs?.length !== 0, stderr, job.signal)
+      ?.commit(launch.outputs?.length !== 0, job.signal)
       .catch((error: unknown) => Promise.reject(fileError(error)));
     const besideOut = committed === undefined ? [] : dropped.withoutSettings(committed.folder, committed.ignored);
     return {

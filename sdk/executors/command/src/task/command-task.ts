@@ -161,13 +161,12 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
 }
 
 /** @returns warnings about what stays in the sandbox @throws TaskError */
-async function deliver(sandbox: JobSandbox, { launch, capture }: JobRun): Promise<string[]> {
-  const { job } = capture;
+async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun): Promise<string[]> {
   const { checkLeftovers } = await import('../files/output-rule.js');
   // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.
   const given: unknown = launch.files.out?.path ?? JSON.parse(job.rawArgs).out;
   const out = typeof given === 'string' ? outNameOf(given) : undefined;
-  const { warnings, ...files } = await sandbox.deliver(String(capture.tails()['stderr']));
+  const { warnings, ...files } = await sandbox.deliver();
   const losses = [...checkLeftovers({ out, ...files }, 'sandbox'), ...warnings];
   for (const loss of losses) job.log.warn(loss);
   keepWarnings(job, losses);
