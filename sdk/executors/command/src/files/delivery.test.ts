@@ -1,7 +1,20 @@
 /** What a sender does with the names and sizes that a runner claims. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Delivery } from './delivery.js';
 import { plainName } from './out-name.js';
@@ -59,6 +72,21 @@ test.each(['a.txt/', 'a.txt/b', 'a.txt/b/c'])('out=%s says that a file is in the
   const { dir } = await prepared();
   const delivery = new Delivery(`${dir}/done/${out}`, '', { jobId: 'job', task: 'ocr' });
   await expect(delivery.prepare()).rejects.toThrow(/needs the folder .*a\.txt.*choose another out/);
+});
+
+test.runIf(requires('root', 'program:setfacl')).each([
+  ['640', true, '600'],
+  ['664', true, '640'],
+  ['660', false, '660'],
+])('mode %s in place of a file with an ACL (other group: %s) becomes %s', async (mode, isOtherGroup, expected) => {
+  const { dir, delivery } = await prepared();
+  const [output, file] = [`${await delivery.open()}/a.txt`, `${dir}/done/a.txt`];
+  writeFileSync(output, 'new');
+  chmodSync(output, mode);
+  if (isOtherGroup) chownSync(file, -1, 4321);
+  execFileSync('setfacl', ['-m', 'u:4321:rw,g::-,o::-', file]);
+  await delivery.commit();
+  expect([readFileSync(file, 'utf8'), (statSync(file).mode & 0o777).toString(8)]).toEqual(['new', expected]);
 });
 
 test('the folders within names count against the limit of outputs', async () => {

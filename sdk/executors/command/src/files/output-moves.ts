@@ -119,10 +119,13 @@ async function nextBytes(file: FileHandle): Promise<Buffer> {
 
 /** Makes the output readable by no more users than the file that it replaces. */
 async function limitAccess(output: string, replaced: Stats): Promise<void> {
+  const made = await lstat(output);
   // Only a member can give a file to a group.
   await lchown(output, -1, replaced.gid).catch(() => undefined);
   const { mode, gid } = await lstat(output);
-  const narrowed = narrowedMode(mode, replaced.mode, gid === replaced.gid);
+  // A new group gains nothing by the change, because the replaced file's group bits may be the mask of an ACL.
+  const own = narrowedMode(mode, made.mode, gid === made.gid);
+  const narrowed = narrowedMode(own, replaced.mode, gid === replaced.gid);
   // Some file systems have no modes.
   if (narrowed !== (mode & 0o777)) await chmod(output, narrowed).catch(() => undefined);
 }
