@@ -57,9 +57,20 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
   const availability = new Availability(database, clock, log, limits, renewAll);
   const assigner = new Assigner({ ...context, runners, availability, health, jobsInHand: { offer } });
   const ops = new Ops({ ...context, runners, availability, failedOps, health, jobsInHand: { completeIsDue } });
-  const jobsInHand = new JobsInHand({ ...context, runners, availability, assigner, ops, watch, tokens, tally, health });
-  const renewals = new Renewals({ ...context, runners, availability, jobsInHand });
   const fleet = new FleetWatch({ ...context, runners, ops, peers, health });
+  const jobsInHand = new JobsInHand({
+    ...context,
+    runners,
+    availability,
+    assigner,
+    ops,
+    watch,
+    tokens,
+    tally,
+    health,
+    fleet,
+  });
+  const renewals = new Renewals({ ...context, runners, availability, jobsInHand });
   const senders = new Senders({ ...context, jobsInHand });
 
   const access = { publicUrl, addressOf, fingerprint, pool, tokens, peers, senders };

@@ -157,6 +157,11 @@ export function laneAt(target: Target, { orgId, jobType, requires, avoidRunners 
   return laneOf(target, orgId, jobType, JSON.parse(requires), JSON.parse(avoidRunners ?? '[]'));
 }
 
+/** The lane of a stored job that avoids one more runner. */
+export function laneWithout(runnerId: string, { target, needs }: Lane, { orgId, jobType, requires }: NewJob): Lane {
+  return laneOf(target, orgId, jobType, JSON.parse(requires), [...(needs?.avoidRunners ?? []), runnerId]);
+}
+
 function laneOf(target: Target, orgId: string, jobType: string, requires: JsonObject, avoided: string[]): Lane {
   const pinned = (name: string): string | null => (typeof requires[name] === 'string' ? requires[name] : null);
   const lane = {

@@ -3,34 +3,26 @@
  * the next claim. The database has decided before; this file tells everybody concerned.
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
-import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { JobTokens, TokenClaims } from '../auth/tokens.js';
-import type { Context } from '../context.js';
 import { isTerminal } from '../core/transitions.js';
 import type { Health } from '../fleet/health.js';
 import type { EndReason, Tally } from '../fleet/tally.js';
 import type { Connection } from '../runners/connection.js';
 import type { Held, Runners } from '../runners/runners.js';
-import type { Availability } from '../store/availability.js';
 import type { NewFailure } from '../store/failures.js';
 import type { Listed, Resumed } from '../store/links.js';
 import { type CancelReason, isHandedBack, type Job, type Moved, type Offered } from '../store/rows.js';
-import type { Assigner } from './assigner.js';
 import type { JobWatch } from './job-watch.js';
 import type { Ops } from './ops.js';
+import { SlowOffers, type SlowOffersParts } from './slow-offers.js';
 
 /** The token may outlive the job's timeout by this much (Job token). */
 const TOKEN_SPARE_SEC = 300;
 
-/** How long the gateway remembers that a job's spec was on the line in vain. */
-const KEEP_LOST_OFFERS_MS = 3_600_000;
-
 type OfferToken = NonNullable<Held['token']>;
 
-interface JobsInHandParts extends Context {
+interface JobsInHandParts extends SlowOffersParts {
   readonly runners: Runners;
-  readonly availability: Availability;
-  readonly assigner: Assigner;
   readonly ops: Ops;
   readonly watch: JobWatch;
   readonly tokens: JobTokens;
@@ -41,10 +33,11 @@ interface JobsInHandParts extends Context {
 export class JobsInHand {
   /** Offers by the time of their answer. Nearly all are answered long before, so one timer serves them. */
   #offers: { readonly held: Held; readonly answerBy: number }[] = [];
-  /** By job, how long its offers were on the line in vain. */
-  readonly #lostMs = new Map<string, number>();
+  readonly #slowOffers: SlowOffers;
 
-  constructor(private readonly parts: JobsInHandParts) {}
+  constructor(private readonly parts: JobsInHandParts) {
+    this.#slowOffers = new SlowOffers(parts, (jobId, failure) => this.cancel(jobId, 'user', 'failed', failure));
+  }
 
   /** Signs the token for the offer of a claimed job. */
   async tokenFor(job: Offered): Promise<OfferToken> {
@@ -91,25 +84,13 @@ export class JobsInHand {
     runners.take(connection, held);
     tally.claims += 1;
     connection.declaredFreeSlots -= 1;
-    connection.send(assignOf(job, token.text), (lostMs) => this.#offerInterrupted(job, lostMs));
+    const runnerId = connection.welcomed?.identity.runnerId ?? '';
+    connection.send(assignOf(job, token.text), (lostMs) => this.#slowOffers.interrupted(jobId, runnerId, lostMs));
     const answerBy = job.answerBy ?? clock.now();
     // A large spec has more time, and would hold up the shared timer.
     if (answerBy > clock.now() + limits.acceptWithinMs) return this.#atDeadline(answerBy);
     this.#offers.push({ held, answerBy });
     if (this.#offers.length === 1) this.#awaitFirst();
-  }
-
-  /** Fails a job whose spec has proven unable to cross the line. */
-  #offerInterrupted({ id: jobId, spec }: Offered, triedMs: number): void {
-    const { clock, limits, availability, log } = this.parts;
-    if (!this.#lostMs.has(jobId)) clock.at(clock.now() + KEEP_LOST_OFFERS_MS, () => this.#lostMs.delete(jobId));
-    const lostMs = (this.#lostMs.get(jobId) ?? 0) + triedMs;
-    this.#lostMs.set(jobId, lostMs);
-    if (!cannotCross(lostMs, limits.leaseMs)) return;
-    const message = slowLineText('spec', Buffer.byteLength(spec), limits.leaseMs);
-    log('warn', 'request.abandoned', { jobId, reason: message });
-    const failure: NewFailure = { op: '', code: 'input_too_large', fault: 'input', message, log: null };
-    availability.inBackground('offer', async () => void (await this.cancel(jobId, 'user', 'failed', failure)));
   }
 
   #awaitFirst(): void {

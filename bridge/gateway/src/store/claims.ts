@@ -56,6 +56,15 @@ export class Queue {
     this.#lanes.set(lane.id, lane);
   }
 
+  /** Moves a job to another lane of its target. Returns false if it has ended, or has left the lane `from`. */
+  async changeLane(jobId: string, from: string, to: string): Promise<boolean> {
+    const [rows = []] = await this.database.run([
+      'UPDATE runner_jobs SET lane = :to WHERE id = :jobId AND lane = :from AND finished_at IS NULL RETURNING id',
+      { jobId, from, to },
+    ]);
+    return rows.length > 0;
+  }
+
   async lane(id: string): Promise<Lane | undefined> {
     await this.#known([{ lane: id }]);
     return this.#lanes.get(id);
