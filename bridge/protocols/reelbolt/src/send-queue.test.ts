@@ -45,6 +45,30 @@ test('a slow line carries one large message at a time', () => {
   expect(transfer(16, 3_840_000, 5).mostUnread).toBe(1);
 });
 
+/** Sends 14 messages of 3 MB, while receipts come only between the peer's messages of `heldMs` each. */
+function transferHeld(mbit: number, heldMs: number): { rounds: number; backlogMs: number } {
+  const queue = new SendQueue<Queued>();
+  for (let job = 0; job < 14; job += 1) queue.defer({ job, opId: 'op', bytes: 3e6 });
+  const arrivals: { mark: number; at: number }[] = [];
+  let [now, backlogMs] = [0, 0];
+  const write = ({ bytes }: Queued, mark = 0): void => {
+    const at = Math.max(arrivals.at(-1)?.at ?? 0, now) + bytes / (mbit * 125);
+    arrivals.push({ mark, at });
+    backlogMs = Math.max(backlogMs, at - now);
+  };
+  for (; queue.waiting.length > 0; now += 1_000) {
+    if (now % heldMs === 0) for (const { mark, at } of arrivals) if (at <= now) queue.acknowledge(mark, now);
+    queue.flush(now, () => true, write, true);
+  }
+  return { rounds: Math.ceil(now / heldMs), backlogMs };
+}
+
+test.each([3_000, 6_000, 10_000])('receipts that are held for %d ms neither idle a line nor flood it', (heldMs) => {
+  expect(transferHeld(50, heldMs).rounds).toBeLessThanOrEqual(5);
+  for (const mbit of [2, 3, 5, 10]) expect(transferHeld(mbit, heldMs).backlogMs).toBeLessThanOrEqual(15_000);
+  expect(transferHeld(1, heldMs).backlogMs).toBe(24_000);
+});
+
 test('a small message waits only behind its own job, and a repeat is dropped', () => {
   const queue = new SendQueue<Queued>();
   for (const job of ['a', 'b', 'b', 'c']) queue.defer({ job, opId: `${job}1`, bytes: 1e6 });

@@ -13,24 +13,37 @@ export const LARGE_MESSAGE_BYTES = 32 * 1024;
 const WINDOW_MS = (HEARTBEAT_SEC * 1_000) / 10;
 const MIN_WINDOW_BYTES = 2 * LARGE_MESSAGE_BYTES;
 /** What may be unread while no receipt can come. The slowest supported line carries it in less than half a lease. */
-const CREDIT_BYTES = MAX_PAYLOAD_BYTES / 2;
+const MIN_CREDIT_BYTES = MAX_PAYLOAD_BYTES / 2;
+const MAX_CREDIT_BYTES = 4 * MAX_PAYLOAD_BYTES;
+/** How far a larger credit may run ahead of a line that is only as fast as it has proven. */
+const MAX_LEAD_MS = HEARTBEAT_SEC * 1_000;
 /** Lower marks are left to the connection's other pings. */
 const FIRST_MARK = 2 ** 52;
 
 /** `job` is compared by identity. */
 export type Queued = { readonly job: unknown; readonly opId: string | undefined; readonly bytes: number };
 
-/** `aheadBytes` is all that was unread when the message was written, including itself. */
-type Unread<M> = { readonly message: M; readonly mark: number; readonly at: number; readonly aheadBytes: number };
+type Unread<M> = {
+  readonly message: M;
+  readonly mark: number;
+  readonly at: number;
+  /** All that was unread when the message was written, including itself. */
+  readonly aheadBytes: number;
+  /** Since when those bytes have been crossing. With held receipts, some had arrived before `at`. */
+  readonly aheadSince: number;
+};
 
 export class SendQueue<M extends Queued> {
   #waiting: M[] = [];
   #unread: Unread<M>[] = [];
   #mark = FIRST_MARK;
   #receiptAt = Number.NEGATIVE_INFINITY;
+  /** When the awaited receipt was first found to be held. */
+  #heldSince: number | undefined;
   /** 0 until the first receipt. */
   #bytesPerMs = 0;
-  #windowBytes = MIN_WINDOW_BYTES;
+  /** The most that may be unread on the strength of that rate. */
+  #trustedBytes = 0;
 
   get waiting(): readonly M[] {
     return this.#waiting;
@@ -46,7 +59,7 @@ export class SendQueue<M extends Queued> {
   }
 
   get isFull(): boolean {
-    return this.#unreadBytes >= this.#windowBytes;
+    return this.#unreadBytes >= this.#bytesWithin(WINDOW_MS, MIN_WINDOW_BYTES, MAX_PAYLOAD_BYTES);
   }
 
   /** The large message that is on the line now, and since when. */
@@ -87,8 +100,9 @@ export class SendQueue<M extends Queued> {
     areReceiptsHeld = false,
   ): void {
     // The line may have become slow during a pause.
-    if (this.#unread.length === 0 && now > this.#receiptAt + WINDOW_MS) this.#windowBytes = MIN_WINDOW_BYTES;
-    const creditBytes = areReceiptsHeld ? CREDIT_BYTES : 0;
+    if (this.#unread.length === 0 && now > this.#receiptAt + WINDOW_MS) this.#trustedBytes = 0;
+    if (areReceiptsHeld) this.#heldSince ??= now;
+    const creditBytes = areReceiptsHeld ? this.#creditBytes(now) : 0;
     const fits = ({ bytes }: M): boolean => !this.isFull || this.#unreadBytes + bytes <= creditBytes;
     const heldJobs = new Set<unknown>();
     for (const message of this.#waiting.splice(0)) {
@@ -98,7 +112,14 @@ export class SendQueue<M extends Queued> {
         this.#waiting.push(message);
       } else if (isLarge) {
         this.#mark += 1;
-        this.#unread.push({ message, mark: this.#mark, at: now, aheadBytes: this.#unreadBytes + message.bytes });
+        const aheadSince = areReceiptsHeld ? (this.#unread[0]?.at ?? now) : now;
+        this.#unread.push({
+          message,
+          mark: this.#mark,
+          at: now,
+          aheadBytes: this.#unreadBytes + message.bytes,
+          aheadSince,
+        });
         write(message, this.#mark);
       } else write(message);
     }
@@ -110,11 +131,24 @@ export class SendQueue<M extends Queued> {
     if (read === undefined) return false;
     this.#unread = this.#unread.filter((each) => each.mark > mark);
     this.#receiptAt = now;
-    this.#bytesPerMs = read.aheadBytes / Math.max(1, now - read.at);
+    this.#heldSince = undefined;
+    const rateOf = (bytes: number, since: number): number => bytes / Math.max(1, now - since);
+    this.#bytesPerMs = Math.max(rateOf(read.aheadBytes, read.aheadSince), rateOf(read.message.bytes, read.at));
     // A shaped line lets a short burst through at full speed, so a small sample opens the window only a little.
-    const provenBytes = Math.min(this.#bytesPerMs * WINDOW_MS, 4 * read.aheadBytes, MAX_PAYLOAD_BYTES);
-    this.#windowBytes = Math.max(MIN_WINDOW_BYTES, provenBytes);
+    this.#trustedBytes = 4 * read.aheadBytes;
     return true;
+  }
+
+  /** A held receipt understates the rate. So the credit runs ahead of it, and the next receipt can prove a higher one. */
+  #creditBytes(now: number): number {
+    const waitedMs = now - (this.crossing?.since ?? now);
+    const heldMs = Math.min(waitedMs, now - (this.#heldSince ?? now));
+    return this.#bytesWithin(waitedMs + Math.min(2 * heldMs, MAX_LEAD_MS), MIN_CREDIT_BYTES, MAX_CREDIT_BYTES);
+  }
+
+  /** What the line has proven to carry in this time. */
+  #bytesWithin(ms: number, least: number, most: number): number {
+    return Math.max(least, Math.min(this.#bytesPerMs * ms, this.#trustedBytes, most));
   }
 
   get #unreadBytes(): number {
