@@ -22,7 +22,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkArgv } from '../core/argv/check.js';
 import { sessionFiles } from '../session-files.js';
 
-const lavfi = (rate = '25') => `-f lavfi -i ${numberedFrames(6, rate)} -f lavfi -i ${beeps(6)}`;
+/** SVT-AV1 needs 64 lines. */
+const lavfi = (rate = '25') => `-f lavfi -i ${numberedFrames(6, rate, [96, 64])} -i beeps.wav`;
 const X264 = '-c:v libx264 -g 24 -sc_threshold 0';
 const OPEN = `${X264} -x264-params open-gop=1:b-adapt=0`;
 const VARIABLE = "-vf select='lt(mod(n*n,7),2)+between(n,60,90)' -fps_mode vfr";
@@ -44,12 +45,13 @@ const EXACT = {
   'refresh.mp4': `${lavfi()} ${X264} -intra-refresh 1`,
   'late-audio.mp4': '-i closed.mp4 -itsoffset 0.35 -i closed.mp4 -map 0:v -map 1:a -c copy',
   'late-video.mkv': '-itsoffset 0.35 -i closed.mp4 -i closed.mp4 -map 0:v -map 1:a -c copy',
-  'vp9.webm': `${lavfi()} -deadline realtime -g 25`,
+  'vp9.webm': `${lavfi()} -deadline realtime -cpu-used 8 -g 25`,
   'fields.mts': '-i fields.h264 -i closed.mp4 -map 0 -map 1:a -c copy -bsf:v setts=ts=N*1800',
   'dvd.vob': `${lavfi()} -s 256x192 -q:v 2 -bf 2 -c:a ac3`,
 };
 const SOURCES = {
   ...EXACT,
+  'beeps.wav': `-f lavfi -i ${beeps(6)}`,
   'rich.mkv': `-i closed.mp4 -i text.srt -i tags.txt -map 0:a -map 0 -map 1 -map 1 -map_metadata 2 -c copy -c:a:1 flac -ac:a:1 2 -metadata:s:v title=Main -metadata:s:a:1 language=ger -disposition:s:1 forced -attach text.srt -metadata:s:t mimetype=font/ttf`,
   'hdr.mkv': `${lavfi()} -c:v libx265 -preset ultrafast -g 25 -pix_fmt yuv420p10le -color_trc smpte2084 -color_primaries bt2020 -colorspace bt2020nc -x265-params ${HDR}`,
   'interlaced.mov': `${lavfi()} ${X264} -vf setfield=tff,setsar=4/3 -flags +ildct -timecode 01:00:00:00`,
@@ -178,7 +180,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each([
   each([
     ['rich.mkv', '-map 0 -c copy -c:v libx264 -c:a:1 libopus -metadata:s:s:0 title=Mine', 'mkv'],
     // ffmpeg 5 moves Opus in WebM by 7 ms, also in one pass.
-    ['rich.mkv', `-crf 30 -deadline realtime -b:v 0${turn === 0 ? ' -c:a libvorbis' : ''}`, 'webm'],
+    ['rich.mkv', `-crf 30 -deadline realtime -cpu-used 8 -b:v 0${turn === 0 ? ' -c:a libvorbis' : ''}`, 'webm'],
     ['rich.mkv', '-map 0:v -map 0:a:m:language:ger -map 0:a -map 0:s:0 -c:s mov_text -movflags +faststart', 'mp4'],
     ['bottom-first.mov', '-flags +ildct -preset ultrafast -c:a flac', 'mkv'],
     ['hdr.mkv', '-c:v libx265 -preset ultrafast -tag:v hvc1', 'mp4'],
