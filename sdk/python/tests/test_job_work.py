@@ -12,6 +12,7 @@ from unittest import mock
 from real_broker import BrokerCase, until
 
 from reelhost import ClientJob, Executor, Job, TaskError
+from reelhost.job_work import JobWork
 
 
 class Work(BrokerCase):
@@ -35,9 +36,10 @@ class Work(BrokerCase):
         self.began.set()
         self.release.wait()
 
-    def assert_next_job_waits(self) -> None:
+    def assert_next_job_waits(self, says_so: bool = True) -> None:
         following = self.client().enqueue("next", timeout=60)
-        until(lambda: "waits for a call of to_thread" in str(self.logged.call_args_list))
+        if says_so:
+            until(lambda: "waits for a call of to_thread" in str(self.logged.call_args_list))
         self.assertRaises(TimeoutError, following.outcome, 0.2)
         self.release.set()
         self.assertIs(following.outcome(60).result, True)
@@ -68,12 +70,15 @@ class Work(BrokerCase):
         return "started"
 
     def test_a_success_keeps_its_resources_for_a_thread(self) -> None:
+        mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
         job = self.submit(self.leave_thread, exclusive=True)
         until(self.began.is_set)
-        self.assert_next_job_waits()
+        self.assert_next_job_waits(says_so=False)
         self.assertEqual(job.outcome(60).result, "started")
 
-    def test_a_success_without_resources_may_leave_a_thread_for_good(self) -> None:
+    def test_a_success_without_resources_does_not_wait_for_a_background_thread(self) -> None:
+        mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
+        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
         self.assertEqual(self.submit(self.leave_thread).outcome(60).result, "started")
 
     def test_a_thread_that_stays_for_good_does_not_hold_a_failure_with_resources(self) -> None:
@@ -94,17 +99,18 @@ class Work(BrokerCase):
         mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
         self.assertEqual(self.submit(handler, timeout=3).outcome(60).result, "fallback")
 
-    def test_a_success_keeps_the_programs_that_it_has_left_with_keep_daemons(self) -> None:
+    def test_a_success_keeps_the_programs_that_it_has_left(self) -> None:
         file = self.folder / self.id()
         self.addCleanup(file.unlink, missing_ok=True)
         serve = ["sh", "-c", 'touch "$0"; while [ -e "$0" ]; do sleep 0.02; done', str(file)]
         pool, calls = ThreadPoolExecutor(1), []
 
         def handler(args: Any, job: Job) -> None:
-            calls.extend(pool.submit(job.run, argv, keep_daemons=True) for argv in (serve, ["true"]))
+            calls.extend(pool.submit(job.run, argv) for argv in (serve, ["true"]))
             until(file.exists)
 
-        self.assertEqual(self.submit(handler).outcome(60).state, "completed")
+        self.assertEqual(self.submit(handler, exclusive=True).outcome(60).state, "completed")
+        self.assertIn("outlives its job", str(self.logged.call_args_list))
         file.unlink()
         self.assertEqual([call.result(60).exit_code for call in calls], [0, 0])
 
@@ -122,15 +128,16 @@ class Work(BrokerCase):
         self.assertIn("ended with code 3", str(self.submit(handler).outcome(60).error))
         self.assertFalse(Path("/proc", file.read_text().strip()).exists())
 
-    def test_a_program_of_another_thread_ends_with_the_job_and_no_later_one_starts(self) -> None:
+    def test_a_program_of_another_thread_ends_with_a_failed_job_and_no_later_one_starts(self) -> None:
         sleep, file = self.sleeper()
         pool, calls = ThreadPoolExecutor(1), []
 
         def handler(args: Any, job: Job) -> None:
             calls.extend(pool.submit(job.run, sleep, check=False) for _ in range(2))
             until(file.exists)
+            raise TaskError("odd", "too early")
 
-        self.assertEqual(self.submit(handler).outcome(60).state, "completed")
+        self.assertEqual(self.submit(handler).outcome(60).state, "discarded")
         self.assertFalse(Path("/proc", file.read_text().strip()).exists())
         self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
         self.assertRaisesRegex(TaskError, "sh was not started", calls[1].result, 60)
@@ -138,11 +145,12 @@ class Work(BrokerCase):
     def test_a_stop_does_not_lose_a_result_that_waits_for_a_background_thread(self) -> None:
         executor = Executor(self.socket, keep_output=False)
         executor.task(self.id())(self.leave_thread)
-        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
+        mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
+        waits = mock.patch.object(JobWork, "_wait", autospec=True, side_effect=JobWork._wait).start()
         self.addCleanup(self.release.set)
         with executor:
             job = self.client().enqueue(self.id(), timeout=600, exclusive=True)
-            until(lambda: "waits for a call of to_thread" in str(self.logged.call_args_list))
+            until(lambda: waits.called)
             executor.stop(0)
         self.assertEqual(job.outcome(20).result, "started")
 

@@ -25,7 +25,7 @@ import { BrokerError } from './errors.js';
 import type { EventListener, StuckPolicy } from './executor.js';
 import { ExecutorOutput } from './executor-output.js';
 import { type OutputSink, printingTo } from './printed-output.js';
-import { NO_LIMITS_YET, type ReportLimits, Run } from './run.js';
+import { holdsResources, NO_LIMITS_YET, type ReportLimits, Run } from './run.js';
 import type { TaskDefinition } from './task-definition.js';
 
 /** Sends messages to the broker. */
@@ -220,8 +220,7 @@ export class ExecutorRuns {
   #stuck(order: Execute, cause: AbortCause, graceMs: number): 'abandon' | 'wait' {
     const { onStuck } = this.#abort;
     const fields = { jobId: order.job_id, task: order.task, graceMs };
-    const holdsResources = order.uses !== undefined || order.exclusive === true;
-    if (!holdsResources && (onStuck === 'abandon' || cause === 'stopping')) {
+    if (!holdsResources(order) && (onStuck === 'abandon' || cause === 'stopping')) {
       this.abandoned += 1;
       this.#event('job.abandoned', fields);
       return 'abandon';

@@ -1,6 +1,6 @@
 /**
- * The programs that one job starts with `run`. At `end` they get a grace period, are then terminated, and no more can
- * start. The rejections that this causes must not end the executor.
+ * The programs that one job starts with `run`. They outlive a success. After any other end they get a grace period, are
+ * then terminated, and no more can start. The rejections that this causes must not end the executor.
  */
 import { basename } from 'node:path';
 import type { CommandResult } from './command.js';
@@ -13,8 +13,8 @@ class JobEnded extends TaskError {}
 export class JobPrograms {
   /** Not the handler's signal, which fires only when the job is stopped from outside. */
   readonly #controller = new AbortController();
-  /** The name of each running program, by a promise that resolves when it is gone. */
-  readonly #running = new Map<Promise<void>, string>();
+  /** Each running program, by a promise that resolves when it is gone. */
+  readonly #running = new Map<Promise<void>, { readonly name: string; readonly keepDaemons: boolean }>();
   readonly #warn: (message: string) => void;
   #phase: 'open' | 'ending' | 'closed' = 'open';
 
@@ -26,7 +26,11 @@ export class JobPrograms {
   }
 
   /** Calls `start` with the signal that ends the program. */
-  run(program: string, start: (signal: AbortSignal) => Promise<CommandResult>): Promise<CommandResult> {
+  run(
+    program: string,
+    keepDaemons: boolean,
+    start: (signal: AbortSignal) => Promise<CommandResult>,
+  ): Promise<CommandResult> {
     const { signal } = this.#controller;
     const name = basename(program);
     if (this.#phase === 'closed') this.#cutOff(`${name} was not started, because its handler had ended`);
@@ -38,15 +42,31 @@ export class JobPrograms {
         if (this.#phase === 'ending' && !signal.aborted) this.#warn(`after the handler had ended, ${error.message}`);
       },
     );
-    this.#running.set(gone, name);
+    this.#running.set(gone, { name, keepDaemons });
     return result;
   }
 
-  /** The handler has ended. Resolves when all programs are gone. */
+  /** The handler has succeeded. Waits up to `waitMs` for the programs without `keepDaemons`, and ends none. */
+  async leave(waitMs: number): Promise<void> {
+    this.#phase = 'ending';
+    if (waitMs <= 0) return;
+    const awaited = () => [...this.#running].filter(([, { keepDaemons }]) => !keepDaemons);
+    let timer: NodeJS.Timeout | undefined;
+    const late = new Promise<'late'>((resolve) => {
+      timer = setTimeout(resolve, waitMs, 'late');
+    });
+    while (awaited().length > 0) {
+      if ((await Promise.race([late, ...awaited().map(([gone]) => gone)])) === 'late') break;
+    }
+    clearTimeout(timer);
+    if (!this.#controller.signal.aborted) for (const [, { name }] of awaited()) this.#warn(`${name} outlives its job`);
+  }
+
+  /** The job has failed or was stopped. Resolves when all programs are gone. */
   async end(graceMs: number): Promise<void> {
     this.#phase = 'ending';
     const timer = setTimeout(() => {
-      const names = [...this.#running.values()].join(', ');
+      const names = [...this.#running.values()].map(({ name }) => name).join(', ');
       this.#cutOff(`killed ${names}, still running ${graceMs / 1_000} s after the handler had ended`);
     }, graceMs);
     while (this.#running.size > 0) await Promise.all(this.#running.keys());

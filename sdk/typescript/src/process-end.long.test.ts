@@ -17,7 +17,8 @@ beforeAll(async () => {
 });
 afterAll(() => scope.close());
 
-const outcomeOf = async (task: string) => (await client.enqueue({ task, args: {}, timeoutMs: 600_000 })).outcome;
+const outcomeOf = async (task: string, exclusive = false) =>
+  (await client.enqueue({ task, exclusive, args: {}, timeoutMs: 600_000 })).outcome;
 
 async function start(source: string) {
   const cwd = await scope.tempDir('sdk');
@@ -53,25 +54,25 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
   });
 
   it('survives a program that nobody awaits, but not a rejection of its own', async () => {
-    const { cwd, exitCode, says } = await start(`
+    const { exitCode, says } = await start(`
       function forgets(_, { run }) {
-        run(['touch', 'quick']);
+        run(['false']);
         run(['sleep', '600']).then(console.log);
+        throw new Error('too early');
       }
       const bug = () => void Promise.reject(new Error('a bug'));
       await createExecutor({ tasks: { forgets, bug } }).run();`);
-    expect((await outcomeOf('forgets')).state).toBe('completed');
-    expect(existsSync(join(cwd, 'quick'))).toBe(true);
+    expect((await outcomeOf('forgets')).state).toBe('discarded');
     await client.enqueue({ task: 'bug', args: {} });
     expect(await exitCode).toBe(1);
     await says('Error: a bug');
   });
 
-  it('keeps an unawaited program with keepDaemons only after a success', async () => {
+  it('keeps an unawaited program only after a success', async () => {
     const { cwd, says } = await start(`
       function serves(_, { run }) {
-        run(['sh', '-c', 'until test -e over; do sleep 0.1; done'], { keepDaemons: true })
-          .then(() => run(['true'], { keepDaemons: true }))
+        run(['sh', '-c', 'until test -e over; do sleep 0.1; done'])
+          .then(() => run(['true']))
           .then(() => console.error('served to its end'));
       }
       const breaks = (_, { run }) => Promise.all([run(['sleep', '600'], { keepDaemons: true }), run(['false'])]);
@@ -115,3 +116,17 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
     expect(await outcomeOf('threaded')).toMatchObject({ result: false });
   });
 });
+
+// Its exclusive job would wait for those of the other tests.
+it('lets a success with resources wait for a short program, and leave a server running', async () => {
+  const { cwd, says } = await start(`
+      function loads(_, { run }) {
+        run(['sh', '-c', 'sleep 0.3; : >short']);
+        run(['sh', '-c', 'echo $$ >pid; exec sleep 600']);
+      }
+      await createExecutor({ tasks: { loads } }).run();`);
+  expect((await outcomeOf('loads', true)).state).toBe('completed');
+  expect(existsSync(join(cwd, 'short'))).toBe(true);
+  await says('sh outlives its job');
+  expect(process.kill(Number(readFileSync(join(cwd, 'pid'), 'utf8')), 0)).toBe(true);
+}, 120_000);

@@ -53,6 +53,8 @@ export interface RunHooks {
 export const STOPPING_GRACE_MS = 3_000;
 /** How long the programs of a handler that has failed may go on: enough for a cleanup that it has not awaited. */
 const FAILED_GRACE_MS = 1_000;
+/** A result stops waiting this long before the job's timeout, which would end the programs. */
+const TIMEOUT_MARGIN_MS = 1_000;
 /** Progress is sent at most this often, in milliseconds. */
 const PROGRESS_INTERVAL_MS = 100;
 
@@ -66,6 +68,11 @@ const REASONS: Readonly<Record<AbortCause, readonly [string, string]>> = {
   not_wanted: ['cancelled', 'nobody waits for this job any more'],
   stopping: ['cancelled', 'the executor is stopping'],
 };
+
+/** Whether the job's report frees more than its slot. */
+export function holdsResources(order: Execute): boolean {
+  return order.uses !== undefined || order.exclusive === true;
+}
 
 /** A handler at work. */
 export class Run {
@@ -85,8 +92,6 @@ export class Run {
   #sinceHeld: ProgressReport | undefined;
   #leftovers: Succeeded['leftovers'];
   #programs: JobPrograms | undefined;
-  /** Those with `keepDaemons`. One that a successful handler leaves running is itself a daemon. */
-  #keptPrograms: JobPrograms | undefined;
   #handlerEnd: Report['type'] | undefined;
   #ended = false;
   #giveUpTimer: NodeJS.Timeout | undefined;
@@ -97,7 +102,7 @@ export class Run {
     this.#hooks = hooks;
   }
 
-  /** Runs the handler and its programs to their end. */
+  /** Runs the handler, and reports its outcome. */
   async start(definition: TaskDefinition): Promise<void> {
     this.#limit(Math.min(this.#order.timeout_ms, definition.maxTimeoutMs ?? Number.POSITIVE_INFINITY));
     let report: Report;
@@ -111,12 +116,22 @@ export class Run {
       report = this.#failure(error);
     }
     this.#handlerEnd = report.type;
-    const isSuccess = report.type === 'succeeded' && this.#cause === undefined;
-    if (this.#programs !== undefined || this.#keptPrograms !== undefined) {
-      if (isSuccess) await this.#programs?.end(LEFTOVER_GRACE_MS);
-      else await Promise.all([this.#programs?.end(FAILED_GRACE_MS), this.#keptPrograms?.end(FAILED_GRACE_MS)]);
+    if (this.#programs !== undefined) {
+      if (this.#hasSucceeded()) await this.#programs.leave(this.#backgroundWaitMs());
+      // The job may have been stopped during that wait.
+      if (!this.#hasSucceeded()) await this.#programs.end(FAILED_GRACE_MS);
     }
     this.#end(report.type === 'succeeded' && this.#leftovers ? { ...report, leftovers: this.#leftovers } : report);
+  }
+
+  #hasSucceeded(): boolean {
+    return this.#handlerEnd === 'succeeded' && this.#cause === undefined;
+  }
+
+  /** How long a result waits for programs that may be using the job's resources. */
+  #backgroundWaitMs(): number {
+    if (!holdsResources(this.#order)) return 0;
+    return Math.min(LEFTOVER_GRACE_MS, this.#deadlineAt - awakeClock.now() - TIMEOUT_MARGIN_MS);
   }
 
   #limit(ms: number): void {
@@ -162,14 +177,12 @@ export class Run {
     return this.#controller;
   }
 
-  #jobPrograms(keepDaemons: boolean): JobPrograms {
-    const existing = keepDaemons ? this.#keptPrograms : this.#programs;
-    if (existing !== undefined) return existing;
-    const programs = new JobPrograms(this.#abortController().signal, (text) => this.#log('warn', redactLine(text)));
-    if (this.#handlerEnd !== undefined && !(keepDaemons && this.#handlerEnd === 'succeeded')) programs.close();
-    if (keepDaemons) this.#keptPrograms = programs;
-    else this.#programs = programs;
-    return programs;
+  #jobPrograms(): JobPrograms {
+    if (this.#programs !== undefined) return this.#programs;
+    this.#programs = new JobPrograms(this.#abortController().signal, (text) => this.#log('warn', redactLine(text)));
+    if (this.#hasSucceeded()) void this.#programs.leave(0);
+    else if (this.#handlerEnd !== undefined) this.#programs.close();
+    return this.#programs;
   }
 
   #context(): TaskContext {
@@ -178,7 +191,7 @@ export class Run {
       terms: this.#hooks.limits(),
       fetchOutcome: this.#hooks.fetchOutcome,
       signal: () => this.#abortController().signal,
-      programs: (keepDaemons) => this.#jobPrograms(keepDaemons),
+      programs: () => this.#jobPrograms(),
       reason: () => (this.#cause === 'not_wanted' ? 'cancel' : this.#cause),
       progress: (report) => this.#noteProgress(report),
       log: (level, message) => this.#log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),

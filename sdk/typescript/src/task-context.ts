@@ -59,7 +59,7 @@ export interface TaskContext {
   /**
    * Runs a program, without a shell. It ends with the job, and so does everything that it has started. Its standard
    * error also goes to the job's output. Outside a session, it gets `REELHOST_JOB_ID`, so that a script can make steps
-   * of the job.
+   * of the job. If the handler succeeds without awaiting it, the program goes on.
    * @throws TaskError `command_failed` if it fails, with the last line of its standard error
    */
   run(argv: readonly string[], options?: CommandInput): Promise<CommandResult>;
@@ -77,7 +77,7 @@ export interface ContextSource {
   readonly order: Execute;
   readonly terms: ConnectionTerms;
   signal(): AbortSignal;
-  programs(keepDaemons: boolean): JobPrograms;
+  programs(): JobPrograms;
   log(level: keyof JobLog, message: string): void;
   readonly output?: OutputSink | undefined;
   reason(): AbortReason | undefined;
@@ -134,7 +134,7 @@ export function taskContext(source: ContextSource): TaskContext {
     },
     progress,
     run: (argv, { cwd = sessionDir, env, keepDaemons = hostSettings().keepDaemons, ...options } = {}) =>
-      source.programs(keepDaemons).run(String(argv[0]), (ending) =>
+      source.programs().run(String(argv[0]), keepDaemons, (ending) =>
         runCommand(
           argv,
           { ...options, keepDaemons, cwd, env: sessionId === undefined ? withJobId(env, order.job_id) : env },

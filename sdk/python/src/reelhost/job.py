@@ -141,7 +141,8 @@ class Job:
         A bad exit code raises `TaskError` with the type `command_failed` and the last line of standard error, unless
         `check` is false. So does more output than `max_output` bytes. In an `async def` handler, call it with
         `asyncio.to_thread`. Its standard error also goes to the job's output. Outside a session, it gets
-        `REELHOST_JOB_ID`, so that a script can make steps of the job.
+        `REELHOST_JOB_ID`, so that a script can make steps of the job. If the handler succeeds without waiting for it,
+        the program goes on.
 
         With `keep_daemons`, a process that starts its own session, as with `setsid`, outlives the job and the
         executor. So does an orphan that has left the program's process group. The default is whether
@@ -219,6 +220,7 @@ class Job:
             "stopped" if self.reason is not None else "succeeded" if succeeded else "failed",
             holds_resources=holds_resources,
             deadline=self.deadline,
+            is_stopped=lambda: self.reason is not None,
             warn=lambda text: self.log.warning(text),
         )
 

@@ -1,7 +1,7 @@
 """What a handler has started and may leave running: programs, and calls in the event loop's thread pool.
 
-A report frees the job's slot and resources, so it waits for this work. Programs are ended. A thread cannot be, and
-it may be meant to stay, as that of a server is, so most waits for one have a limit.
+A report frees the job's slot and resources. So a job that has failed or was stopped first ends its programs, and waits
+for its threads, which cannot be ended. What a success leaves running may be meant to stay, as a server is, and goes on.
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ FAILED_GRACE = 1.0
 """How long the programs of a handler that has failed may go on: enough for a cleanup that it has not awaited."""
 THREAD_GRACE = 30.0
 """How long a job waits for a thread that may never end."""
+TIMEOUT_MARGIN = 1.0
+"""An outcome stops waiting this long before the job's timeout, which would replace it and end the programs."""
 
 current: ContextVar[JobWork | None] = ContextVar("reelhost_work", default=None)
 
@@ -54,7 +56,7 @@ class JobWork:
         gone: Future[None] = Future()
         cut_off: Future[None] = Future()
         with self._lock:
-            if self._is_closed and (self._has_failed or not keeps_daemons):
+            if self._is_closed and self._has_failed:
                 raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
             self._programs[gone] = _Program(name, keeps_daemons, cut_off)
         try:
@@ -98,9 +100,10 @@ class JobWork:
         *,
         holds_resources: bool,
         deadline: float,
+        is_stopped: Callable[[], bool],
         warn: Callable[[str], None],
     ) -> None:
-        """The handler has ended. Blocks until its work has too."""
+        """The handler has ended. Blocks until the job may be reported."""
         self._has_failed = how != "succeeded"
         if self.close_if_idle():
             return
@@ -108,11 +111,13 @@ class JobWork:
         calls = self._calls.copy()
         until = time.monotonic() + THREAD_GRACE
         if how != "stopped":
-            # The broker would replace the handler's outcome with a timeout.
-            until = min(until, deadline)
-        self._end_programs(calls, until, warn)
-        if how == "succeeded" and not holds_resources:
+            until = min(until, deadline - TIMEOUT_MARGIN)
+        if how == "succeeded":
+            if holds_resources:
+                self._await_background(calls, until, warn)
             calls &= self._given_up.copy()
+        if how != "succeeded" or is_stopped():
+            self._end_programs(calls, until, warn)
         if not _running(calls):
             return
         warn("the handler has ended, and its job waits for a call of to_thread or run_in_executor")
@@ -122,14 +127,24 @@ class JobWork:
         if _running(calls):
             warn("a call of to_thread or run_in_executor outlives its job")
 
+    def _await_background(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
+        """Gives the work of a success some time to finish with the job's resources, and ends none of it."""
+
+        def work() -> list[Future[None]]:
+            programs = [gone for gone, one in self._programs.copy().items() if not one.keeps_daemons]
+            return [*(calls - self._given_up.copy()), *programs]
+
+        self._wait(work, min(time.monotonic() + command.LEFTOVER_GRACE, deadline))
+        if _running(work()):
+            warn("a program, or a call of to_thread or run_in_executor, outlives its job")
+
     def _end_programs(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
         """During their grace period, one of `calls` may still start a program."""
-        grace = FAILED_GRACE if self._has_failed else command.LEFTOVER_GRACE
-        until = min(time.monotonic() + grace, deadline)
-        self._wait(lambda: [*calls, *self._programs_to_end()], until)
+        until = min(time.monotonic() + FAILED_GRACE, deadline)
+        self._wait(lambda: [*calls, *self._programs.copy()], until)
         with self._lock:
             self._is_closed = True
-            programs = self._programs_to_end()
+            programs = self._programs.copy()
         for program in programs.values():
             warn(f"killed {program.name}, still running after the handler had ended")
             program.cut_off.set_result(None)
@@ -140,11 +155,6 @@ class JobWork:
         while (running := _running(work())) and (left := until - time.monotonic()) > 0:
             if self._last_chance in futures.wait([*running, *hurry], left, futures.FIRST_COMPLETED).done:
                 return
-
-    def _programs_to_end(self) -> dict[Future[None], _Program]:
-        """With `keep_daemons`, a program that a successful handler leaves running is itself a daemon."""
-        programs = self._programs.copy()
-        return {gone: one for gone, one in programs.items() if self._has_failed or not one.keeps_daemons}
 
 
 def _running(work: Iterable[Future[None]]) -> list[Future[None]]:
