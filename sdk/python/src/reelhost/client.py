@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import queue
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from concurrent import futures
 from concurrent.futures import Future
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -13,7 +13,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 from .client_requests import REPLY_WITHIN, Followed, Requests, job_id_of
 from .client_views import JobInfo, Outcome, ScheduleInfo, SessionInfo, outcome_of
 from .errors import BrokerError
-from .pending_reply import AwaitableReply, PendingReply
+from .pending_reply import PendingReply
 
 __all__ = [
     "REPLY_WITHIN",
@@ -123,8 +123,9 @@ def _blocking(
 
 def _awaitable(
     request: Callable[Concatenate[Requests[AsyncClientJob], P], Future[R]],
-) -> Callable[Concatenate[AsyncClient, P], AwaitableReply[R]]:
-    def call(client: AsyncClient, /, *args: P.args, **options: P.kwargs) -> AwaitableReply[R]:
+) -> Callable[Concatenate[AsyncClient, P], Awaitable[R]]:
+    # A narrower type would change what mypy infers for a variable or a list that also takes tasks.
+    def call(client: AsyncClient, /, *args: P.args, **options: P.kwargs) -> Awaitable[R]:
         return PendingReply(request(client._requests.here(), *args, **options))
 
     functools.update_wrapper(call, request)

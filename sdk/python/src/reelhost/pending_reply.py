@@ -10,10 +10,6 @@ from typing import Any, TypeVar
 R = TypeVar("R")
 
 
-class AwaitableReply(Coroutine[Any, Any, R]):
-    """The declared type. Unlike a `Coroutine` it may stay unused, and unlike a `Future` it makes a `Task` for mypy."""
-
-
 class _Reply(asyncio.Future[R]):
     """A future that a task can drive. It lacks `close`, so asyncio does not take it for a coroutine."""
 
@@ -40,7 +36,7 @@ class _Reply(asyncio.Future[R]):
         raise error if value is None else value
 
 
-class PendingReply(_Reply[R], AwaitableReply[R]):
+class PendingReply(_Reply[R], Coroutine[Any, Any, R]):
     """The request is on its way, whether or not anybody awaits this."""
 
     def close(self) -> None:
