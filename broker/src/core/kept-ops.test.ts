@@ -74,6 +74,15 @@ describe('the op of a supervised executor', () => {
     expect(h.executorOf(id)).toBe(h.builtIn);
   });
 
+  it('goes to the others at once when that executor withdraws all its tasks and registers an empty list', () => {
+    const h = new Host();
+    const model = h.startModel();
+    expect(h.executorOf(h.op('ffprobe'))).toBe(model);
+    h.request(model, 'unregister_tasks', { tasks: ['media'] });
+    h.request(model, 'register_tasks', { tasks: [] });
+    expect(h.executorOf(h.op('ffprobe'))).toBe(h.builtIn);
+  });
+
   it('is neither dropped nor added by another user who takes its name as a runtime id', () => {
     const h = new Host();
     h.disconnect(h.startModel());
@@ -101,6 +110,7 @@ describe('the op of a supervised executor', () => {
       (h, model) => {
         h.reload({ executors: { model: { keeps_ops: true, draining: true } } });
         h.request(model, 'unregister_tasks', { tasks: ['media'] });
+        h.request(model, 'register_tasks', { tasks: [] });
         h.pass(60_000);
         h.disconnect(model);
         h.reload(KEPT);

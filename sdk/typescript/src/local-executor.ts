@@ -173,7 +173,12 @@ export class LocalExecutor implements Executor, LinkOwner {
   }
 
   removeTask(key: string): void {
-    if (this.#runs.tasks.delete(key) && this.#isGreeted()) this.#sendTaskKeys('unregister_tasks', [key]);
+    const { tasks, limits } = this.#runs;
+    if (!tasks.delete(key) || !this.#isGreeted()) return;
+    this.#sendTaskKeys('unregister_tasks', [key]);
+    // Otherwise this looks like a stop, through which the broker keeps an executor's ops.
+    if (tasks.size === 0 && limits.extension)
+      this.#link.send(encode('register_tasks', this.#requestId(), { tasks: [] }));
   }
 
   // The link's owner.

@@ -15,6 +15,12 @@ export function recordOps(core: Core, peer: Peer): void {
   record(core, keeperName(peer));
 }
 
+/** Call it after `register_tasks`. A stopping executor sends none, so even an empty one confirms a withdrawal. */
+export function recordRegistration(core: Core, peer: Peer): void {
+  if (peer.tasks.size > 0) recordOps(core, peer);
+  else if (peer.withdrawalTimer !== null && peer.rules.draining !== true) record(core, keeperName(peer));
+}
+
 /** Call it when a peer has withdrawn its last task. If it stays after its jobs, it is not stopping, and its ops are free. */
 export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   if (peer.closed || peer.rules.keeps_ops !== true) return;

@@ -10,7 +10,7 @@ import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
 import { takenSlots } from './coordinators.js';
-import { awaitStop, recordOps } from './kept-ops.js';
+import { awaitStop, recordOps, recordRegistration } from './kept-ops.js';
 import { isRepeatableWithWaiters, stalledWaiters, waitersOf } from './nested-waits.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
@@ -172,7 +172,7 @@ export function registerTasks(core: Core, peer: Peer, request: RegisterTasks): v
   if (!peer.isRetired) endStandby(core, peer.name);
   peer.workedAt = core.now.mono;
   for (const task of request.tasks) serve(core, peer, task, request.declarations?.[task] ?? PLAIN_DECLARATION);
-  recordOps(core, peer);
+  recordRegistration(core, peer);
   core.dispatchWanted = true;
   registryChanged(core);
   reply(core, peer, 'tasks_registered', request.request_id, `,"tasks":${JSON.stringify(request.tasks)}`);
