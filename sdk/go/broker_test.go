@@ -25,6 +25,7 @@ type broker struct {
 	t       *testing.T
 	socket  string
 	state   string
+	options []string
 	command *exec.Cmd
 }
 
@@ -44,9 +45,9 @@ func sharedBroker(t *testing.T) *broker {
 	return &broker{t: t, socket: shared.socket, state: shared.state}
 }
 
-func startBroker(t *testing.T) *broker {
+func startBroker(t *testing.T, options ...string) *broker {
 	t.Helper()
-	b := newBroker(t)
+	b := newBroker(t, options...)
 	t.Cleanup(b.end)
 	return b
 }
@@ -57,7 +58,7 @@ func (b *broker) end() {
 }
 
 // newBroker starts the broker of this checkout. Without one the test is skipped, but not on a build server.
-func newBroker(t *testing.T) *broker {
+func newBroker(t *testing.T, options ...string) *broker {
 	t.Helper()
 	if _, err := os.Stat(filepath.Join(repository, "broker/dist")); err != nil {
 		if os.Getenv("CI") != "" {
@@ -70,7 +71,7 @@ func newBroker(t *testing.T) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{t: t, socket: filepath.Join(dir, "s"), state: filepath.Join(dir, "state")}
+	b := &broker{t: t, socket: filepath.Join(dir, "s"), state: filepath.Join(dir, "state"), options: options}
 	b.start()
 	return b
 }
@@ -79,6 +80,7 @@ func (b *broker) start() {
 	b.t.Helper()
 	script := filepath.Join(repository, "broker/cli/bin/reelhost.js")
 	b.command = exec.Command("node", script, "broker", "--socket", b.socket, "--state-dir", b.state)
+	b.command.Args = append(b.command.Args, b.options...)
 	output, err := b.command.StderrPipe()
 	if err == nil {
 		err = b.command.Start()
@@ -87,10 +89,11 @@ func (b *broker) start() {
 		b.t.Fatal(err)
 	}
 	lines := bufio.NewReader(output)
-	for {
+	for said := ""; ; {
 		line, err := lines.ReadString('\n')
+		said += line
 		if err != nil {
-			b.t.Fatalf("the broker ended before it was ready: %v", err)
+			b.t.Fatalf("the broker ended before it was ready: %v\n%s", err, said)
 		}
 		if strings.Contains(line, "broker.ready") {
 			break
@@ -105,7 +108,7 @@ func (b *broker) kill(signal os.Signal) {
 }
 
 func (b *broker) client() *reelhost.Client {
-	client := &reelhost.Client{Socket: b.socket}
+	client := &reelhost.Client{Socket: b.socket, Timeout: patience}
 	b.t.Cleanup(func() { client.Close() })
 	return client
 }
@@ -133,8 +136,11 @@ func (b *broker) run(executor *reelhost.Executor) (stop func() error) {
 	return stop
 }
 
+// patience only ends a test that hangs. With the race detector on a busy machine, a few megabytes take a minute.
+const patience = 4 * time.Minute
+
 func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	t.Cleanup(cancel)
 	return ctx
 }

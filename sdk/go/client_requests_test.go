@@ -13,14 +13,17 @@ import (
 // [sdk:oversized]
 func TestAnOversizedRequestFailsAlone(t *testing.T) {
 	t.Parallel()
-	client := startBroker(t).client()
+	client := startBroker(t,
+		"--limit=max_frame_bytes=256KiB", "--limit=extension_max_frame_bytes=512KiB", "--limit=max_args_bytes=64KiB",
+		"--limit=extension_max_args_bytes=384KiB", "--limit=extension_max_result_bytes=384KiB",
+	).client()
 	// The first one is made before the limit is known.
 	for range 2 {
-		_, err := client.Enqueue(within(t), "t", object{"a": strings.Repeat("a", 8<<20)}, minute)
-		if codeOf(err) != "frame_too_large" || !strings.Contains(err.Error(), "max_frame_bytes is 8388608") {
+		_, err := client.Enqueue(within(t), "t", object{"a": strings.Repeat("a", 512<<10)}, minute)
+		if codeOf(err) != "frame_too_large" || !strings.Contains(err.Error(), "max_frame_bytes is 524288") {
 			t.Fatal(err)
 		}
-		enqueue(t, client, "t", object{"a": strings.Repeat("a", 1<<20)}, minute)
+		enqueue(t, client, "t", object{"a": strings.Repeat("a", 300<<10)}, minute)
 	}
 }
 
@@ -40,7 +43,7 @@ func TestAReplyAboutAnotherJobFailsItsRequest(t *testing.T) {
 
 func TestAnEndedContextMakesNoJobButStillCancelsOne(t *testing.T) {
 	t.Parallel()
-	client := startBroker(t).client()
+	client := sharedBroker(t).client()
 	job := enqueue(t, client, "t", object{}, jobOptions{Timeout: time.Minute, ID: "not UTF-8: \xff\xfe"})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -224,9 +224,14 @@ func TestAJobThatNobodyServesSaysSo(t *testing.T) {
 	client := b.client()
 	client.Log = slog.New(slog.NewTextHandler(log, nil))
 	job := enqueue(t, client, "nobody", none{}, minute)
-	ctx, cancel := context.WithTimeout(within(t), 2500*time.Millisecond)
-	defer cancel()
-	if err := job.Outcome(ctx, nil); !errors.Is(err, context.DeadlineExceeded) {
+	ctx, cancel := context.WithCancel(within(t))
+	go func() {
+		defer cancel()
+		for log.String() == "" && ctx.Err() == nil {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}()
+	if err := job.Outcome(ctx, nil); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 	if !strings.Contains(log.String(), "no executor serves nobody") {

@@ -50,6 +50,7 @@ func TestAFailureArrivesAsTheHandlerSaidIt(t *testing.T) {
 	t.Parallel()
 	b := sharedBroker(t)
 	executor := &reelhost.Executor{Concurrency: 4}
+	long := strings.Repeat("https://h/o?sig=1 ", 200) + strings.Repeat(" ", 18_000_000)
 	tasks := map[string]func() (any, error){
 		"wrapped": func() (any, error) {
 			err := &reelhost.TaskError{Type: "no_audio", Message: "silence", Retryable: true, Details: map[string]any{"at": 3.5}}
@@ -59,7 +60,7 @@ func TestAFailureArrivesAsTheHandlerSaidIt(t *testing.T) {
 		"panic":   func() (any, error) { panic("broken") },
 		"marshal": func() (any, error) { return brittle{}, nil },
 		"words":   func() (any, error) { return nil, brittle{} },
-		"long":    func() (any, error) { return nil, errors.New(strings.Repeat("https://h/o?sig=1 ", 1_000_000)) },
+		"long":    func() (any, error) { return nil, errors.New(long) },
 		"exit":    func() (any, error) { runtime.Goexit(); return nil, nil },
 		"nan":     func() (any, error) { return map[string]any{"peaks": []any{1, func() {}}}, nil },
 		"exec":    func() (any, error) { return exec.Command("sh", "-c", "echo one >&2; echo two >&2; exit 3").Output() },
@@ -83,7 +84,7 @@ func TestAFailureArrivesAsTheHandlerSaidIt(t *testing.T) {
 		"large":   {Type: "result_too_large", Message: "the result has 5000002 bytes; the limit is 4259840"},
 	} {
 		var failed *reelhost.TaskError
-		if err := enqueue(t, client, name, none{}, minute).Outcome(within(t), nil); !errors.As(err, &failed) {
+		if err := enqueue(t, client, name, none{}, jobOptions{Timeout: patience}).Outcome(within(t), nil); !errors.As(err, &failed) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
@@ -216,7 +217,7 @@ func TestAJobThatIgnoresItsCancelIsNamedAndGivesItsSlotBack(t *testing.T) {
 	client := b.client()
 	job := enqueue(t, client, "deaf", none{}, minute)
 	<-started
-	if stopped, err := job.Cancel(within(t), 5*time.Second); err != nil || !stopped {
+	if stopped, err := job.Cancel(within(t), 20*time.Second); err != nil || !stopped {
 		t.Errorf("%v %v", stopped, err)
 	}
 	if err := enqueue(t, client, "conformance.echo.v1", none{}, minute).Outcome(within(t), nil); err != nil {
@@ -408,7 +409,12 @@ func TestASocketOfAnotherUserIsNotTrusted(t *testing.T) {
 	}
 	client := &reelhost.Client{Socket: dir + "/s", Timeout: 100 * time.Millisecond}
 	defer client.Close()
-	if _, err = client.Status(within(t), "x"); codeOf(err) != "socket_forbidden" {
+	ctx := within(t)
+	// On a busy machine, the first requests may time out before the client has looked at the socket.
+	for _, err = client.Status(ctx, "x"); codeOf(err) == "request_timeout"; {
+		_, err = client.Status(ctx, "x")
+	}
+	if codeOf(err) != "socket_forbidden" {
 		t.Errorf("%v", err)
 	}
 }

@@ -72,7 +72,8 @@ class Conformance(BrokerCase):
         # The checks mostly wait, so they run beside each other.
         runs = {"the SDK": sdk, "without an SDK": [sys.executable, "-c", code]}
         judges = {
-            name: self.start("node", suite, "--copies", "4", "--", *command, stdout=-1) for name, command in runs.items()
+            name: self.start("node", suite, "--copies", "4", "--wait", "30", "--", *command, stdout=-1)
+            for name, command in runs.items()
         }
         for name, judge in judges.items():
             verdict = judge.communicate(timeout=240)[0].decode()
