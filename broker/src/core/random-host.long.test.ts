@@ -7,4 +7,4 @@ it('never over-commits a resource, starts no job before its dependency, and star
     expect(() => host.run(250), `seed ${seed}`).not.toThrow();
     expect(host.starts).toBeGreaterThan(20);
   }
-}, 180_000);
+});
