@@ -17,6 +17,9 @@ import type { Held, Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import { UNSTORABLE } from '../store/database.js';
 
+/** A postponed timeout is checked no more often than this. */
+const RECHECK_MS = 1_000;
+
 /** An op as the engine asks for it. */
 export interface OpAsk {
   readonly sessionId: string;
@@ -73,7 +76,7 @@ export class Ops {
     const timeoutSec = Math.min(ask.timeoutSec ?? jobTimeoutSec, jobTimeoutSec);
     const pending: Pending = known ?? { opId, op, args, timeoutSec, lostMs: 0, waiters: new Set() };
     this.#pending.set(sessionId, pending);
-    const outcome = this.#wait(pending, timeoutSec, ask.signal);
+    const outcome = this.#wait(pending, timeoutSec, ask);
     // If nobody waited any more, the engine has tried again. Ask the runner again, too.
     if (pending.waiters.size === 1) this.#sendSoon(sessionId);
     return outcome;
@@ -155,8 +158,16 @@ export class Ops {
     for (const sessionId of [...this.#pending.keys()]) this.end(sessionId, { kind: 'lost', reason: 'gateway_stopped' });
   }
 
-  #wait(pending: Pending, timeoutSec: number, signal: AbortSignal): Promise<OpOutcome> {
-    const { clock, limits } = this.parts;
+  /**
+   * The time of large requests does not count, because they hold up other requests and the receipts for answers. Only the
+   * present connection postpones the timeout, so a runner that never reads cannot do so for ever.
+   */
+  #wait(pending: Pending, timeoutSec: number, { sessionId, signal }: OpAsk): Promise<OpOutcome> {
+    const { clock, limits, runners } = this.parts;
+    const connection = runners.ofSession(sessionId)?.connection;
+    const countedNow = (): number => clock.now() - (connection?.busyMs ?? 0);
+    const allowedMs = timeoutSec * 1000 + limits.opAnswerGraceMs;
+    const deadline = countedNow() + allowedMs;
     const timeout: OpOutcome = { kind: 'timeout', opId: pending.opId };
     return new Promise((resolve) => {
       const done = (outcome: OpOutcome): void => {
@@ -164,7 +175,12 @@ export class Ops {
         pending.waiters.delete(done);
         resolve(outcome);
       };
-      const stopTimer = clock.at(clock.now() + timeoutSec * 1000 + limits.opAnswerGraceMs, () => done(timeout));
+      const check = (): void => {
+        const leftMs = deadline - countedNow();
+        if (leftMs <= 0) done(timeout);
+        else stopTimer = clock.at(clock.now() + Math.max(leftMs, RECHECK_MS), check);
+      };
+      let stopTimer = clock.at(clock.now() + allowedMs, check);
       signal.addEventListener('abort', () => done(timeout), { once: true });
       pending.waiters.add(done);
     });

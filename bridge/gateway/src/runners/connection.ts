@@ -92,6 +92,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   #lastSeenAt: number;
   /** Made for the first job. */
   #outbox: Outbox | undefined;
+  #finalBusyMs = 0;
   /** When the runner last learned that all its leases are fresh. */
   #renewedAt = Number.NEGATIVE_INFINITY;
   /** The number of the first frame after the latest receipt. Earlier ones may be heartbeats, whose answers go first. */
@@ -122,6 +123,11 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   override get freeSlots(): number {
     const jobId = this.#outbox?.crossingOffer;
     return jobId === undefined || this.held.has(jobId) ? super.freeSlots : 0;
+  }
+
+  /** For how long large requests have occupied this connection. */
+  get busyMs(): number {
+    return this.#outbox?.busyMs ?? this.#finalBusyMs;
   }
 
   get isOver(): boolean {
@@ -271,6 +277,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     if (this.isOver) return;
     this.#phase = 'over';
     this.#outbox?.interrupt(this.#lastSeenAt);
+    this.#finalBusyMs = this.busyMs;
     this.#outbox = undefined;
     // Its runner has what it has sent, and sends it again.
     this.#waiting = undefined;

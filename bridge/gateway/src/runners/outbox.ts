@@ -43,6 +43,8 @@ export function requestOf(draft: Draft, interrupted?: Interrupted): Request | un
 
 export class Outbox {
   readonly #queue = new SendQueue<Request>();
+  #busyMs = 0;
+  #countedAt = 0;
 
   constructor(
     private readonly around: Pick<Context, 'clock' | 'limits'>,
@@ -66,8 +68,21 @@ export class Outbox {
     return this.#queue.waiting.length > 0;
   }
 
+  /** For how long, in all, large requests have been waiting or unread. */
+  get busyMs(): number {
+    const isBusy = this.hasWaiting || this.#queue.unread.length > 0;
+    return this.#busyMs + (isBusy ? this.around.clock.now() - this.#countedAt : 0);
+  }
+
+  /** Call it before a request enters or leaves the queue. */
+  #countTime(): void {
+    this.#busyMs = this.busyMs;
+    this.#countedAt = this.around.clock.now();
+  }
+
   /** Returns false if the request need not wait, and the caller writes it. */
   defer(request: Request): boolean {
+    this.#countTime();
     return this.#queue.defer(request);
   }
 
@@ -82,22 +97,26 @@ export class Outbox {
       const isLong = this.#queue.expectedMs(bytes) > LONG_REQUEST * heartbeatEveryMs;
       return now - renewedAt <= heartbeatEveryMs * (isLong ? MAX_BEAT_AGE.beforeLongRequest : MAX_BEAT_AGE.usual);
     };
+    this.#countTime();
     this.#queue.flush(now, mayStart, this.write, arrivingBytes > LARGE_MESSAGE_BYTES);
   }
 
   acknowledge(mark: number): boolean {
+    this.#countTime();
     return this.#queue.acknowledge(mark, this.around.clock.now());
   }
 
   /** The runner has answered a request. That is a receipt too, unless an earlier connection may have carried it. */
   answered(jobId: string, opId: string | undefined, isResumed: boolean): void {
     const isIt = (request: Request): boolean => request.job === jobId && request.opId === opId;
+    this.#countTime();
     this.#queue.withdraw(isIt);
     const unread = this.#queue.unread.find(({ message }) => isIt(message));
     if (unread !== undefined && !isResumed) this.acknowledge(unread.mark);
   }
 
   withdraw(jobId: string): void {
+    this.#countTime();
     this.#queue.withdraw(({ job }) => job === jobId);
   }
 
