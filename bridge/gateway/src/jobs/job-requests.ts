@@ -12,7 +12,7 @@ import {
   MAX_SESSION_SEC,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
-import { malformedRequirement, REQUIREMENT_NAMES } from '@reelhost/reelbolt-protocol/requirements';
+import { malformedRequirement } from '@reelhost/reelbolt-protocol/requirements';
 import { z } from 'zod';
 import type { GatewayLimits } from '../core/limits.js';
 import type { Lane, Target } from '../core/routing.js';
@@ -22,6 +22,9 @@ import type { Draft } from '../runners/connection.js';
 import { UNSTORABLE } from '../store/database.js';
 import { type NewJob, ONLY_FOR_WAITING_WORK } from '../store/rows.js';
 import { assignOf } from './jobs-in-hand.js';
+import { laneOf } from './lanes.js';
+
+export { laneAt } from './lanes.js';
 
 const GIB = 1024 ** 3;
 /** Default caps per job type. Unknown types get the largest. */
@@ -150,40 +153,6 @@ export function demandOf(
   if (flaw !== undefined) throw bad(flaw);
   const maxOutputBytes = Math.max(limits?.maxOutputBytes ?? OUTPUT_CAPS.get(jobType) ?? 4 * GIB, minOutputBytes ?? 0);
   return { lane: laneOf(target, orgId, jobType, requires, avoidRunners ?? []), requires, maxOutputBytes };
-}
-
-/** The lane of a stored job at another target. */
-export function laneAt(target: Target, { orgId, jobType, requires, avoidRunners }: NewJob): Lane {
-  return laneOf(target, orgId, jobType, JSON.parse(requires), JSON.parse(avoidRunners ?? '[]'));
-}
-
-/** The lane of a stored job that avoids one more runner. */
-export function laneWithout(runnerId: string, { target, needs }: Lane, { orgId, jobType, requires }: NewJob): Lane {
-  return laneOf(target, orgId, jobType, JSON.parse(requires), [...(needs?.avoidRunners ?? []), runnerId]);
-}
-
-function laneOf(target: Target, orgId: string, jobType: string, requires: JsonObject, avoided: string[]): Lane {
-  const pinned = (name: string): string | null => (typeof requires[name] === 'string' ? requires[name] : null);
-  const lane = {
-    target,
-    orgId,
-    jobType,
-    runtimeImageDigest: pinned('runtimeImageDigest'),
-    fontsetVersion: pinned('fontsetVersion'),
-  };
-  const checked = REQUIREMENT_NAMES.filter((name) => requires[name] != null);
-  const sorted = (list: readonly string[]): string[] => [...new Set(list)].sort();
-  const entries = checked.map((name) => [
-    name,
-    Array.isArray(requires[name]) ? sorted(requires[name]) : requires[name],
-  ]);
-  // Lanes with pins alone keep the ids under which they are stored.
-  const isPlain = avoided.length === 0 && checked.every((name) => name in lane);
-  const full = isPlain
-    ? lane
-    : { ...lane, needs: { requires: Object.fromEntries(entries), avoidRunners: sorted(avoided) } };
-  const id = hash('sha256', JSON.stringify(full), 'base64url').slice(0, 22);
-  return { id, ...full };
 }
 
 function defaultSpec(jobType: string, executionId: string, stepId: string): string {

@@ -9,7 +9,7 @@ import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Availability } from '../store/availability.js';
 import type { NewFailure } from '../store/failures.js';
 import type { Assigner } from './assigner.js';
-import { laneWithout } from './job-requests.js';
+import { laneWithout } from './lanes.js';
 
 /** How long the gateway remembers that a job's spec was on a line in vain. */
 const KEEP_LOST_OFFERS_MS = 3_600_000;
@@ -17,7 +17,7 @@ const KEEP_LOST_OFFERS_MS = 3_600_000;
 export interface SlowOffersParts extends Context {
   readonly availability: Availability;
   readonly assigner: Assigner;
-  readonly fleet: Pick<FleetWatch, 'candidates'>;
+  readonly fleet?: Pick<FleetWatch, 'candidates'>;
 }
 
 export class SlowOffers {
@@ -49,7 +49,7 @@ export class SlowOffers {
     assigner.waits(lane.id);
     const message = slowLineText('spec', Buffer.byteLength(job.spec), limits.leaseMs);
     log('warn', 'request.abandoned', { jobId, runnerId, reason: message });
-    const { reason } = whyWaiting(lane, job.maxOutputBytes, await fleet.candidates());
+    const { reason } = whyWaiting(lane, job.maxOutputBytes, (await fleet?.candidates()) ?? []);
     if (reason === 'busy' || reason === 'unavailable') return;
     await this.fail(jobId, { op: '', code: 'input_too_large', fault: 'input', message, log: null });
   }

@@ -1,0 +1,40 @@
+/** Finds the lane of a job. Jobs that the same runners can take share one. */
+import { hash } from 'node:crypto';
+import type { JsonObject } from '@reelhost/reelbolt-protocol';
+import { REQUIREMENT_NAMES } from '@reelhost/reelbolt-protocol/requirements';
+import type { Lane, Target } from '../core/routing.js';
+import type { NewJob } from '../store/rows.js';
+
+/** The lane of a stored job at another target. */
+export function laneAt(target: Target, { orgId, jobType, requires, avoidRunners }: NewJob): Lane {
+  return laneOf(target, orgId, jobType, JSON.parse(requires), JSON.parse(avoidRunners ?? '[]'));
+}
+
+/** The lane of a stored job that avoids one more runner. */
+export function laneWithout(runnerId: string, { target, needs }: Lane, { orgId, jobType, requires }: NewJob): Lane {
+  return laneOf(target, orgId, jobType, JSON.parse(requires), [...(needs?.avoidRunners ?? []), runnerId]);
+}
+
+export function laneOf(target: Target, orgId: string, jobType: string, requires: JsonObject, avoided: string[]): Lane {
+  const pinned = (name: string): string | null => (typeof requires[name] === 'string' ? requires[name] : null);
+  const lane = {
+    target,
+    orgId,
+    jobType,
+    runtimeImageDigest: pinned('runtimeImageDigest'),
+    fontsetVersion: pinned('fontsetVersion'),
+  };
+  const checked = REQUIREMENT_NAMES.filter((name) => requires[name] != null);
+  const sorted = (list: readonly string[]): string[] => [...new Set(list)].sort();
+  const entries = checked.map((name) => [
+    name,
+    Array.isArray(requires[name]) ? sorted(requires[name]) : requires[name],
+  ]);
+  // Lanes with pins alone keep the ids under which they are stored.
+  const isPlain = avoided.length === 0 && checked.every((name) => name in lane);
+  const full = isPlain
+    ? lane
+    : { ...lane, needs: { requires: Object.fromEntries(entries), avoidRunners: sorted(avoided) } };
+  const id = hash('sha256', JSON.stringify(full), 'base64url').slice(0, 22);
+  return { id, ...full };
+}
