@@ -2,6 +2,8 @@
 
 import asyncio
 import logging
+import os
+import signal
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -117,6 +119,34 @@ class Work(BrokerCase):
     def sleeper(self) -> tuple[list[str], Path]:
         file = self.folder / self.id()
         return ["sh", "-c", 'echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 600', str(file)], file
+
+    def outlives_success(self, *, gives_up: bool, exclusive: bool, keep_daemons: bool = False) -> bool:
+        sleep, file = self.sleeper()
+        mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
+        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
+
+        async def handler(args: Any, job: Job) -> None:
+            call = asyncio.create_task(asyncio.to_thread(job.run, sleep, check=False, keep_daemons=keep_daemons))
+            await asyncio.to_thread(until, file.exists)
+            if gives_up:
+                call.cancel()
+                await asyncio.wait([call])
+
+        self.assertEqual(self.submit(handler, exclusive=exclusive).outcome(60).state, "completed")
+        try:
+            os.kill(int(file.read_text()), signal.SIGKILL)
+        except ProcessLookupError:
+            return False
+        return True
+
+    def test_a_success_with_resources_ends_a_program_that_it_has_given_up(self) -> None:
+        self.assertFalse(self.outlives_success(gives_up=True, exclusive=True))
+
+    def test_a_success_without_resources_leaves_a_program_that_it_has_given_up(self) -> None:
+        self.assertTrue(self.outlives_success(gives_up=True, exclusive=False))
+
+    def test_a_success_does_not_wait_for_the_thread_of_a_kept_daemon(self) -> None:
+        self.assertTrue(self.outlives_success(gives_up=False, exclusive=True, keep_daemons=True))
 
     def test_the_second_program_of_a_failed_coroutine_ends_before_the_report(self) -> None:
         sleep, file = self.sleeper()

@@ -2,6 +2,7 @@
 
 A report frees the job's slot and resources. So a job that has failed or was stopped first ends its programs, and waits
 for its threads, which cannot be ended. What a success leaves running may be meant to stay, as a server is, and goes on.
+The exception is a program whose `await` was cancelled while it may be using the job's resources.
 """
 
 from __future__ import annotations
@@ -29,12 +30,16 @@ TIMEOUT_MARGIN = 1.0
 """An outcome stops waiting this long before the job's timeout, which would replace it and end the programs."""
 
 current: ContextVar[JobWork | None] = ContextVar("reelhost_work", default=None)
+_pool_thread = threading.local()
+"""In a thread of the pool, `call` is the piece of work that it runs."""
 
 
 class _Program(NamedTuple):
     name: str
     keeps_daemons: bool
     cut_off: Future[None]
+    call: Future[None] | None
+    """The call in the pool that waits for this program."""
 
 
 class JobWork:
@@ -58,7 +63,7 @@ class JobWork:
         with self._lock:
             if self._is_closed and self._has_failed:
                 raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
-            self._programs[gone] = _Program(name, keeps_daemons, cut_off)
+            self._programs[gone] = _Program(name, keeps_daemons, cut_off, getattr(_pool_thread, "call", None))
         try:
             yield cut_off
         finally:
@@ -66,9 +71,8 @@ class JobWork:
                 del self._programs[gone]
             gone.set_result(None)
 
-    def add_call(self, call: Future[Any]) -> None:
-        # `futures.wait` would not see that a queued call was cancelled until a thread is free.
-        gone: Future[None] = Future()
+    def add_call(self, call: Future[Any], gone: Future[None]) -> None:
+        """Waits use `gone`, because `futures.wait` sees that a queued call was cancelled only when a thread is free."""
         self._calls.add(gone)
         gone.add_done_callback(self._calls.discard)
         call.add_done_callback(lambda _: gone.set_result(None))
@@ -116,6 +120,11 @@ class JobWork:
             if holds_resources:
                 self._await_background(calls, until, warn)
             calls &= self._given_up.copy()
+            for program in self._programs.copy().values():
+                if holds_resources and program.call in calls and not program.keeps_daemons:
+                    _cut_off(program, warn)
+                else:
+                    calls -= {program.call}
         if how != "succeeded" or is_stopped():
             self._end_programs(calls, until, warn)
         if not _running(calls):
@@ -131,8 +140,9 @@ class JobWork:
         """Gives the work of a success some time to finish with the job's resources, and ends none of it."""
 
         def work() -> list[Future[None]]:
-            programs = [gone for gone, one in self._programs.copy().items() if not one.keeps_daemons]
-            return [*(calls - self._given_up.copy()), *programs]
+            programs, given_up = self._programs.copy(), self._given_up.copy()
+            awaited = [gone for gone, one in programs.items() if not one.keeps_daemons and one.call not in given_up]
+            return [*(calls - given_up - {one.call for one in programs.values() if one.keeps_daemons}), *awaited]
 
         self._wait(work, min(time.monotonic() + command.LEFTOVER_GRACE, deadline))
         if _running(work()):
@@ -146,8 +156,7 @@ class JobWork:
             self._is_closed = True
             programs = self._programs.copy()
         for program in programs.values():
-            warn(f"killed {program.name}, still running after the handler had ended")
-            program.cut_off.set_result(None)
+            _cut_off(program, warn)
         futures.wait(programs)
 
     def _wait(self, work: Callable[[], Iterable[Future[None]]], until: float) -> None:
@@ -155,6 +164,12 @@ class JobWork:
         while (running := _running(work())) and (left := until - time.monotonic()) > 0:
             if self._last_chance in futures.wait([*running, *hurry], left, futures.FIRST_COMPLETED).done:
                 return
+
+
+def _cut_off(program: _Program, warn: Callable[[str], None]) -> None:
+    if not program.cut_off.done():
+        warn(f"killed {program.name}, still running after the handler had ended")
+        program.cut_off.set_result(None)
 
 
 def _running(work: Iterable[Future[None]]) -> list[Future[None]]:
@@ -165,7 +180,13 @@ class JobThreadPool(futures.ThreadPoolExecutor):
     """The default pool of the handlers' event loop. It adds each call to the work of the job that makes it."""
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **options: Any) -> Future[T]:
-        call = super().submit(fn, *args, **options)
+        gone: Future[None] = Future()
+
+        def run() -> T:
+            _pool_thread.call = gone
+            return fn(*args, **options)
+
+        call = super().submit(run)
         if (work := current.get()) is not None:
-            work.add_call(call)
+            work.add_call(call, gone)
         return call
