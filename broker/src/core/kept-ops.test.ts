@@ -83,6 +83,20 @@ describe('the op of a supervised executor', () => {
     expect(h.executorOf(h.op('ffprobe'))).toBe(h.builtIn);
   });
 
+  it('stays when that executor returns without tasks, until it withdraws one of its earlier connection', () => {
+    const h = new Host();
+    h.disconnect(h.startModel());
+    const model = h.worker([], { runtime_id: 'model' });
+    h.request(model, 'unregister_tasks', { tasks: [] });
+    h.request(model, 'register_tasks', { tasks: [] });
+    const id = h.op('ffprobe');
+    h.pass(60_000);
+    expect(h.started()).toEqual([]);
+    h.request(model, 'unregister_tasks', { tasks: ['media'] });
+    h.request(model, 'register_tasks', { tasks: [] });
+    expect(h.executorOf(id)).toBe(h.builtIn);
+  });
+
   it('is neither dropped nor added by another user who takes its name as a runtime id', () => {
     const h = new Host();
     h.disconnect(h.startModel());

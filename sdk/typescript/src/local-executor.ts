@@ -74,6 +74,8 @@ export class LocalExecutor implements Executor, LinkOwner {
   #helloId = '';
   #lastRequest = 0;
   #isRestarting = false;
+  /** The task whose removal has left this executor without any. The broker may have missed it. */
+  #lastRemoved: string | undefined;
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
@@ -169,12 +171,18 @@ export class LocalExecutor implements Executor, LinkOwner {
   setTask(key: string, task: TaskHandler | TaskDefinition): void {
     if (this.state === 'stopping' || this.state === 'stopped') return;
     this.#runs.tasks.set(key, taskDefinition(task));
+    this.#lastRemoved = undefined;
     if (this.#isGreeted()) this.#sendTaskKeys('register_tasks', [key]);
   }
 
   removeTask(key: string): void {
+    if (!this.#runs.tasks.delete(key)) return;
+    if (this.#runs.tasks.size === 0) this.#lastRemoved = key;
+    if (this.#isGreeted()) this.#sendRemoval(key);
+  }
+
+  #sendRemoval(key: string): void {
     const { tasks, limits } = this.#runs;
-    if (!tasks.delete(key) || !this.#isGreeted()) return;
     this.#sendTaskKeys('unregister_tasks', [key]);
     // Otherwise this looks like a stop, through which the broker keeps an executor's ops.
     if (tasks.size === 0 && limits.extension)
@@ -205,6 +213,7 @@ export class LocalExecutor implements Executor, LinkOwner {
 
   prepare(): void {
     this.#runs.perform(this.#runs.table.resumed(this.#runs.limits.wanted));
+    if (this.#lastRemoved !== undefined) this.#sendRemoval(this.#lastRemoved);
     for (const id of this.#sendTaskKeys('register_tasks', [...this.#runs.tasks.keys()])) this.#preparing.add(id);
     if (this.#preparing.size === 0) this.#link.input({ type: 'prepared' });
   }

@@ -23,6 +23,7 @@ export function recordRegistration(core: Core, peer: Peer): void {
 
 /** Call it when a peer has withdrawn its last task. If it stays after its jobs, it is not stopping, and its ops are free. */
 export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
+  peer.withdrawalTimer?.cancel();
   if (peer.closed || peer.rules.keeps_ops !== true) return;
   const mayBeStopping = peer.inFlight > 0 || peer.rules.draining === true;
   if (!mayBeStopping && core.now.mono >= Math.max(since, peer.workedAt) + core.settings.resumeWindowMs)

@@ -197,9 +197,9 @@ export function serve(core: Core, peer: Peer, task: string, declaration: TaskDec
 /** `unregister_tasks`: what runs goes on. */
 export function unregisterTasks(core: Core, peer: Peer, request: RequestOf<'unregister_tasks'>): void {
   if (peer.mode === 'client') return refuseClient(core, peer, request);
-  const hadTasks = peer.tasks.size > 0;
   for (const task of request.tasks) withdraw(core, peer, task);
-  if (hadTasks && peer.tasks.size === 0) awaitStop(core, peer);
+  // The tasks may be those of an earlier connection.
+  if (request.tasks.length > 0 && peer.tasks.size === 0) awaitStop(core, peer);
   else recordOps(core, peer);
   registryChanged(core);
   reply(core, peer, 'tasks_unregistered', request.request_id, `,"tasks":${JSON.stringify(request.tasks)}`);
