@@ -100,6 +100,8 @@ class Work(BrokerCase):
 
         mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
         self.assertEqual(self.submit(handler, timeout=3).outcome(60).result, "fallback")
+        self.began.clear()
+        self.assertEqual(self.submit(handler, timeout=3, exclusive=True).outcome(60).result, "fallback")
 
     def test_a_success_keeps_the_programs_that_it_has_left(self) -> None:
         file = self.folder / self.id()

@@ -130,7 +130,9 @@ class JobWork:
         if not _running(calls):
             return
         warn("the handler has ended, and its job waits for a call of to_thread or run_in_executor")
-        if holds_resources or how == "stopped":
+        if holds_resources and how == "succeeded":
+            self._wait(lambda: calls, min(deadline - TIMEOUT_MARGIN, threading.TIMEOUT_MAX))
+        if how == "stopped" or (holds_resources and (how == "failed" or is_stopped())):
             futures.wait(calls & self._given_up.copy())
         self._wait(lambda: calls, until)
         if _running(calls):
