@@ -17,7 +17,7 @@ function failOnce(platform: 'linux' | 'darwin'): void {
   const error = Object.assign(new Error('too many open files'), { code: 'EMFILE' });
   if (platform === 'darwin') vi.spyOn(childProcess, 'spawnSync').mockReturnValueOnce({ error } as never);
   else
-    vi.spyOn(fs, 'readFileSync').mockImplementationOnce(() => {
+    vi.spyOn(fs, 'openSync').mockImplementationOnce(() => {
       throw error;
     });
   syncBuiltinESMExports();

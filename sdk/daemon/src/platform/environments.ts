@@ -2,7 +2,7 @@
  * Finds processes by a variable in their environment. Those of other users are out of sight. macOS also hides the
  * environment of Apple's own programs, such as /bin/sh, and its ps(1) that of a process which has set its title.
  */
-import { readFileSync } from 'node:fs';
+import { readProcFile } from './proc-file.js';
 import { pidsInProc, processMark } from './processes.js';
 import { psLines } from './ps.js';
 
@@ -32,7 +32,7 @@ export function processesWithVariable(
 
 function environmentInProc(pid: number): string {
   try {
-    return `\0${readFileSync(`/proc/${pid}/environ`, 'latin1')}`;
+    return `\0${readProcFile(pid, 'environ')}`;
   } catch {
     return ''; // It belongs to another user, or has ended.
   }

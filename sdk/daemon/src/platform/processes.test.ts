@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
+import { processesWithVariable } from './environments.js';
 import { isProcessAlive, processMark } from './processes.js';
 
 test('this process runs, and its mark stays the same; a process that is gone has none', async () => {
@@ -23,3 +24,17 @@ test('one that its parent has not collected does not run', async () => {
   parent.kill('SIGKILL');
   await once(parent, 'exit');
 });
+
+test.runIf(process.platform === 'linux')(
+  'a variable is found whole in a large environment',
+  async ({ onTestFinished }) => {
+    const value = '0123456789'.repeat(5_000);
+    const child = spawn('sleep', ['60'], { env: { ...process.env, LARGE: value } });
+    onTestFinished(async () => {
+      child.kill('SIGKILL');
+      await once(child, 'exit');
+    });
+    const pid = Number(child.pid);
+    await expect.poll(() => processesWithVariable('LARGE', '012', [pid])).toEqual([{ pid, value }]);
+  },
+);

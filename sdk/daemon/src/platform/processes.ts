@@ -3,8 +3,9 @@
  * process that has ended, but was not collected by its parent, does not run. A file that names a process should hold
  * its mark too: compare both before you send a signal.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
+import { readProcFile } from './proc-file.js';
 import { ps } from './ps.js';
 
 export interface ProcessIdentity {
@@ -84,10 +85,10 @@ function rowOf(pid: number): Row | undefined {
 function rowsOfProc(pids: readonly number[]): Row[] {
   return pids.flatMap((pid) => {
     try {
-      const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+      const stat = readProcFile(pid, 'stat');
       // The name in parentheses may itself hold parentheses and blanks; the fields begin after the last one.
       const end = stat.lastIndexOf(')');
-      const fields = stat.slice(end + 2).split(' ');
+      const fields = stat.slice(end + 2).split(' ', 20);
       return {
         pid,
         name: stat.slice(stat.indexOf('(') + 1, end),

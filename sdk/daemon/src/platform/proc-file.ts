@@ -1,0 +1,23 @@
+/**
+ * Reads a file of a process in /proc. A scan reads hundreds of them. They report no size, so `readFileSync` would
+ * allocate large buffers and make more system calls for each.
+ */
+import { closeSync, openSync, readSync } from 'node:fs';
+
+const buffer = Buffer.allocUnsafe(16_384);
+
+/** @throws if the file cannot be read */
+export function readProcFile(pid: number, name: 'stat' | 'environ'): string {
+  const descriptor = openSync(`/proc/${pid}/${name}`, 'r');
+  try {
+    for (let text = ''; ; ) {
+      const length = readSync(descriptor, buffer, 0, buffer.length, null);
+      // It is one short line, which the kernel gives at once.
+      if (name === 'stat') return buffer.toString('utf8', 0, length);
+      if (length === 0) return text;
+      text += buffer.toString('latin1', 0, length);
+    }
+  } finally {
+    closeSync(descriptor);
+  }
+}
