@@ -32,6 +32,48 @@ const parts: SelectionParts = {
 };
 const sandboxes = await usableSandboxes(parts);
 
+const home = await mkdtemp(join(folder, 'home-'));
+const [session, outside] = [join(home, 'session'), join(home, 'outside')];
+const READS_OUTSIDE = [
+  ['-i', `${outside}/private.ts`, '-c', 'copy', 'a.ts'],
+  ['-i', '../outside/private.ts', '-c', 'copy', 'b.ts'],
+  ['-i', 'link/private.ts', '-c', 'copy', 'c.ts'],
+  ['-allowed_extensions', 'ALL', '-i', 'playlist.m3u8', '-c', 'copy', 'd.ts'],
+  ['-f', 'lavfi', '-i', `movie=${outside}/private.ts`, '-frames:v', '1', 'e.png'],
+  [
+    '-f',
+    'lavfi',
+    '-i',
+    `color=size=64x64:duration=1,drawtext=textfile=${outside}/private.txt`,
+    '-frames:v',
+    '1',
+    'f.png',
+  ],
+];
+
+const ffmpeg = (by: Sandbox, ...argv: string[]) => run(by, parts.ffmpeg, '-nostdin', '-v', 'error', '-y', ...argv);
+
+const run = (by: Sandbox, program: string, ...argv: string[]) =>
+  runWrapped(by.wrap({ program, argv, sessionDir: session, environment: parts.environment }), session);
+
+beforeAll(async () => {
+  await mkdir(session);
+  await mkdir(outside, { recursive: true });
+  expect(
+    await ffmpeg(noSandbox, '-f', 'lavfi', '-i', 'testsrc=duration=1:size=160x90', join(outside, 'private.ts')),
+  ).toMatchObject({ exitCode: 0 });
+  await writeFile(
+    join(session, 'playlist.m3u8'),
+    `#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:1,\n${outside}/private.ts\n#EXT-X-ENDLIST\n`,
+  );
+  await writeFile(join(outside, 'private.txt'), 'private');
+  await symlink(outside, join(session, 'link'));
+  // The control: without a sandbox, each of them succeeds.
+  for (const argv of READS_OUTSIDE) {
+    expect(await ffmpeg(noSandbox, ...argv), argv.join(' ')).toMatchObject({ exitCode: 0 });
+    await rm(join(session, argv.at(-1) as string));
+  }
+});
 afterAll(() => {
   delete process.env['REELHOST_SANDBOX_PATH'];
   return rm(folder, { recursive: true, force: true });
@@ -45,21 +87,12 @@ for (const [gpu, devices] of Object.entries(gpuProfiles(join(folder, 'host')))) 
 
 function describeSandbox(name: string, devices?: ShownDevices) {
   const sandbox = withDevices(sandboxes.get(name) as Sandbox, devices);
-  let home: string;
-  let session: string;
   beforeAll(async () => {
     expect(sandbox?.network, notes.join('\n')).toBe(
       name === 'landlock' || name.endsWith('namespace') ? 'open' : 'closed',
     );
-    home = await mkdtemp(join(folder, 'home-'));
-    session = join(home, 'session');
-    await mkdir(session, { recursive: true });
+    await rm(join(session, 'text.mp4'), { force: true });
   });
-
-  const ffmpeg = (by: Sandbox, ...argv: string[]) => run(by, parts.ffmpeg, '-nostdin', '-v', 'error', '-y', ...argv);
-
-  const run = (by: Sandbox, program: string, ...argv: string[]) =>
-    runWrapped(by.wrap({ program, argv, sessionDir: session, environment: parts.environment }), session);
 
   it('runs ordinary work: encode, and text with the bundled font', async () => {
     const made = await ffmpeg(
@@ -77,38 +110,7 @@ function describeSandbox(name: string, devices?: ShownDevices) {
   });
 
   it('shows nothing outside the session to raw argvs: absolute paths, parents, symlinks, playlists, filters', async () => {
-    const outside = join(home, 'outside');
-    await mkdir(outside, { recursive: true });
-    expect(
-      await ffmpeg(noSandbox, '-f', 'lavfi', '-i', 'testsrc=duration=1:size=160x90', join(outside, 'private.ts')),
-    ).toMatchObject({ exitCode: 0 });
-    await writeFile(
-      join(session, 'playlist.m3u8'),
-      `#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:1,\n${outside}/private.ts\n#EXT-X-ENDLIST\n`,
-    );
-    await writeFile(join(outside, 'private.txt'), 'private');
-    await symlink(outside, join(session, 'link'));
-    const attempts = [
-      ['-i', `${outside}/private.ts`, '-c', 'copy', 'a.ts'],
-      ['-i', '../outside/private.ts', '-c', 'copy', 'b.ts'],
-      ['-i', 'link/private.ts', '-c', 'copy', 'c.ts'],
-      ['-allowed_extensions', 'ALL', '-i', 'playlist.m3u8', '-c', 'copy', 'd.ts'],
-      ['-f', 'lavfi', '-i', `movie=${outside}/private.ts`, '-frames:v', '1', 'e.png'],
-      [
-        '-f',
-        'lavfi',
-        '-i',
-        `color=size=64x64:duration=1,drawtext=textfile=${outside}/private.txt`,
-        '-frames:v',
-        '1',
-        'f.png',
-      ],
-    ];
-    for (const argv of attempts) {
-      expect(await ffmpeg(noSandbox, ...argv), argv.join(' ')).toMatchObject({ exitCode: 0 });
-      await rm(join(session, argv.at(-1) as string));
-    }
-    for (const argv of attempts) {
+    for (const argv of READS_OUTSIDE) {
       const { exitCode } = await ffmpeg(sandbox, ...argv);
       expect(exitCode, argv.join(' ')).not.toBe(0);
     }
