@@ -13,6 +13,7 @@ import { encodeInChunks } from './index.js';
 const scope = new Scope();
 afterAll(() => scope.close());
 const dir = await scope.tempDir('presets');
+writeFileSync(join(dir, 'fields.h264'), fieldCodedVideo(75));
 const embedded = await embeddedPrograms();
 const BUILDS = {
   system: await preloadFfmpeg(scope),
@@ -20,7 +21,9 @@ const BUILDS = {
   embedded: { REELHOST_FFMPEG: embedded.ffmpeg, REELHOST_FFPROBE: embedded.ffprobe },
 };
 
-const video = (rate = '25', length = 'd=3') => `-f lavfi -i testsrc2=s=64x48:r=${rate}:${length}`;
+const VIDEO = '-f lavfi -i testsrc2=s=64x48:r=25:d=3';
+/** For tests of timing. ProRes takes long for each macroblock. */
+const video = (rate: string, length = 'd=3') => `-f lavfi -i testsrc2=s=32x16:r=${rate}:${length}`;
 const tone = (level: number, layout: string) => `-f lavfi -i aevalsrc=${level}*sin(2*PI*220*t):c=${layout}:s=48000:d=3`;
 const H264 = '-c:v libx264 -preset veryfast -g 12';
 const late = (rate: string, frames: number, bySec: number) =>
@@ -28,12 +31,12 @@ const late = (rate: string, frames: number, bySec: number) =>
 const SHAPE = `pad=w='if(lt(dar*1.02,1.33333),2*round(iw*1.33333/dar/2),iw)':h='if(gt(dar/1.02,1.33333),2*round(ih*dar/1.33333/2),ih)':x=(ow-iw)/2:y='(oh-ih)/2+if(gt(abs(ow-64)+abs(oh-48),2),0*print(20001,32))',setsar=1`;
 const SCALE = 'scale=w=2*trunc(iw/2):h=2*trunc(ih/2):out_range=tv';
 const SOURCES = {
-  '5.1.mkv': `${video()} ${tone(0.7, '5.1(side)')} ${H264} -c:a ac3`,
-  '7.1.mkv': `${video()} ${tone(0.99, '7.1')} ${H264} -c:a flac`,
-  'quad.mov': `${video()} ${tone(0.99, 'quad')} ${H264} -c:a pcm_s16le`,
-  'noise.mkv': `${video()} -f lavfi -i anoisesrc=d=3:a=0.9:seed=1,pan=5.1|c0=c0|c1=c0|c2=c0|c3=c0|c4=c0|c5=c0 ${H264} -c:a flac`,
-  'quiet.mkv': `${video()} ${tone(0.1, '5.1(side)')} ${H264} -c:a flac`,
-  'stereo.mkv': `${video()} ${tone(0.9, 'stereo')} ${H264} -c:a flac`,
+  '5.1.mkv': `${VIDEO} ${tone(0.7, '5.1(side)')} ${H264} -c:a ac3 -t 1`,
+  '7.1.mkv': `${VIDEO} ${tone(0.99, '7.1')} ${H264} -c:a flac`,
+  'quad.mov': `${VIDEO} ${tone(0.99, 'quad')} ${H264} -c:a pcm_s16le -t 1`,
+  'noise.mkv': `${VIDEO} -f lavfi -i anoisesrc=d=3:a=0.9:seed=1,pan=5.1|c0=c0|c1=c0|c2=c0|c3=c0|c4=c0|c5=c0 ${H264} -c:a flac`,
+  'quiet.mkv': `${VIDEO} ${tone(0.1, '5.1(side)')} ${H264} -c:a flac`,
+  'stereo.mkv': `${VIDEO} ${tone(0.9, 'stereo')} ${H264} -c:a flac`,
   'stereo.ac3': tone(0.1, 'stereo'),
   '5.1.ac3': tone(0.9, '5.1(side)'),
   'widens.mka': '-i concat:stereo.ac3|5.1.ac3 -c copy',
@@ -47,8 +50,8 @@ const SOURCES = {
   'late-3ms.mkv': late('24', 72, 0.003),
   'late-half-frame.mkv': late('24', 72, 0.021),
   'late-frames.mkv': late('60', 180, 0.046),
-  'reel.mov': `${video()} ${tone(0.7, '5.1')} ${H264} -timecode 01:02:03:04 -metadata:s:v reel_name=A001`,
-  'plain.mp4': `${video()} ${H264}`,
+  'reel.mov': `${VIDEO} ${tone(0.7, '5.1')} ${H264} -timecode 01:02:03:04 -metadata:s:v reel_name=A001`,
+  'plain.mp4': `${VIDEO} ${H264}`,
   'gbr.mp4': '-i plain.mp4 -c copy -bsf:v h264_metadata=matrix_coefficients=0',
 };
 
@@ -71,7 +74,7 @@ function source(name: string): string {
 function joined(rate: string, starts: readonly number[]): string {
   const name = `joined-${rate.replace('/', '-')}-${starts[0]}.mp4`;
   if (existsSync(join(dir, name))) return name;
-  make(`${video(rate, 'd=4')} -f lavfi -i sine=d=4:r=48000 ${H264} whole.mp4`);
+  make(`${video(rate, 'd=4')} -f lavfi -i anullsrc=d=4:r=48000:cl=mono ${H264} whole.mp4`);
   for (const at of starts) make(`-ss ${at} -t 1 -i whole.mp4 -c copy -avoid_negative_ts make_zero ${at}.mp4`);
   writeFileSync(join(dir, 'pieces.txt'), starts.map((at) => `file ${at}.mp4\n`).join(''));
   make(`-f concat -i pieces.txt -c copy ${name}`);
@@ -212,7 +215,6 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each(Object.keys(BUI
     });
 
     test('of field-coded video has the rate of its frames', async () => {
-      writeFileSync(join(dir, 'fields.h264'), fieldCodedVideo(75));
       const { output, notices } = await encode('edit-proxy', source('fields.mkv'), how);
       expect(streamsOf(output)[0]).toMatchObject({ r_frame_rate: '25/1', nb_read_packets: '75' });
       expect(notices).toEqual([]);
