@@ -36,7 +36,20 @@ const environment = (): NodeJS.ProcessEnv => ({
 
 function startWatch(folder: string, ...more: string[]): { child: ChildProcess; ended: Promise<number | null> } {
   const places = [join(home, folder), '--out', join(home, `${folder}-out`), '--settle', '200ms', ...more];
-  const command = ['--', '-i', '{in}', '-c:v', 'mpeg4', '-fflags', '+bitexact', '-flags', '+bitexact', '{out}.mov'];
+  // With -re a film takes a second, so a kill finds ffmpeg at work.
+  const command = [
+    '--',
+    '-re',
+    '-i',
+    '{in}',
+    '-c:v',
+    'mpeg4',
+    '-fflags',
+    '+bitexact',
+    '-flags',
+    '+bitexact',
+    '{out}.mov',
+  ];
   const child = spawn(process.execPath, [REELHOST, 'watch', ...places, ...command], {
     env: environment(),
     stdio: 'ignore',
@@ -69,7 +82,7 @@ echo "begins $film" >> '${ledger}'
 echo "ends $film" >> '${ledger}'
 `;
   writeFileSync(join(home, 'ffmpeg'), script, { mode: 0o755 });
-  const source = ['-f', 'lavfi', '-i', 'testsrc2=size=640x360:rate=25', '-t', '8', '-c:v', 'mpeg4'];
+  const source = ['-f', 'lavfi', '-i', 'testsrc2=size=64x48:rate=25', '-t', '1', '-c:v', 'mpeg4'];
   execFileSync(ffmpeg, ['-v', 'error', ...source, join(home, 'film.mov')]);
 });
 afterAll(async () => {
