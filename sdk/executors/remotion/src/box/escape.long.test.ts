@@ -1,10 +1,12 @@
 /** Hostile projects that use up what they get. Each has a ceiling of its own: the limits of its container. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, it } from 'vitest';
 import type { Workspace } from './box.js';
 import { type BoxKit, describeWithEngine, openBoxKit, refusalOf, sh, thingsOf } from './box.test-kit.js';
 
 const GIB = 1024 ** 3;
+const MIN_LOOKS = 10;
 
 describeWithEngine('a project that uses up', () => {
   let kit: BoxKit;
@@ -46,9 +48,10 @@ describeWithEngine('a project that uses up', () => {
     while (!isOver) {
       expect(await neighbour.look('package.json')).toMatchObject({ exists: true });
       looks += 1;
+      if (looks > MIN_LOOKS) await sleep(100);
     }
     expect(await ended).toMatch(end);
-    expect(looks).toBeGreaterThan(10);
+    expect(looks).toBeGreaterThan(MIN_LOOKS);
     expect(await sh(neighbour, 'exit 7')).toMatchObject({ exitCode: 7 });
     expect(process.memoryUsage().rss - memoryBefore).toBeLessThan(0.2 * GIB);
     expect(await thingsOf(session, 'command')).toEqual([]);
