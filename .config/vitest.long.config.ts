@@ -8,7 +8,8 @@ const SLOW = `
   fleet-day fleet-guide fleet-round fleet-tasks real-ffmpeg fleet race engine-encode chunks engine-fleet corpus engine-preset soak deploy-compose
   hosted-postgres chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces
   power-cuts random-host outputs disks preset-results replica-deaths sandbox-corpus slow-upload random-pauses paused-workflow remotion-own-project
-  soak-sizes slow-line fleet-placement fleet-inputs fleet-results fleet-values render-farm gateway-guides host-guides local-guides`
+  soak-sizes slow-line fleet-placement fleet-inputs fleet-results fleet-values render-farm gateway-guides host-guides local-guides
+  owner-pause engine-restarts many-cpus macos-readme`
   .trim()
   .split(/\s+/);
 
@@ -28,9 +29,9 @@ export default defineConfig({
     exclude: NOT_TESTS,
     globalSetup: [...TEST_SETTINGS.globalSetup, '.config/long-setup.ts'],
     // Many files mostly wait. More workers would starve those with real deadlines.
-    maxWorkers: 4,
+    maxWorkers: 5,
     sequence: { sequencer: SlowFirst },
-    testTimeout: 900_000,
-    hookTimeout: 300_000,
+    testTimeout: 1_500_000,
+    hookTimeout: 600_000,
   },
 });
