@@ -16,6 +16,8 @@ afterAll(() => scope.close());
 const PRELOADED = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
 const FFMPEG = PRELOADED.REELHOST_FFMPEG;
 export const PATIENT = { timeoutMs: 120_000 };
+/** For a condition that starts a command each time that it is checked. */
+export const SELDOM = { ...PATIENT, everyMs: 750 };
 
 /** What the last command that failed has said. A comparison of exit codes leaves it out of the report. */
 let lastFailure = '';
@@ -80,7 +82,9 @@ exec '${FFMPEG}' "$@"
   /** With a keyframe each second. */
   makeVideo(name: string, seconds: number): void {
     this.ffmpeg(
-      ...`-f lavfi -i ${numberedFrames(seconds)} -f lavfi -i ${beeps(seconds)} -c:v libx264 -g 25`.split(' '),
+      ...`-f lavfi -i ${numberedFrames(seconds, '25', [64, 48])} -f lavfi -i ${beeps(seconds)} -c:v libx264 -g 25 -sc_threshold 0`.split(
+        ' ',
+      ),
       name,
     );
   }

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
 
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
 const host = new ChunkHost(
@@ -45,7 +45,7 @@ withFfmpeg('repeats only the chunk in progress after each kill, and none after a
   host.holdFrom(3);
   await host.untilStarted(3);
   host.kill('broker');
-  await until(async () => (await host.reelhost('status')).out.includes('of 4 chunks'), PATIENT);
+  await until(async () => (await host.reelhost('status')).out.includes('of 4 chunks'), SELDOM);
   expect((await finish('stop --drain')).code).toBe(0);
   expect(await host.reelhost(`run --after ${id} -- -i out/a.mp4 -f null -`)).toMatchObject({ code: 0 });
   expect({ first: counts()[0], all: total() }).toEqual({ first: 1, all: 4 + 4 });
@@ -93,14 +93,14 @@ withFfmpeg('verifies no chunk beside a whole-host job, and the same command reus
   const opOf = async (id: string) =>
     JSON.parse((await host.reelhost('jobs --json')).out).jobs.find((job) => job.id === id).ops[0];
   const id = await heldAt(1, command('out/e.mp4'));
-  await until(async () => (await opOf(id)).progress.detail.includes('1 of 4 chunks'), PATIENT);
+  await until(async () => (await opOf(id)).progress.detail.includes('1 of 4 chunks'), SELDOM);
   // Its output's name lets the ledger hold it.
   const { out: other } = await host.reelhost('run --detach --exclusive --priority 1 -- -i in.mp4 chunk-50-.mp4');
-  await until(async () => !(await opOf(other)).waiting.jobs.includes(id), PATIENT);
+  await until(async () => !(await opOf(other)).waiting.jobs.includes(id), SELDOM);
   host.holdFrom(50);
   await host.untilStarted(50);
-  await until(async () => (await opOf(id)).waiting?.jobs[0] === other, PATIENT);
-  await until(async () => (await opOf(id)).progress.detail === `waiting for the host, held by job ${other}`, PATIENT);
+  await until(async () => (await opOf(id)).waiting?.jobs[0] === other, SELDOM);
+  await until(async () => (await opOf(id)).progress.detail === `waiting for the host, held by job ${other}`, SELDOM);
 
   renameSync(host.path('in.mp4'), host.path('away.mp4'));
   const failed = await finish(`wait --json ${id}`);
@@ -119,7 +119,7 @@ it.runIf(requires('system-ffmpeg', 'mount'))(
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=2m', 'tmpfs', host.path('small')]);
     try {
       const id = await heldAt(3, command('small/d.mp4'));
-      await until(async () => (await host.reelhost('status')).out.includes('3 of 4 chunks'), PATIENT);
+      await until(async () => (await host.reelhost('status')).out.includes('3 of 4 chunks'), SELDOM);
       expect(() => writeFileSync(host.path('small/filler'), Buffer.alloc(2 << 20))).toThrow('ENOSPC');
       expect((await finish(`wait --json ${id}`)).out).toMatch(/disk_full.*finished chunks are kept/s);
       expect(existsSync(host.path('small/d.mp4'))).toBe(false);

@@ -3,7 +3,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
 
 const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
@@ -95,7 +95,7 @@ withFfmpeg('leaves no chunks if it is replaced after it has failed', async () =>
   const id = await changing('failed', '--retries 0');
   renameSync(host.path('in.mp4'), host.path('away.mp4'));
   host.holdFrom(NONE);
-  await until(async () => (await host.reelhost(`jobs ${id} --json`)).out.includes('chunks are kept'), PATIENT);
+  await until(async () => (await host.reelhost(`jobs ${id} --json`)).out.includes('chunks are kept'), SELDOM);
   renameSync(host.path('away.mp4'), host.path('in.mp4'));
   writeFileSync(host.path('failed.quit'), '');
   await host.reelhost(`wait ${id}`);

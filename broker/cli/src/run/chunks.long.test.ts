@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
 
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
 const host = new ChunkHost();
@@ -36,7 +36,7 @@ const connectRunner = () => {
   });
 };
 const list = async (what) => (await fleet.call('GET', what === 'files' ? '/files?prefix=' : '/jobs')).body[what];
-const shows = (text: string, on = host) => until(async () => (await on.reelhost('status')).out.includes(text), PATIENT);
+const shows = (text: string, on = host) => until(async () => (await on.reelhost('status')).out.includes(text), SELDOM);
 
 beforeAll(async () => {
   mkdirSync(host.path('inbox'));
@@ -137,7 +137,7 @@ withFfmpeg('a fleet job with -v error shows the time written', async () => {
     const [time] = /[\d:.]+(?= written)/.exec((await host.reelhost('status')).out) ?? [];
     if (time !== undefined) times.add(time);
     return times.size > 1;
-  }, PATIENT);
+  }, SELDOM);
   await host.reelhost(`cancel ${id}`);
   await until(async () => (await list('files')).length === 0, PATIENT);
 });

@@ -3,10 +3,14 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, Scope, TestFleet } from '@reelhost/fixtures/harness';
+import { preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { User } from '../../tests/user.js';
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 120_000 });
+const programs = new Scope();
+afterAll(() => programs.close());
+const PRELOADED = await preloadFfmpeg(programs);
 const FRAMES = 20;
 const HLS = '-c copy -f hls -hls_time 1 -hls_segment_filename hls/parts/%d.ts -hls_base_url parts/ hls/index.m3u8';
 const SANDBOXES = { bubblewrap: ['bubblewrap'], landlock: ['landlock'], none: [] } as const;
@@ -23,7 +27,7 @@ class DiskUser extends User {
   readonly #mounts: string[] = [];
 
   prepare(sandbox: string): void {
-    if (sandbox === 'none') Object.assign(this.env, { REELHOST_SANDBOX: 'off' });
+    if (sandbox === 'none') Object.assign(this.env, PRELOADED, { REELHOST_SANDBOX: 'off' });
     if (sandbox === 'landlock') {
       this.write('sandboxes/bwrap', '#!/bin/sh\nexit 1\n', 0o700);
       symlinkSync(join(process.env['REELHOST_LANDLOCK_PATH'] ?? '/usr/bin', 'setpriv'), this.at('sandboxes/setpriv'));
@@ -35,7 +39,10 @@ class DiskUser extends User {
     this.#mounts.push('exfat');
     shell(this.dir, 'bindfs --chmod-deny --chown-deny --chgrp-deny behind drive');
     this.#mounts.push('drive');
-    shell(this.dir, 'ffmpeg -f lavfi -i testsrc2=s=64x64:r=10:d=2 -f lavfi -i sine=d=2 -g 5 Clip.MP4');
+    shell(
+      this.dir,
+      'ffmpeg -f lavfi -i testsrc2=s=64x64:r=10:d=2 -f lavfi -i sine=d=0.1,apad=whole_dur=2 -g 5 Clip.MP4',
+    );
     shell(this.dir, 'cat Clip.MP4 >exfat/Clip.MP4; cat Clip.MP4 >drive/Clip.MP4');
   }
 
