@@ -150,6 +150,30 @@ class Work(BrokerCase):
     def test_a_success_does_not_wait_for_the_thread_of_a_kept_daemon(self) -> None:
         self.assertTrue(self.outlives_success(gives_up=False, exclusive=True, keep_daemons=True))
 
+    def test_a_given_up_thread_starts_a_later_program_only_without_resources(self) -> None:
+        ends = []
+
+        def late(job: Job) -> None:
+            self.began.set()
+            until(lambda: "waits for a call" in str(self.logged.call_args_list))
+            try:
+                job.run(["true"])
+                ends.append("ran")
+            except TaskError:
+                ends.append("refused")
+
+        async def handler(args: Any, job: Job) -> None:
+            call = asyncio.create_task(asyncio.to_thread(late, job))
+            await asyncio.to_thread(self.began.wait)
+            call.cancel()
+            await asyncio.wait([call])
+
+        for exclusive in (False, True):
+            self.began.clear()
+            self.logged.reset_mock()
+            self.assertEqual(self.submit(handler, exclusive=exclusive).outcome(60).state, "completed")
+        self.assertEqual(ends, ["ran", "refused"])
+
     def test_the_second_program_of_a_failed_coroutine_ends_before_the_report(self) -> None:
         sleep, file = self.sleeper()
         fail = ["sh", "-c", 'until [ -e "$0" ]; do sleep 0.02; done; exit 3', str(file)]
