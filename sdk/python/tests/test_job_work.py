@@ -1,6 +1,7 @@
 """A job keeps its slot until the programs and the threads that its handler has started have ended."""
 
 import asyncio
+import contextlib
 import logging
 import os
 import signal
@@ -13,7 +14,7 @@ from unittest import mock
 
 from real_broker import BrokerCase, until
 
-from reelhost import ClientJob, Executor, Job, TaskError
+from reelhost import ClientJob, Executor, Job, JobCancelled, TaskError
 from reelhost.job_work import JobWork
 
 
@@ -150,30 +151,6 @@ class Work(BrokerCase):
     def test_a_success_does_not_wait_for_the_thread_of_a_kept_daemon(self) -> None:
         self.assertTrue(self.outlives_success(gives_up=False, exclusive=True, keep_daemons=True))
 
-    def test_a_given_up_thread_starts_a_later_program_only_without_resources(self) -> None:
-        ends = []
-
-        def late(job: Job) -> None:
-            self.began.set()
-            until(lambda: "waits for a call" in str(self.logged.call_args_list))
-            try:
-                job.run(["true"])
-                ends.append("ran")
-            except TaskError:
-                ends.append("refused")
-
-        async def handler(args: Any, job: Job) -> None:
-            call = asyncio.create_task(asyncio.to_thread(late, job))
-            await asyncio.to_thread(self.began.wait)
-            call.cancel()
-            await asyncio.wait([call])
-
-        for exclusive in (False, True):
-            self.began.clear()
-            self.logged.reset_mock()
-            self.assertEqual(self.submit(handler, exclusive=exclusive).outcome(60).state, "completed")
-        self.assertEqual(ends, ["ran", "refused"])
-
     def test_the_second_program_of_a_failed_coroutine_ends_before_the_report(self) -> None:
         sleep, file = self.sleeper()
         fail = ["sh", "-c", 'until [ -e "$0" ]; do sleep 0.02; done; exit 3', str(file)]
@@ -196,7 +173,29 @@ class Work(BrokerCase):
         self.assertEqual(self.submit(handler).outcome(60).state, "discarded")
         self.assertFalse(Path("/proc", file.read_text().strip()).exists())
         self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
-        self.assertRaisesRegex(TaskError, "sh was not started", calls[1].result, 60)
+        self.assertRaises(JobCancelled, calls[1].result, 60)
+
+    def test_a_retry_loop_that_was_given_up_does_not_replace_the_outcome(self) -> None:
+        def retry(job: Job) -> None:
+            self.began.set()
+            until(lambda: "waits for a call" in str(self.logged.call_args_list))
+            while not self.release.wait(0.05):
+                with contextlib.suppress(Exception):
+                    job.run(["true"])
+                    return
+
+        async def handler(args: Any, job: Job) -> None:
+            call = asyncio.create_task(asyncio.to_thread(retry, job))
+            await asyncio.to_thread(self.began.wait)
+            call.cancel()
+            await asyncio.wait([call])
+            if state == "discarded":
+                raise TaskError("odd", "too slow")
+
+        for state in ("completed", "discarded"):
+            self.began.clear()
+            self.logged.reset_mock()
+            self.assertEqual(self.submit(handler, exclusive=True).outcome(60).state, state)
 
     def test_a_stop_does_not_lose_a_result_that_waits_for_a_background_thread(self) -> None:
         executor = Executor(self.socket, keep_output=False)

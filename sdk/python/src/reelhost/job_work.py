@@ -18,7 +18,7 @@ from contextvars import ContextVar
 from typing import Any, Literal, NamedTuple, TypeVar
 
 from . import command
-from .errors import TaskError
+from .errors import JobCancelled
 
 T = TypeVar("T")
 
@@ -50,8 +50,6 @@ class JobWork:
         self._calls: set[Future[None]] = set()
         self._given_up: set[Future[None]] = set()
         """The calls whose `await` was cancelled, as by `asyncio.wait_for`."""
-        self._barred: set[Future[None]] = set()
-        """The calls that may start no more programs, unless those keep daemons."""
         self._last_chance: Future[None] = Future()
         self._has_failed = False
         self._is_closed = False
@@ -62,11 +60,11 @@ class JobWork:
         """Run a program in this block, and end it when the future is done."""
         gone: Future[None] = Future()
         cut_off: Future[None] = Future()
-        call = getattr(_pool_thread, "call", None)
         with self._lock:
-            if (self._is_closed and self._has_failed) or (call in self._barred and not keeps_daemons):
-                raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
-            self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
+            if self._is_closed and self._has_failed:
+                # A retry loop would catch an ordinary error, and so hold the job for ever.
+                raise JobCancelled("cancelled")
+            self._programs[gone] = _Program(name, keeps_daemons, cut_off, getattr(_pool_thread, "call", None))
         try:
             yield cut_off
         finally:
@@ -123,10 +121,8 @@ class JobWork:
             if holds_resources:
                 self._await_background(calls, until, warn)
             calls &= self._given_up.copy()
-            with self._lock:
-                self._barred = calls.copy() if holds_resources else set()
             for program in self._programs.copy().values():
-                if program.call in self._barred and not program.keeps_daemons:
+                if holds_resources and program.call in calls and not program.keeps_daemons:
                     _cut_off(program, warn)
                 else:
                     calls -= {program.call}
