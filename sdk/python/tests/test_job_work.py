@@ -175,14 +175,32 @@ class Work(BrokerCase):
         self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
         self.assertRaises(JobCancelled, calls[1].result, 60)
 
+    def test_a_thread_that_a_success_has_given_up_still_runs_its_cleanup(self) -> None:
+        sleep, file = self.sleeper()
+        mock.patch("reelhost.command.LEFTOVER_GRACE", 30).start()
+
+        def work(job: Job) -> None:
+            try:
+                job.run(sleep)
+            finally:
+                job.run(["rm", file])
+
+        async def handler(args: Any, job: Job) -> None:
+            call = asyncio.create_task(asyncio.to_thread(work, job))
+            await asyncio.to_thread(until, file.exists)
+            call.cancel()
+            await asyncio.wait([call])
+
+        self.assertEqual(self.submit(handler, exclusive=True).outcome(60).state, "completed")
+        self.assertFalse(file.exists())
+
     def test_a_retry_loop_that_was_given_up_does_not_replace_the_outcome(self) -> None:
         def retry(job: Job) -> None:
             self.began.set()
             until(lambda: "waits for a call" in str(self.logged.call_args_list))
             while not self.release.wait(0.05):
                 with contextlib.suppress(Exception):
-                    job.run(["true"])
-                    return
+                    job.run(["false"])
 
         async def handler(args: Any, job: Job) -> None:
             call = asyncio.create_task(asyncio.to_thread(retry, job))

@@ -50,6 +50,8 @@ class JobWork:
         self._calls: set[Future[None]] = set()
         self._given_up: set[Future[None]] = set()
         """The calls whose `await` was cancelled, as by `asyncio.wait_for`."""
+        self._barred: set[Future[None]] = set()
+        """The calls that may start no more programs, unless those keep daemons."""
         self._last_chance: Future[None] = Future()
         self._has_failed = False
         self._is_closed = False
@@ -60,11 +62,12 @@ class JobWork:
         """Run a program in this block, and end it when the future is done."""
         gone: Future[None] = Future()
         cut_off: Future[None] = Future()
+        call = getattr(_pool_thread, "call", None)
         with self._lock:
-            if self._is_closed and self._has_failed:
+            if (self._is_closed and self._has_failed) or (call in self._barred and not keeps_daemons):
                 # A retry loop would catch an ordinary error, and so hold the job for ever.
                 raise JobCancelled("cancelled")
-            self._programs[gone] = _Program(name, keeps_daemons, cut_off, getattr(_pool_thread, "call", None))
+            self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
         try:
             yield cut_off
         finally:
@@ -121,11 +124,9 @@ class JobWork:
             if holds_resources:
                 self._await_background(calls, until, warn)
             calls &= self._given_up.copy()
-            for program in self._programs.copy().values():
-                if holds_resources and program.call in calls and not program.keeps_daemons:
-                    _cut_off(program, warn)
-                else:
-                    calls -= {program.call}
+            calls -= {one.call for one in self._programs.copy().values() if one.keeps_daemons or not holds_resources}
+            if holds_resources:
+                self._end_given_up(calls, until, warn)
         if how != "succeeded" or is_stopped():
             self._end_programs(calls, until, warn)
         if not _running(calls):
@@ -150,6 +151,20 @@ class JobWork:
         self._wait(work, min(time.monotonic() + command.LEFTOVER_GRACE, deadline))
         if _running(work()):
             warn("a program, or a call of to_thread or run_in_executor, outlives its job")
+
+    def _end_given_up(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
+        """Ends the programs of these calls. They then have some time to run a cleanup, but cannot retry for ever."""
+
+        def cut_off() -> None:
+            for program in self._programs.copy().values():
+                if program.call in calls and not program.keeps_daemons:
+                    _cut_off(program, warn)
+
+        cut_off()
+        self._wait(lambda: calls, min(time.monotonic() + command.LEFTOVER_GRACE, deadline))
+        with self._lock:
+            self._barred = calls
+        cut_off()
 
     def _end_programs(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
         """During their grace period, one of `calls` may still start a program."""
