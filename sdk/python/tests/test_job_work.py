@@ -14,7 +14,7 @@ from unittest import mock
 
 from real_broker import BrokerCase, until
 
-from reelhost import ClientJob, Executor, Job, JobCancelled, TaskError
+from reelhost import ClientJob, Executor, Job, TaskError
 from reelhost.job_work import JobWork
 
 
@@ -173,7 +173,7 @@ class Work(BrokerCase):
         self.assertEqual(self.submit(handler).outcome(60).state, "discarded")
         self.assertFalse(Path("/proc", file.read_text().strip()).exists())
         self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
-        self.assertRaises(JobCancelled, calls[1].result, 60)
+        self.assertRaisesRegex(TaskError, "sh was not started", calls[1].result, 60)
 
     def test_a_thread_that_a_success_has_given_up_still_runs_its_cleanup(self) -> None:
         sleep, file = self.sleeper()

@@ -18,7 +18,7 @@ from contextvars import ContextVar
 from typing import Any, Literal, NamedTuple, TypeVar
 
 from . import command
-from .errors import JobCancelled
+from .errors import JobCancelled, TaskError
 
 T = TypeVar("T")
 
@@ -65,8 +65,10 @@ class JobWork:
         call = getattr(_pool_thread, "call", None)
         with self._lock:
             if (self._is_closed and self._has_failed) or (call in self._barred and not keeps_daemons):
-                # A retry loop would catch an ordinary error, and so hold the job for ever.
-                raise JobCancelled("cancelled")
+                if call in self._given_up:
+                    # A retry loop would catch an ordinary error, and so hold the job for ever.
+                    raise JobCancelled("cancelled")
+                raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
             self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
         try:
             yield cut_off
@@ -156,12 +158,14 @@ class JobWork:
         """Ends the programs of these calls. They then have some time to run a cleanup, but cannot retry for ever."""
 
         def cut_off() -> None:
-            for program in self._programs.copy().values():
-                if program.call in calls and not program.keeps_daemons:
-                    _cut_off(program, warn)
+            programs = self._programs.copy()
+            ending = [gone for gone, one in programs.items() if one.call in calls and not one.keeps_daemons]
+            for gone in ending:
+                _cut_off(programs[gone], warn)
+            self._wait(lambda: ending, deadline)
 
         cut_off()
-        self._wait(lambda: calls, min(time.monotonic() + command.LEFTOVER_GRACE, deadline))
+        self._wait(lambda: calls, min(time.monotonic() + command.LEFTOVER_GRACE, deadline - command.KILL_AFTER))
         with self._lock:
             self._barred = calls
         cut_off()
