@@ -97,6 +97,21 @@ describe('the op of a supervised executor', () => {
     expect(h.executorOf(id)).toBe(h.builtIn);
   });
 
+  it.each([
+    ['goes to the others when the same process returns without tasks', 'first', true],
+    ['stays while a new process is connected without tasks', 'second', false],
+  ])('%s', (_, instance_id, isFree) => {
+    const h = new Host();
+    h.executor('media', { runtime_id: 'model', instance_id: 'first' }, { ops: ['ffprobe'] });
+    h.restartBroker();
+    h.connect({ mode: 'worker', max_concurrency: 1, extensions: ['reelhost.1'], runtime_id: 'model', instance_id });
+    const id = h.op('ffprobe');
+    h.pass(14_000);
+    expect(h.started()).toEqual([]);
+    h.pass(2_000);
+    expect(h.executorOf(id)).toBe(isFree ? h.builtIn : undefined);
+  });
+
   it('is neither dropped nor added by another user who takes its name as a runtime id', () => {
     const h = new Host();
     h.disconnect(h.startModel());

@@ -25,8 +25,8 @@ export interface Servers {
   readonly others: Set<Peer>;
 }
 
-/** The ops that an executor has listed. See sharing/kept-ops.ts. */
-export type OpLists = readonly { readonly task: string; readonly ops: readonly string[] }[];
+/** The ops that an executor has listed, and the identity of its process. See sharing/kept-ops.ts. */
+export type OpLists = readonly { readonly task: string; readonly ops: readonly string[]; readonly identity?: string }[];
 
 /** An executor that is stopped for lack of work. See sharing/standby.ts. */
 export interface Standby {

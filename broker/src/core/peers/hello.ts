@@ -12,6 +12,7 @@ import { reviewLeftovers } from '../jobs/holds.js';
 import { identityOf, mayInherit } from '../model/identity.js';
 import { loggedName, Peer } from '../model/peer.js';
 import { resumableExecutions } from '../settings.js';
+import { recordReturn } from '../sharing/kept-ops.js';
 import { identify } from '../sharing/policy.js';
 import { after, type Core, hangUp, log, reply } from '../state.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';
@@ -46,6 +47,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
     const { maxConnections } = core.settings;
     const executors = [...core.peers.values()].filter(({ mode }) => mode === 'worker' || mode === 'embedded');
     if (!makeRoom(core, peer, executors, maxConnections - Math.floor(maxConnections / CLIENT_SHARE))) return;
+    recordReturn(core, peer);
   }
   let fields = `,"mode":"${request.mode}","max_concurrency":${peer.maxConcurrency}`;
   if (peer.extension) fields += extensionFields(core, peer, request.resume ?? []);

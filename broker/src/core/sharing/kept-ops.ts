@@ -2,6 +2,7 @@
  * Keeps the ops of a supervised executor for it while it is away. The journal records what each has registered last,
  * and the policy says whether its supervisor will bring it back. docs/reference/local-protocol.md, Ops have owners.
  */
+import { isSameProcess } from '../model/identity.js';
 import type { Policy } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core } from '../state.js';
@@ -31,6 +32,12 @@ export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   else peer.withdrawalTimer = after(core, LOOK_MS, () => awaitStop(core, peer, since));
 }
 
+/** Call it after `hello`. A process that had ops and returns without a task has withdrawn them while it was away. */
+export function recordReturn(core: Core, peer: Peer): void {
+  const lists = core.keptOps.get(keeperName(peer) ?? '') ?? [];
+  if (lists.some(({ identity }) => isSameProcess(identity ?? null, peer.identity))) awaitStop(core, peer);
+}
+
 /** On the main socket another user can claim any name. */
 function keeperName({ name, isForeign, socket }: Peer): string | null {
   return isForeign && socket === null ? null : name;
@@ -40,7 +47,9 @@ function record(core: Core, name: string | null): void {
   if (name === null || !keepsOps(core, name)) return;
   const lists = [...core.peers.values()]
     .filter((peer) => keeperName(peer) === name)
-    .flatMap((peer) => [...peer.tasks].flatMap(([task, { ops }]) => (ops === null ? [] : { task, ops })));
+    .flatMap(({ tasks, identity }) =>
+      [...tasks].flatMap(([task, { ops }]) => (ops === null ? [] : { task, ops, identity })),
+    );
   if (JSON.stringify(lists) === JSON.stringify(core.keptOps.get(name))) return;
   core.keptOps.set(name, lists);
   core.records.keptOps.set(name, lists);
