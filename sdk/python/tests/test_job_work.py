@@ -178,6 +178,8 @@ class Work(BrokerCase):
     def test_a_thread_that_a_success_has_given_up_still_runs_its_cleanup(self) -> None:
         sleep, file = self.sleeper()
         mock.patch("reelhost.command.LEFTOVER_GRACE", 30).start()
+        # Less time is left than ending a program may take.
+        mock.patch("reelhost.command.KILL_AFTER", 600).start()
 
         def work(job: Job) -> None:
             try:
@@ -214,6 +216,24 @@ class Work(BrokerCase):
             self.began.clear()
             self.logged.reset_mock()
             self.assertEqual(self.submit(handler, exclusive=True).outcome(60).state, state)
+
+    def test_the_retry_loop_beside_a_failed_gather_gives_its_thread_back(self) -> None:
+        mock.patch("reelhost.job_work.THREAD_GRACE", 0.3).start()
+        ended = threading.Event()
+
+        def retry(job: Job) -> None:
+            try:
+                while not self.release.is_set():
+                    with contextlib.suppress(Exception):
+                        job.run(["sleep", "600"])
+            finally:
+                ended.set()
+
+        async def handler(args: Any, job: Job) -> None:
+            await asyncio.gather(asyncio.to_thread(retry, job), asyncio.to_thread(job.run, ["false"]))
+
+        self.assertIn("ended with code 1", str(self.submit(handler, exclusive=True).outcome(60).error))
+        self.assertTrue(ended.wait(20))
 
     def test_a_stop_does_not_lose_a_result_that_waits_for_a_background_thread(self) -> None:
         executor = Executor(self.socket, keep_output=False)

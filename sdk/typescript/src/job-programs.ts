@@ -3,8 +3,13 @@
  * then terminated, and no more can start. The rejections that this causes must not end the executor.
  */
 import { basename } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { CommandResult } from './command.js';
 import { TaskError } from './errors.js';
+
+/** After this many, each refused `run` takes a moment. A loop that retries every error would block the event loop. */
+const PROMPT_REFUSALS = 100;
+const REFUSAL_PAUSE_MS = 10;
 
 /** What a call of `run` rejects with when its job has ended first. */
 class JobEnded extends TaskError {}
@@ -17,6 +22,7 @@ export class JobPrograms {
   readonly #running = new Map<Promise<void>, { readonly name: string; readonly keepDaemons: boolean }>();
   readonly #warn: (message: string) => void;
   #phase: 'open' | 'ending' | 'closed' = 'open';
+  #refusals = 0;
 
   constructor(jobSignal: AbortSignal, warn: (message: string) => void) {
     this.#warn = warn;
@@ -34,6 +40,11 @@ export class JobPrograms {
     const { signal } = this.#controller;
     const name = basename(program);
     if (this.#phase === 'closed') this.#cutOff(`${name} was not started, because its handler had ended`);
+    if (signal.aborted && ++this.#refusals > PROMPT_REFUSALS) {
+      const refusal = sleep(REFUSAL_PAUSE_MS, signal, { ref: false }).then(start);
+      refusal.catch(() => undefined);
+      return refusal;
+    }
     const result = start(signal);
     const gone: Promise<void> = result.then(
       () => void this.#running.delete(gone),

@@ -53,6 +53,19 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
     await says('killed sh');
   });
 
+  it('serves on, and exits, beside a loop of a failed job that retries every error', async () => {
+    const { child, exitCode } = await start(`
+      async function insist(run) {
+        for (;;) try { return await run(['sleep', '600']); } catch {}
+      }
+      const insists = (_, { run }) => Promise.all([insist(run), run(['false'])]);
+      await createExecutor({ tasks: { insists, lives: () => true } }).run();`);
+    expect((await outcomeOf('insists')).error.message).toContain('code 1');
+    expect((await outcomeOf('lives')).result).toBe(true);
+    child.kill('SIGTERM');
+    expect(await exitCode).toBe(0);
+  });
+
   it('survives a program that nobody awaits, but not a rejection of its own', async () => {
     const { exitCode, says } = await start(`
       function forgets(_, { run }) {

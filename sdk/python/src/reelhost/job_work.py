@@ -28,6 +28,8 @@ THREAD_GRACE = 30.0
 """How long a job waits for a thread that may never end."""
 TIMEOUT_MARGIN = 1.0
 """An outcome stops waiting this long before the job's timeout, which would replace it and end the programs."""
+REFUSAL_PAUSE = 0.01
+"""How long a refused program takes, so that a loop that retries every error does not occupy the interpreter."""
 
 current: ContextVar[JobWork | None] = ContextVar("reelhost_work", default=None)
 _pool_thread = threading.local()
@@ -49,7 +51,7 @@ class JobWork:
         self._programs: dict[Future[None], _Program] = {}
         self._calls: set[Future[None]] = set()
         self._given_up: set[Future[None]] = set()
-        """The calls whose `await` was cancelled, as by `asyncio.wait_for`."""
+        """The calls whose `await` was cancelled, as by `asyncio.wait_for`, or for which the job has waited in vain."""
         self._barred: set[Future[None]] = set()
         """The calls that may start no more programs, unless those keep daemons."""
         self._last_chance: Future[None] = Future()
@@ -64,12 +66,15 @@ class JobWork:
         cut_off: Future[None] = Future()
         call = getattr(_pool_thread, "call", None)
         with self._lock:
-            if (self._is_closed and self._has_failed) or (call in self._barred and not keeps_daemons):
-                if call in self._given_up:
-                    # A retry loop would catch an ordinary error, and so hold the job for ever.
-                    raise JobCancelled("cancelled")
-                raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
-            self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
+            is_refused = (self._is_closed and self._has_failed) or (call in self._barred and not keeps_daemons)
+            if not is_refused:
+                self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
+        if is_refused:
+            time.sleep(REFUSAL_PAUSE)
+            if call in self._given_up:
+                # A retry loop would catch an ordinary error, and so keep its thread for ever.
+                raise JobCancelled("cancelled")
+            raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
         try:
             yield cut_off
         finally:
@@ -140,6 +145,7 @@ class JobWork:
             futures.wait(calls & self._given_up.copy())
         self._wait(lambda: calls, until)
         if _running(calls):
+            self._given_up |= calls
             warn("a call of to_thread or run_in_executor outlives its job")
 
     def _await_background(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
@@ -165,7 +171,9 @@ class JobWork:
             self._wait(lambda: ending, deadline)
 
         cut_off()
-        self._wait(lambda: calls, min(time.monotonic() + command.LEFTOVER_GRACE, deadline - command.KILL_AFTER))
+        now = time.monotonic()
+        # The other half of the time is for ending what they start meanwhile.
+        self._wait(lambda: calls, now + min(command.LEFTOVER_GRACE, (deadline - now) / 2))
         with self._lock:
             self._barred = calls
         cut_off()
