@@ -3,10 +3,13 @@
  * read their own command line (handover.ts); commands.ts declares all other commands.
  */
 import { CommandError, ExitCode } from './exit-codes.js';
+import { guardStandardOutput } from './terminal/standard-output.js';
 
 /** Runs one command line, without node and script. @returns the exit code */
 export async function main(argv: string[]): Promise<number> {
-  quietWhenTheReaderLeaves();
+  guardStandardOutput();
+  // A terminal that was closed is not an error.
+  process.stderr.on('error', () => undefined);
   try {
     const daemon = await asDaemon(argv);
     if (daemon !== undefined) return daemon;
@@ -49,14 +52,4 @@ async function report(error: unknown, argv: readonly string[]): Promise<number> 
     process.stderr.write(`${error.stack ?? ''}\n`);
   }
   return code;
-}
-
-/** `reelhost status | head -1` is not an error, and neither is a terminal that was closed. */
-function quietWhenTheReaderLeaves(): void {
-  process.stderr.on('error', () => undefined);
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EPIPE') process.exit(ExitCode.done);
-    process.stderr.write(`reelhost: cannot write to standard output: ${error.message}\n`);
-    process.exit(ExitCode.unexpected);
-  });
 }

@@ -226,7 +226,7 @@ export class StepOutput {
       process[stream].write(bytes, resolve);
     });
     if (error && stream === 'stdout' && error.code !== 'EPIPE')
-      throw this.#error(`cannot write to standard output: ${error.message}`);
+      throw await this.#undelivered(`cannot write to standard output: ${error.message}`);
     // Writes to a file never wait, and would keep the connection from its turn.
     await nextRound();
   }
@@ -252,10 +252,6 @@ export class StepOutput {
 
   async #undelivered(what: string): Promise<CommandError> {
     await reportUndelivered(this.client, this.step, this.handle.jobId);
-    return this.#error(what);
-  }
-
-  #error(what: string): CommandError {
     this.endLine();
     return new CommandError(ExitCode.unexpected, `step "${this.step.name}" ${what}`);
   }

@@ -86,6 +86,18 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     await expect.poll(async () => (await user.run('submit', '--wait', 'script', 'empty')).code, PATIENT).toBe(0);
   });
 
+  it('a script fails if the destination of its step takes only a part', async () => {
+    user.write('script', `truncate -s 102000 cut; (ulimit -f 200; ${STEP} -- seq 500 >> cut); echo $? > code`);
+    const { code, err } = await user.run('submit', '--wait', 'script', 'script');
+    expect([read('code'), code, err]).toEqual(['1\n', 1, expect.stringContaining('step_unfinished')]);
+  });
+
+  it('a script is done if the destination of its step is a pipe that closes early', async () => {
+    user.write('script', `${STEP} -- seq 100000 | head -3 > other`);
+    await user.ok('submit', '--wait', 'script', 'script');
+    expect(read('other')).toBe('1\n2\n3\n');
+  });
+
   it('a script that repeats a step until the disk has room is done', async () => {
     user.write(
       'script',
