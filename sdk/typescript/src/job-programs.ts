@@ -7,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CommandResult } from './command.js';
 import { TaskError } from './errors.js';
 
-/** After this many, each refused `run` takes a moment. A loop that retries every error would block the event loop. */
-const PROMPT_REFUSALS = 100;
+/** One in so many refused calls takes a moment. A loop that retries every error would block the event loop. */
+const REFUSALS_PER_PAUSE = 100;
 const REFUSAL_PAUSE_MS = 10;
 
 /** What a call of `run` rejects with when its job has ended first. */
@@ -40,7 +40,7 @@ export class JobPrograms {
     const { signal } = this.#controller;
     const name = basename(program);
     if (this.#phase === 'closed') this.#cutOff(`${name} was not started, because its handler had ended`);
-    if (signal.aborted && ++this.#refusals > PROMPT_REFUSALS) {
+    if (signal.aborted && ++this.#refusals % REFUSALS_PER_PAUSE === 0) {
       const refusal = sleep(REFUSAL_PAUSE_MS, signal, { ref: false }).then(start);
       refusal.catch(() => undefined);
       return refusal;

@@ -8,6 +8,7 @@ The exception is a program whose `await` was cancelled while it may be using the
 from __future__ import annotations
 
 import contextlib
+import itertools
 import threading
 import time
 import weakref
@@ -29,7 +30,8 @@ THREAD_GRACE = 30.0
 TIMEOUT_MARGIN = 1.0
 """An outcome stops waiting this long before the job's timeout, which would replace it and end the programs."""
 REFUSAL_PAUSE = 0.01
-"""How long a refused program takes, so that a loop that retries every error does not occupy the interpreter."""
+REFUSALS_PER_PAUSE = 100
+"""One in so many refused programs takes a moment. A loop that retries every error would occupy the interpreter."""
 
 current: ContextVar[JobWork | None] = ContextVar("reelhost_work", default=None)
 _pool_thread = threading.local()
@@ -51,7 +53,10 @@ class JobWork:
         self._programs: dict[Future[None], _Program] = {}
         self._calls: set[Future[None]] = set()
         self._given_up: set[Future[None]] = set()
-        """The calls whose `await` was cancelled, as by `asyncio.wait_for`, or for which the job has waited in vain."""
+        """The calls whose `await` was cancelled, as by `asyncio.wait_for`."""
+        self._outliving: set[Future[None]] = set()
+        """The calls for which the job has waited in vain."""
+        self._refusals = itertools.count(1)
         self._barred: set[Future[None]] = set()
         """The calls that may start no more programs, unless those keep daemons."""
         self._last_chance: Future[None] = Future()
@@ -70,8 +75,9 @@ class JobWork:
             if not is_refused:
                 self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
         if is_refused:
-            time.sleep(REFUSAL_PAUSE)
-            if call in self._given_up:
+            if insists := next(self._refusals) % REFUSALS_PER_PAUSE == 0:
+                time.sleep(REFUSAL_PAUSE)
+            if call in self._given_up or (insists and call in self._outliving):
                 # A retry loop would catch an ordinary error, and so keep its thread for ever.
                 raise JobCancelled("cancelled")
             raise TaskError("cancelled", f"{name} was not started, because its handler had ended")
@@ -145,7 +151,7 @@ class JobWork:
             futures.wait(calls & self._given_up.copy())
         self._wait(lambda: calls, until)
         if _running(calls):
-            self._given_up |= calls
+            self._outliving = calls
             warn("a call of to_thread or run_in_executor outlives its job")
 
     def _await_background(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
