@@ -8,10 +8,10 @@ import { runningHost } from '../config/paths.js';
 import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../tasks/job-end.js';
 import { afterFailure, afterTaskFailure, type NextStep } from './after-failure.js';
-import { type Film, isAsListed, isFat, isRemote, look, Stillness, writtenNow } from './folder.js';
+import { type Film, isAsListed, isFat, isRemote, look, lookAt, Stillness, writtenNow } from './folder.js';
 import { commandKey, digest, identityOf } from './identity.js';
 import { outdatedCheck } from './listing-age.js';
-import { type Memo, WatchMemory } from './memory.js';
+import { type Edit, type Memo, WatchMemory } from './memory.js';
 import { OutNames, stemOf } from './out-names.js';
 import type { Setup } from './setup.js';
 
@@ -36,6 +36,8 @@ const STILL_MS = 5_000;
 const STILL_REMOTE_MS = 60_000;
 /** The next try of a file that has failed repeatedly for outside causes. */
 const REST_MS = 3_600_000;
+const OWN_EDIT =
+  'it changed during its job and gets no further one, as the task seems to edit its files; if you saved it meanwhile, save it again';
 
 export class Backlog {
   readonly tally = { done: 0, failed: 0, skipped: 0 };
@@ -87,6 +89,7 @@ export class Backlog {
       this.#nextScanAt = startedAt + (performance.now() - startedAt) / SCAN_SHARE;
     }
     const ready = await this.#choose(running, slots);
+    if (ready.length === 0 && this.#isOutdated === undefined) return this.next(running, slots);
     const others = (names: Pick<ReadonlySet<string>, 'size' | 'has'>): number =>
       names.size - [...running].filter((name) => names.has(name)).length;
     return { ready, waiting: others(this.#due) - ready.length, growing: others(this.#growing) };
@@ -98,13 +101,34 @@ export class Backlog {
     for (const film of this.#due.values()) {
       if (chosen.length >= slots) break;
       if (running.has(film.name)) continue;
-      if (isAsListed(film)) chosen.push(film);
-      else this.#putBack(film);
+      if (!isAsListed(film)) this.#putBack(film);
+      else if (!this.#acceptOwnEdit(film)) chosen.push(film);
     }
     const written = await writtenNow(chosen);
     if (written.size === 0) return chosen;
     for (const film of chosen) if (written.has(film.path)) this.#putBack(film);
     return this.#choose(running, slots);
+  }
+
+  /** Gives the file the outcome of its last job, if it is as that job left it and the task edits its files. */
+  #acceptOwnEdit(film: Film): boolean {
+    const memo = this.#memory.of(film.name);
+    if (memo?.edit === undefined || memo.state === 'again') return false;
+    const { job, identity, isOwn } = memo.edit;
+    if (identity !== this.#identityOf(film) || !(isOwn || this.#memory.editsInPlace)) return false;
+    // The warning comes first, so that a crash cannot lose it.
+    this.setup.voice.tell({ event: 'warning', file: film.name, job, message: OWN_EDIT });
+    this.#memory.add({ ...memo, identity, attempt: 0 });
+    this.#dropIfSettled(film.name);
+    return true;
+  }
+
+  /** One change may be a person's. If the job for that change brings another, the task is taken to make them. */
+  #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
+    const film = lookAt(this.setup.folder, name);
+    const identity = film && this.#identityOf(film);
+    if (identity === undefined || identity === before) return undefined;
+    return { job, identity, isOwn: this.#memory.editsInPlace || this.#memory.of(name)?.edit?.identity === before };
   }
 
   #putBack({ name }: Film): void {
@@ -174,8 +198,12 @@ export class Backlog {
   record(memo: Attempt, job: string, outcome: JobOutcome): void {
     this.#remember(memo, job, outcome);
     setAwaited(this.#stateDir, job, false);
-    const film = this.#due.get(memo.name);
-    if (film !== undefined && this.#isSettled(film)) this.#due.delete(memo.name);
+    this.#dropIfSettled(memo.name);
+  }
+
+  #dropIfSettled(name: string): void {
+    const film = this.#due.get(name);
+    if (film !== undefined && this.#isSettled(film)) this.#due.delete(name);
     // Only a new listing can tell that nothing is left.
     if (this.#due.size === 0) this.#isOutdated = undefined;
   }
@@ -186,13 +214,16 @@ export class Backlog {
     if (options.task !== undefined) {
       const { error, state, result } = endOf(job, outcome);
       if (error === undefined) {
-        this.#memory.add({ ...memo, state: 'done' });
+        this.#memory.add({ ...memo, state: 'done', edit: this.#editDuring(job, memo) });
         this.tally.done += 1;
         return voice.tell({ event: 'done', ...about, result: result?.value() ?? null });
       }
       const isSent = fieldsOf(error.details)['sentTo'] !== undefined;
       const failure = { ...error, isSent, isCancelled: state === 'cancelled' };
-      return this.#fail(memo, job, afterTaskFailure(failure, memo.attempt, options.once === true), error.message);
+      // A job that fails on a fleet has worked on a copy.
+      const edit = isSent ? undefined : this.#editDuring(job, memo);
+      const next = afterTaskFailure(failure, memo.attempt, options.once === true);
+      return this.#fail({ ...memo, edit }, job, next, error.message);
     }
     if (outcome.state === 'completed') {
       const result = fieldsOf(outcome.result);

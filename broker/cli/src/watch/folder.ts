@@ -150,6 +150,16 @@ export function isAsListed({ path, mark, inode, device }: Film): boolean {
   }
 }
 
+/** One file as it is now. Undefined if it is gone. */
+export function lookAt(folder: string, name: string): Film | undefined {
+  const path = join(folder, name);
+  try {
+    return { name, path, ...factsOf(lstatSync(path, { bigint: true })) };
+  } catch {
+    return undefined;
+  }
+}
+
 function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {
   const changedAt = Math.max(Number(seen.mtimeNs), Number(seen.ctimeNs)) / 1e6;
   return { mark: markOf(seen), inode: String(seen.ino), device: String(seen.dev), changedAt };

@@ -25,12 +25,24 @@ export interface Memo {
   readonly attempt: number;
   /** Marks of its results. */
   readonly results: readonly string[];
+  /** Set if the file changed during this job of a task. Since 0.8.0. */
+  readonly edit?: Edit | undefined;
+}
+
+/** A change of a file during its job. No file system records whether the task has made it, or a person. */
+export interface Edit {
+  readonly job: string;
+  /** Of the file as it was at the job's end. */
+  readonly identity: string;
+  /** It counts as the task's own work, and so gets no job. */
+  readonly isOwn: boolean;
 }
 
 /** The memory of one watched folder with one command. */
 export class WatchMemory {
   readonly #memos = new Map<string, Memo>();
   readonly #added = new Set<string>();
+  #editsInPlace = false;
 
   /** @param retries failed films count as not tried @throws CommandError for the state of a newer release */
   constructor(
@@ -45,10 +57,7 @@ export class WatchMemory {
         const cause = `${file} has version ${memo?.version}, and this reelhost reads up to ${VERSION}`;
         throw new CommandError(ExitCode.unhealthy, `${cause}; upgrade reelhost`);
       }
-      if (memo?.name === undefined) continue;
-      // Keeps them in the order of their last outcomes.
-      this.#memos.delete(memo.name);
-      this.#memos.set(memo.name, memo);
+      if (memo?.name !== undefined) this.#take(memo);
     }
     // Appended, because a rewrite could lose a line that another watch is adding.
     if (!lines.includes(HEADER)) appendDurably(file, `${lines.length === 0 ? '' : '\n'}${HEADER}`);
@@ -57,6 +66,11 @@ export class WatchMemory {
     if (failed.length === 0 && lines.length <= 2 * this.#memos.size + 2) return;
     const text = [...this.#memos.values()].map((memo) => `${JSON.stringify(memo)}\n`).join('');
     writeWhole(file, `${HEADER}\n${text}`);
+  }
+
+  /** True from an edit that counts as the task's own, until a job succeeds and leaves its file as it was. */
+  get editsInPlace(): boolean {
+    return this.#editsInPlace;
   }
 
   /** The last outcome of a film of this name. */
@@ -80,10 +94,18 @@ export class WatchMemory {
 
   /** Adds an outcome. */
   add(memo: Memo): void {
-    this.#memos.set(memo.name, memo);
+    this.#take(memo);
     this.#added.add(memo.name);
     // A kill may have cut the last line, so each one begins with a line break.
     appendDurably(this.file, `\n${JSON.stringify(memo)}`);
+  }
+
+  #take(memo: Memo): void {
+    // Keeps them in the order of their last outcomes.
+    this.#memos.delete(memo.name);
+    this.#memos.set(memo.name, memo);
+    if (memo.edit?.isOwn === true) this.#editsInPlace = true;
+    else if (memo.state === 'done' && memo.edit === undefined) this.#editsInPlace = false;
   }
 }
 

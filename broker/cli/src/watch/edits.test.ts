@@ -1,0 +1,88 @@
+/** Files that change during their jobs, by the task's hand or by a person's. */
+import { appendFileSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { dir } from '../../tests/host.js';
+import { Backlog } from './backlog.js';
+
+// No file stays open here, and to ask every process is slow.
+vi.mock('./folder.js', async (real) => ({ ...(await real()), writtenNow: async () => new Set() }));
+
+const DONE = { state: 'completed', result: null, resultJson: 'null' };
+const FAILED = { state: 'discarded', error: { type: 'command_failed', message: 'no', retryable: false } };
+const save = (name: string): void => appendFileSync(join(dir, 'in', name), 'x');
+const read = (): void => undefined;
+const saveTimes = (times: number) => (name: string) => times-- > 0 && save(name);
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['Date', 'performance'] });
+  mkdirSync(join(dir, 'in'));
+  save('a');
+});
+afterEach(() => vi.useRealTimers());
+
+/** A new `watch --once` with the stored state. It lists the files of its jobs and of its warnings. */
+async function watch(during: (name: string) => unknown, outcome: object = DONE, retry = false) {
+  const seen = { jobs: '', warned: '' };
+  const tell = ({ event, file }): void => {
+    if (event === 'warning') seen.warned = [...seen.warned, file].sort().join('');
+  };
+  const options = { task: 't', settle: 0, retry, stateDir: join(dir, 'state') };
+  const voice = { isNews: () => false, tell };
+  const backlog = new Backlog({ folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, voice }, read);
+  while (seen.jobs.length < 10) {
+    vi.advanceTimersByTime(2_000);
+    const { ready, waiting, growing } = await backlog.next(new Set(), 1);
+    if (ready.length + waiting + growing === 0) break;
+    for (const film of ready) {
+      const attempt = backlog.attemptAt(film);
+      seen.jobs += film.name;
+      during(film.name);
+      backlog.record(attempt, 'job', outcome);
+    }
+  }
+  return seen;
+}
+
+describe("a person's save gets a job", () => {
+  it('during a job, and later, time after time', async () => {
+    expect(await watch(saveTimes(1))).toEqual({ jobs: 'aa', warned: '' });
+    save('a');
+    expect(await watch(saveTimes(1))).toEqual({ jobs: 'aa', warned: '' });
+  });
+
+  it('during the jobs of two files in a row', async () => {
+    save('b');
+    expect(await watch(saveTimes(2))).toEqual({ jobs: 'abab', warned: '' });
+  });
+
+  it('whenever it has failed an upload', async () => {
+    const error = { ...FAILED.error, type: 'input_changed', details: { sentTo: 'fleet' } };
+    expect(await watch(saveTimes(3), { ...FAILED, error })).toEqual({ jobs: 'aaaa', warned: '' });
+  });
+
+  it('after saves during two jobs in a row, once a job has left its file alone', async () => {
+    await watch(saveTimes(2));
+    save('a');
+    expect(await watch(read)).toEqual({ jobs: 'a', warned: '' });
+    save('a');
+    expect(await watch(saveTimes(1))).toEqual({ jobs: 'aa', warned: '' });
+  });
+});
+
+describe('a task that edits its files', () => {
+  it('runs twice on the first, and once on every other file and every later save', async () => {
+    save('b');
+    save('c');
+    expect(await watch(save)).toEqual({ jobs: 'abca', warned: 'abc' });
+    expect(await watch(save)).toEqual({ jobs: '', warned: '' });
+    save('a');
+    save('d');
+    expect(await watch(save)).toEqual({ jobs: 'ad', warned: 'ad' });
+  });
+
+  it('also ends if it fails, and runs once more with --retry', async () => {
+    expect(await watch(save, FAILED)).toEqual({ jobs: 'aa', warned: 'a' });
+    expect(await watch(save, DONE, true)).toEqual({ jobs: 'a', warned: 'a' });
+  });
+});
