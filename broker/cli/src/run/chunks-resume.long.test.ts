@@ -97,6 +97,8 @@ withFfmpeg('verifies no chunk beside a whole-host job, and the same command reus
   // Its output's name lets the ledger hold it.
   const { out: other } = await host.reelhost('run --detach --exclusive --priority 1 -- -i in.mp4 chunk-50-.mp4');
   await until(async () => !(await opOf(other)).waiting.jobs.includes(id), SELDOM);
+  const named = new RegExp(`waiting  ${other.slice(0, 8)}  .*in\\.mp4 → chunk-50-`);
+  await until(async () => named.test((await host.reelhost('status')).out), SELDOM);
   host.holdFrom(50);
   await host.untilStarted(50);
   await until(async () => (await opOf(id)).waiting?.jobs[0] === other, SELDOM);

@@ -1,11 +1,14 @@
 /** Who holds and awaits the host's resources, and which schedules fire next. */
 import { isCommandTask } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
+import { findHolder } from '../client/history.js';
+import { jobName } from '../client/job-names.js';
 import { readSchedules } from '../client/schedule-list.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
-import type { Colors } from '../terminal/terminal.js';
+import { type Colors, plain } from '../terminal/terminal.js';
 
 const SHOWN = 3;
 const INDENT = ' '.repeat(10);
@@ -41,15 +44,36 @@ export function readSharing(socket: string): Promise<Sharing> {
   }).catch(() => NOTHING);
 }
 
+/** By job id. */
+export type EncodeNames = ReadonlyMap<string, string>;
+
+/** What `jobs` calls the encodes that {@link sharingLines} shows. Never throws. */
+export async function readEncodeNames(socket: string, { resources, wholeHost }: Sharing): Promise<EncodeNames> {
+  const encodes = [...resources, wholeHost]
+    .flatMap(({ holders, waiters }) => [...holders, ...waiters.slice(0, SHOWN)])
+    .filter(({ task }) => task === LOCAL_RUN_TASK);
+  if (encodes.length === 0) return new Map();
+  const found = await askBroker(socket, ANSWER_WITHIN_MS, (client) =>
+    Promise.all(encodes.map(({ job_id }) => findHolder(client, job_id))),
+  ).catch(() => []);
+  return new Map(found.flat().map((job) => [job.id, plain(jobName(job))]));
+}
+
 /** The lines for `reelhost status`. */
-export function sharingLines({ resources, wholeHost, schedules }: Sharing, colors: Colors): string[] {
+export function sharingLines(
+  { resources, wholeHost, schedules }: Sharing,
+  names: EncodeNames,
+  colors: Colors,
+): string[] {
   const head = `${colors.bold('resource')}  `;
   const lines = [
     ...resources.flatMap((each) => [
       `${head}${each.name}, ${each.used} of ${each.capacity} in use${freeText(each)}`,
-      ...demandLines(each),
+      ...demandLines(each, names),
     ]),
-    ...(wholeHost.holders.length + wholeHost.waiting === 0 ? [] : [`${head}the whole host`, ...demandLines(wholeHost)]),
+    ...(wholeHost.holders.length + wholeHost.waiting === 0
+      ? []
+      : [`${head}the whole host`, ...demandLines(wholeHost, names)]),
     ...schedules
       .slice(0, SHOWN)
       .map(
@@ -72,9 +96,9 @@ function freeText({ units = [], holders }: Sharing['resources'][number]): string
   return free.length === 0 ? '' : `; free: ${free.join(', ')}`;
 }
 
-function demandLines({ holders, waiters, waiting }: DemandView): string[] {
+function demandLines({ holders, waiters, waiting }: DemandView, names: EncodeNames): string[] {
   const named = ({ job_id, task, count }: { job_id: string; task: string; count: number }): string =>
-    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${taskText(task)}${count > 1 ? ` ×${count}` : ''}`;
+    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${names.get(job_id) ?? taskText(task)}${count > 1 ? ` ×${count}` : ''}`;
   const shown = waiters.slice(0, SHOWN);
   return [
     ...holders.map((holder) => {

@@ -17,7 +17,7 @@ import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
 import { modelLines } from './model-relay.js';
 import { describeOffer } from './offers.js';
-import { sharingLines } from './sharing.js';
+import { type EncodeNames, readEncodeNames, sharingLines } from './sharing.js';
 import { sourceCacheLines } from './source-cache.js';
 
 const WATCH_EVERY_MS = 1_000;
@@ -31,7 +31,7 @@ export async function status(
   if (options.watch !== true) {
     const found = await readHostStatus(options);
     if (options.json === true) printJson(found);
-    else print(...describe(found, colors));
+    else print(...describe(found, await readEncodeNames(found.socket, found), colors));
     return exitCodeOf(found);
   }
   const interrupted = new AbortController();
@@ -45,7 +45,10 @@ export async function status(
     const found = await readHostStatus(options);
     if (options.json === true) printJson(found, true);
     else if (screen === null) print(summary(found));
-    else if (!interrupted.signal.aborted) screen.draw(describe(found, colors));
+    else {
+      const names = await readEncodeNames(found.socket, found);
+      if (!interrupted.signal.aborted) screen.draw(describe(found, names, colors));
+    }
     await wait(WATCH_EVERY_MS, undefined, { signal: interrupted.signal }).catch(() => undefined);
   }
   screen?.close();
@@ -75,7 +78,7 @@ function summary({ at, state, bridge, broker }: HostStatus): string {
   return `${at} ${state} executors=${broker.executors.length}${link} jobs=${total}${jobs.join(',')}`;
 }
 
-function describe(found: HostStatus, colors: Colors): string[] {
+function describe(found: HostStatus, names: EncodeNames, colors: Colors): string[] {
   const { broker, up } = found;
   const word = {
     healthy: colors.green('healthy'),
@@ -93,7 +96,7 @@ function describe(found: HostStatus, colors: Colors): string[] {
   }
   lines.push(...jobLines(found, colors));
   if (found.state !== 'not_running') lines.push(...workLines(found, colors));
-  lines.push(...sharingLines(found, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found, colors)));
+  lines.push(...sharingLines(found, names, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found, colors)));
   lines.push(...sourceCacheLines(found.sourceCache, found.bridge.alive, colors));
   lines.push(...modelLines(found.bridge, colors));
   if (broker.stats !== null) {
