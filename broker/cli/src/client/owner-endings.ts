@@ -91,7 +91,7 @@ export function endedNow(remote: readonly BridgeJob[]): {
 /** What it costs the gateway's customers if the bridge ends at once. */
 export function runPriceLines(remote: readonly BridgeJob[]): string[] {
   const runs = endedNow(remote).failedRuns.length;
-  const sessions = endedNow(remote.filter(({ drainsAfterCancel }) => drainsAfterCancel)).handedBack.length;
+  const sessions = remotionSessions(remote);
   return [
     ...(runs === 0 ? [] : [`this fails ${count(runs, 'workflow run')} at the gateway, which must be started again`]),
     ...(sessions === 0 ? [] : [`a Remotion session's ${NEEDS_ANOTHER_MACHINE}`]),
@@ -101,10 +101,24 @@ export function runPriceLines(remote: readonly BridgeJob[]): string[] {
 /** The price of ending the bridge while the host runs on. */
 export function drainPriceLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
   const runs = endedNow(remote).failedRuns.length;
-  const hasSession = endedNow(remote.filter(({ drainsAfterCancel }) => drainsAfterCancel)).handedBack.length > 0;
+  const hasSession = remotionSessions(remote) > 0;
   return [
     ...(runs === 0 ? [] : [`${count(runs, 'job')} must finish within drain_limit_sec, or the workflow run fails`]),
     ...(runs > 0 && isSuspended ? ["the gateway's suspended jobs continue, so that they can finish"] : []),
     ...(hasSession ? [`if this ends a Remotion session, its ${NEEDS_ANOTHER_MACHINE}`] : []),
   ];
+}
+
+/** A Remotion session ends with its bridge or its executor, and ReelBolt does not rebuild it on a paused host. */
+export function lostWorkspaceLines(remote: readonly BridgeJob[], leaving: readonly string[], gate: WorkGate): string[] {
+  if (gate.isOpen || !leaving.some((part) => part === 'bridge' || part === 'executor remotion')) return [];
+  const sessions = remotionSessions(remote);
+  return sessions === 0
+    ? []
+    : [`this loses ${count(sessions, 'Remotion workspace')}, which a paused host cannot rebuild`];
+}
+
+/** The number of ReelBolt's Remotion sessions that have work left. */
+function remotionSessions(remote: readonly BridgeJob[]): number {
+  return endedNow(remote.filter(({ drainsAfterCancel }) => drainsAfterCancel)).handedBack.length;
 }

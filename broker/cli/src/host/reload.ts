@@ -8,7 +8,7 @@ import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/broker-stat
 import { inspect } from '../client/connection.js';
 import { isRegistering, reportedFaults } from '../client/ffmpeg-fault.js';
 import { textOf } from '../client/json-fields.js';
-import { drainPriceLines, runPriceLines } from '../client/owner-endings.js';
+import { drainPriceLines, lostWorkspaceLines, runPriceLines } from '../client/owner-endings.js';
 import { isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/requests.js';
@@ -56,8 +56,10 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
   const { stateDir, socket, up } = await runningUp(options);
   const remote = await readRemoteJobs(stateDir);
   const changes = await askUp(stateDir, up, request);
-  if ([...changes.restarted, ...changes.stopped].includes('bridge'))
-    for (const line of priceLines(request, remote, stateDir)) remark(line);
+  const leaving = [...changes.restarted, ...changes.stopped];
+  if (leaving.includes('bridge')) for (const line of priceLines(request, remote, stateDir)) remark(line);
+  for (const line of lostWorkspaceLines(remote, leaving, readGate(stateDir))) remark(line);
+  if (request.type === 'reload') for (const line of await sentJobLines(changes.restarted, socket)) remark(line);
   const names = [...changes.started, ...changes.restarted, ...changes.stopped];
   const told = new Set<string>();
   let left = await unsettled(names, stateDir, socket);
@@ -85,6 +87,19 @@ function priceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: 
   if (request.type !== 'restart' || request.patience !== 'none')
     return drainPriceLines(remote, readGate(stateDir).holdsRunning);
   return runPriceLines(remote);
+}
+
+/** A job for a fleet counts as running while it waits for a runner, and with a wrong label it waits for ever. */
+async function sentJobLines(restarted: readonly string[], socket: string): Promise<string[]> {
+  const answer = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'runtimes')).catch(() => null);
+  return (answer?.data ?? []).flatMap(({ name, tasks, in_flight }) => {
+    const task = Object.keys(tasks).find((key) => tasks[key]?.attributes['sentTo'] !== undefined);
+    if (task === undefined || in_flight === 0 || !restarted.includes(`task ${task}`)) return [];
+    return [
+      `task ${task}: sent jobs keep the old settings, even while they wait for a runner`,
+      `to start them again with the new ones: reelhost restart ${name} --now`,
+    ];
+  });
 }
 
 async function unsettled(names: readonly string[], stateDir: string, socket: string): Promise<Unsettled[]> {
