@@ -4,19 +4,18 @@
  * the command then asks the host.
  */
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
-import { type RunningHost, runningHost } from '../config/paths.js';
+import { hasJournal, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { connect } from './connection.js';
 import { type AskOptions, askAcrossRestarts } from './next-broker.js';
 
-const JOURNAL_FILE = 'broker.sqlite';
 const CONNECT_WITHIN_MS = 4_000;
 const ANSWER_WITHIN_MS = 10_000;
 /** Longest wait for a journal that other commands or a starting host have locked. */
@@ -105,7 +104,7 @@ async function borrowJournal<T>(
   { stateDir, hint }: RunningHost,
   use: (socket: string) => Promise<T | undefined>,
 ): Promise<T | undefined> {
-  if (hint !== null || !existsSync(join(stateDir, JOURNAL_FILE))) {
+  if (hint !== null || !hasJournal(stateDir)) {
     const advice = hint ?? 'begin with: reelhost run --preset web-1080p in.mov';
     throw new CommandError(ExitCode.notRunning, `no job has run here yet (${stateDir} has no journal); ${advice}`);
   }

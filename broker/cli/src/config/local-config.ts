@@ -5,10 +5,16 @@ import { checkConfig, readConfig, type UpConfig } from './config.js';
 import { IDLE_STOP_SEC, LOCAL_HOST, LOCAL_HOST_CONFIG } from './local-host-config.js';
 import type { HostPaths } from './paths.js';
 
+/** For a host whose owner has written none. */
+export function defaultConfig(places: HostPaths): UpConfig {
+  const source = { file: places.config, digest: null };
+  return { ...checkConfig(LOCAL_HOST_CONFIG, places), idle_stop_sec: IDLE_STOP_SEC, source };
+}
+
 /** It always has ffmpeg, takes no remote work and watches no folder. @throws CommandError badConfig */
 export async function readLocalConfig(places: HostPaths): Promise<UpConfig> {
-  const bare = { ...checkConfig(LOCAL_HOST_CONFIG, places), file: LOCAL_HOST, idle_stop_sec: IDLE_STOP_SEC };
-  if (!existsSync(places.config)) return { ...bare, source: { file: places.config, digest: null } };
+  const bare = { ...defaultConfig(places), file: LOCAL_HOST };
+  if (!existsSync(places.config)) return bare;
   const owners = await readConfig(places);
   const ffmpeg = owners.executor
     .filter(({ name, command }) => name === 'ffmpeg' && command === undefined)

@@ -2,7 +2,7 @@
  * Decides where configuration, state and socket are by default: XDG on Linux, Library on macOS, /etc and /var/lib for
  * root. REELHOST_HOME overrides all of them. Creates nothing.
  */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host-files';
@@ -72,9 +72,27 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   return { ...places, socket, hint };
 }
 
-/** The command line that starts a host. `up` fails without a configuration, and `setup` writes one. */
+/** Whether a broker has ever run on this state directory. */
+export function hasJournal(stateDir: string): boolean {
+  return existsSync(join(stateDir, 'broker.sqlite'));
+}
+
+/** Whether `up` does without a configuration: none exists or is named, and an earlier host has left a queue. */
+export function resumesWithoutConfig(options: PathOptions): boolean {
+  const { config, stateDir } = hostPaths(options);
+  if ((options.config ?? process.env['REELHOST_CONFIG']) !== undefined || !hasJournal(stateDir)) return false;
+  try {
+    // A broken link, or a folder that may not be read, hides a configuration.
+    return lstatSync(config, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** The command line that starts a host. `setup` writes a configuration if `up` needs one. */
 export function startCommand(options: PathOptions): string {
-  return existsSync(hostPaths(options).config) ? 'reelhost up' : 'reelhost setup && reelhost up';
+  const isReady = existsSync(hostPaths(options).config) || resumesWithoutConfig(options);
+  return isReady ? 'reelhost up' : 'reelhost setup && reelhost up';
 }
 
 /** Where the broker of a state directory listens, or listened last. */

@@ -11,8 +11,7 @@ import { cut } from '../terminal/table.js';
 import { type Colors, lineWidth, widthOf } from '../terminal/terminal.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 
-export const NO_HOST =
-  'No host is running. Waiting jobs start with your next "run" or "submit", or with "up" if you have a configuration.';
+export const NO_HOST = 'No host is running. To start the waiting jobs: reelhost up';
 const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
 /** Only the next host decides whether such a job runs again. */
 const INTERRUPTED: Waiting = { ...FOR_HOST, message: 'a host; it was interrupted' };

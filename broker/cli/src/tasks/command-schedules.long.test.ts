@@ -24,7 +24,7 @@ describe('a scheduled command', { timeout: 180_000 }, () => {
     const line = `${user.dir}/sub 0027 secret-a b --word`;
     expect(await user.ok('follow', lastJobId)).toBe(line);
     await user.ok('stop', '--wait');
-    expect(await user.ok('schedules')).toContain('Start it: reelhost setup && reelhost up');
+    expect(await user.ok('schedules')).toContain('Start it: reelhost up');
     const before = user.runs().length;
     await user.ok('submit', '--', 'test', '1');
     await eventually(() => expect(user.runs().length).toBeGreaterThan(before + 1));

@@ -7,10 +7,10 @@ import { programProblem } from '@reelhost/daemon/internal';
 import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { readConfig, type UpConfig } from '../config/config.js';
-import { readLocalConfig } from '../config/local-config.js';
+import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
-import { hostPaths } from '../config/paths.js';
+import { hostPaths, resumesWithoutConfig } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, remark } from '../terminal/terminal.js';
 import { runHost } from './host-life.js';
@@ -34,7 +34,14 @@ export async function up(options: UpOptions & { config?: string; local?: boolean
   refuseWindows();
   if (options.local === true) dropInheritance();
   const places = hostPaths({ config: options.config });
-  const read = (): Promise<UpConfig> => (options.local === true ? readLocalConfig(places) : readConfig(places));
+  let isBare = options.local !== true && options.check !== true && resumesWithoutConfig(options);
+  if (isBare) remark(`${places.config} does not exist, so this host runs only ffmpeg and queued commands`);
+  const read = async (): Promise<UpConfig> => {
+    // Once there has been a file, a reload must not take its absence for the wish to stop everything in it.
+    isBare &&= resumesWithoutConfig(options);
+    if (isBare) return defaultConfig(places);
+    return options.local === true ? readLocalConfig(places) : readConfig(places);
+  };
   return upWith(await read(), options, read);
 }
 
