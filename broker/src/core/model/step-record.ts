@@ -31,7 +31,7 @@ export interface StepCourse {
   readonly ran: number;
   /** How many requests there had been when it first ended under a running parent. */
   readonly firstEnded?: number | undefined;
-  /** How many requests there had been when its job failed under a running parent. */
+  /** How many requests there had been when its job failed under a running parent. A stopped server has none. */
   readonly failed?: number | undefined;
   /** Its parent has gone past its failure, and has not failed by itself since. */
   readonly isPassed?: true | undefined;

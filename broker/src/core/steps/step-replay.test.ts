@@ -175,6 +175,44 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     expect(h.step('slow')).toBe(expected);
   });
 
+  it.each(['succeeded', 'failed'])('starts a stopped server again in each attempt, if its user has %s', (type) => {
+    const h = new Script(restarts);
+    for (const how of ['ran', 'replayed', 'replayed']) {
+      const server = h.begin('server');
+      expect(server.isNew).toBe(true);
+      expect(h.step('use', type)).toContain(how);
+      h.stop(server.id);
+      expect(h.step('pack')).toContain(`${how} completed`);
+      h.again('crash');
+    }
+  });
+
+  it.each<[string, (h: Script, slow: string, earlier: string) => unknown]>([
+    ['a step inside it has ended', (h, slow) => h.step('inner', 'succeeded', {}, slow)],
+    ['a step inside another has ended', (h, _, earlier) => h.step('inner', 'succeeded', {}, earlier)],
+    ['an earlier step has ended', (h, _, earlier) => h.end(earlier)],
+    ['a later step has begun', (h) => h.begin('later')],
+    ['a later step was stopped too', (h) => h.stop(h.begin('later').id)],
+  ])('replays a stopped step before its fallback, although %s', (_, meanwhile) => {
+    const h = new Script(restarts);
+    const [earlier, slow] = [h.begin('earlier').id, h.begin('slow').id];
+    meanwhile(h, slow, earlier);
+    h.stop(slow);
+    h.step('fallback');
+    h.again('crash');
+    expect([h.step('slow'), h.step('fallback')]).toEqual(['replayed cancelled', 'replayed completed']);
+  });
+
+  it('replays a step that has failed by itself, although another began and ended beside it', () => {
+    const h = new Script(restarts);
+    const { id } = h.begin('gpu');
+    h.step('sound');
+    h.end(id, 'failed');
+    h.step('cpu');
+    h.again('crash');
+    expect(h.step('gpu')).toBe('replayed discarded');
+  });
+
   it.each([
     ['its own client', true, 'step_unfinished'],
     ['a client outside it', false, undefined],

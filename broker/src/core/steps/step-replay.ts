@@ -3,10 +3,12 @@
  * attempt gets back, and which replayed steps may be out of date. docs/reference/steps.md.
  */
 import { executionOf } from '../jobs/executions.js';
-import { hasFailed, type Job } from '../model/job.js';
+import { findJob } from '../lookup.js';
+import { hasFailed, isFinal, type Job } from '../model/job.js';
 import { isNestedIn, pathKey, type StepCourse, type StepLedger, type StepRecord } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { ledgerOf, recordStep } from './step-records.js';
+import { isStopped } from './unfinished-steps.js';
 
 /** Whether a request with the same arguments gets this finished job back. */
 export function isReplayable(job: Job, { course }: StepRecord): boolean {
@@ -54,9 +56,20 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
   // The signal that stops a script also cancels its step, and the script's trap may then run another step.
   if (job.state === 'cancelled' && execution.terms.excused) return;
   const { firstEnded = ledger.requests } = record.course;
-  const failed = hasFailed(job) ? ledger.requests : undefined;
+  // The script has not given up on a server that it stops after use, and its next attempt needs that server again.
+  const isServer = isStopped(job) && hasSpannedStep(core, ledger, record);
+  const failed = hasFailed(job) && !isServer ? ledger.requests : undefined;
   recordStep(core, { ...record, course: { ...record.course, firstEnded, failed } });
-  if (failed === undefined) passFailures(core, ledger, record);
+  if (!hasFailed(job)) passFailures(core, ledger, record);
+}
+
+/** Whether its script has asked for another step since, which has ended by itself. */
+function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }: StepRecord): boolean {
+  for (const other of records.values()) {
+    const job = other.askedIn === askedIn && other.course.asked > course.asked ? findJob(core, other.job) : null;
+    if (job !== null && job !== 'expired' && isFinal(job.state) && !isStopped(job)) return true;
+  }
+  return false;
 }
 
 /** A step has succeeded, so its script has gone past the steps that had failed when it asked for this one. */

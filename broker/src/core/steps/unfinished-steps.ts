@@ -17,7 +17,8 @@ const MAX_UNSTORED_STEPS = 256;
 /** The message of `step_unfinished`, or undefined if the job may succeed. */
 export function whyUnfinished(core: Core, execution: Execution, report: Succeeded): string | undefined {
   const step = unfinishedStep(core, execution, report);
-  if (step !== undefined) return `it ended before its ${stepTitle(step)} did; let it wait for all its steps`;
+  if (step !== undefined)
+    return `it ended before its ${stepTitle(step)} did; let it wait for all its steps, or stop a server step with SIGTERM to its reelhost command`;
   const cut = cutOffWork(execution, report);
   if (cut !== undefined) return `it ended before the command of ${cut} did; let it wait for that command`;
   const { undeliveredStep } = execution.job;
@@ -108,7 +109,8 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
   return undefined;
 }
 
-function isStopped(step: Job): boolean {
+/** Whether its script has stopped it, or has ended before it. */
+export function isStopped(step: Job): boolean {
   const { error } = step;
   return (
     hasFailed(step) && isInterruptedStep({ type: error?.type ?? '', details: JSON.parse(error?.details ?? 'null') })
