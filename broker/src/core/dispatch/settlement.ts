@@ -283,20 +283,26 @@ function keepInSession(core: Core, job: Job, sessionId: string): void {
 /** The fate of a job whose attempt has failed. `final`: another attempt would fail the same way. */
 export function afterFailure(core: Core, execution: Execution, failure: JobError, final: boolean): Fate {
   const { job, phase } = execution;
-  if (phase === 'stopping') return afterTimeout(core, job, failure.details);
+  if (phase === 'stopping') return afterTimeout(core, execution, failure.details);
   if (!final && meansOutage(job, failure)) return { to: 'retryable', error: failure, uncounted: true };
   if (final || job.attempt >= lastAttempt(job)) return { to: 'discarded', error: failure };
   return { to: 'retryable', error: failure, uncounted: false };
 }
 
 /** The fate of a job whose time limit is over, whatever its executor reported except success. */
-export function afterTimeout(core: Core, job: Job, details?: string): Fate {
+export function afterTimeout(core: Core, { job, waitDetail }: Execution, details?: string): Fate {
   core.counters.timeouts++;
   // A gateway sets the timeouts of a session's ops, not whoever reads this on the host.
-  const advice = job.definition.sessionId === null ? '; submit it with a longer timeout' : '';
+  const advice = job.definition.sessionId === null ? `${waitClause(waitDetail)}; submit it with a longer timeout` : '';
   const text = `timed out after ${Number(job.definition.timeoutMs) / 1_000} s${advice}`;
   const error = { ...brokerError('timeout', text), details };
   return job.attempt < lastAttempt(job) ? { to: 'retryable', error, uncounted: false } : { to: 'discarded', error };
+}
+
+function waitClause(detail: string | null): string {
+  if (detail === null) return '';
+  const what = detail.startsWith('waiting ') ? detail : `waiting${detail && ` (${detail})`}`;
+  return ` while it was still ${what}`;
 }
 
 /**
@@ -330,7 +336,7 @@ export function interruptedFate(core: Core, execution: Execution): Fate {
   const { job, phase, runtimeId } = execution;
   core.counters.interrupted++;
   log(core, 'warn', 'job.interrupted', { ...loggedIds(core, job), task: job.definition.task, runtimeId });
-  return phase === 'stopping' ? afterTimeout(core, job) : afterInterruption(core, execution);
+  return phase === 'stopping' ? afterTimeout(core, execution) : afterInterruption(core, execution);
 }
 
 /** Whether an interruption costs the job no attempt. Only `max_interruptions` then limits how often it runs. */

@@ -41,5 +41,5 @@ function timeLimitOver(core: Core, execution: Execution): void {
     task: job.definition.task,
     timeoutMs: job.definition.timeoutMs,
   });
-  conclude(core, job, afterTimeout(core, job));
+  conclude(core, job, afterTimeout(core, execution));
 }

@@ -20,6 +20,8 @@ export class Execution implements StoredExecution {
   started = false;
   /** A coordinator with work of its own; not durable. */
   isBusy = false;
+  /** The detail of its latest progress within its time limit, if that has the stage `waiting`; not durable. */
+  waitDetail: string | null = null;
   /** The latest work that one of its programs has cancelled, and when, in UTC ms; not durable. */
   lastCancel: { readonly title: string; readonly at: number } | null = null;
   /**

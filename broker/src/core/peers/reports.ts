@@ -201,6 +201,8 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   if (execution?.connection !== peer || execution.phase === 'detached' || reservation !== reservationOf(id)) return;
   execution.started = true;
   if (request.progress.coordinating === true) coordinate(core, execution, request.progress.busy !== undefined);
+  const { stage, detail = '' } = request.progress;
+  if (execution.phase === 'running') execution.waitDetail = stage === 'waiting' ? detail : null;
   holdTimeLimit(core, execution, request.progress.held === true);
   const { job } = execution;
   const suspension = setSuspended(job.suspension, saysSuspended(core, execution, request), core.now.wall);
