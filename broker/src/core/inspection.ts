@@ -2,6 +2,7 @@
 
 import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
 import type { StatsView } from '@reelhost/protocol/internal';
+import { heldWaiters } from './dispatch/held-waiters.js';
 import { resourcesView, waitingView } from './dispatch/waiting.js';
 import {
   courseFields,
@@ -28,6 +29,7 @@ import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
 import { hasRunningWork } from './sharing/budget.js';
 import { takenSlots } from './sharing/coordinators.js';
 import { heldSlots } from './sharing/held-slots.js';
+import { countNeededJobs } from './sharing/nested-waits.js';
 import { listedExecutors, runtimesText } from './sharing/registry.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
 import { endlessWait } from './steps/deadlock.js';
@@ -68,7 +70,7 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
     case 'resources':
       return answer(core, peer, request, JSON.stringify(resourcesView(core)), null);
     case 'runtimes':
-      return answer(core, peer, request, runtimesText(core, '', true), null);
+      return answer(core, peer, request, runtimesText(core, '', heldWaiters(core)), null);
     case 'job':
       return inspectJob(core, peer, request);
     case 'jobs':
@@ -202,6 +204,7 @@ function statsText(core: Core): string {
   const jobs: Record<string, number> = { ...finished };
   const steps: Record<string, number> = { ...finishedSteps };
   const awaited = new Set<string>();
+  const needed = countNeededJobs(core);
   let waitingParts = 0;
   for (const { state, definition, step } of core.jobs.values()) {
     if (state !== 'executing' && !isFinal(state) && wholeOfQueue(definition.queue) !== undefined) waitingParts++;
@@ -226,6 +229,7 @@ function statsText(core: Core): string {
     host_busy: hasRunningWork(core) || core.sessions.size > 0,
     awaited_tasks: [...awaited],
     ...(waitingParts > 0 && { waiting_parts: waitingParts }),
+    ...(needed > 0 && { needed_jobs: needed }),
     sessions_open: core.sessions.size,
     counters: core.counters,
     steps: { jobs: steps, counters: core.stepCounters },

@@ -23,6 +23,7 @@ function pause(h: SharedHost): void {
   h.reload({});
 }
 
+const PASSIVE = { passive_wait: true };
 const drain = (h: SharedHost): void => h.reload({ draining: true });
 const heldJobs = (h: SharedHost) => h.ask('inspect', { what: 'runtimes' }).data.flatMap(({ jobs }) => jobs);
 
@@ -55,6 +56,32 @@ describe.each([
     const inner = h.submit('work');
     wait(h, second, inner);
     expect(h.started()).toEqual([part, inner]);
+  });
+
+  it('holds the jobs of a passive wait without failing it, and starts the own work behind them', () => {
+    const { h, script } = running();
+    hold(h);
+    const [queued, own] = [h.submit('work'), h.submit('work')];
+    const client = wait(h, script, queued, PASSIVE);
+    wait(h, script, own, PASSIVE);
+    expect(h.started()).toEqual([]);
+    wait(h, script, own);
+    expect([h.started(), h.finish(own)]).toEqual([[own], []]);
+    const { waiting } = h.request(client, 'inspect', { what: 'job', id: queued }).data;
+    expect([waiting.reason, waiting.endless]).toEqual([reason, undefined]);
+    h.paused = false;
+    h.reload({ draining: false });
+    expect(h.started()).toEqual([queued]);
+  });
+
+  it('starts the parts of a running job for a passive wait', () => {
+    const { h, script } = running();
+    const encode = h.submit('work');
+    h.started();
+    hold(h);
+    wait(h, script, encode, PASSIVE);
+    const part = h.submit('work', { queue: partsQueue(encode) });
+    expect([h.started(), heldJobs(h)[0].awaits_queue]).toEqual([[part], undefined]);
   });
 
   it('holds the job again when the wait is over, and starts the next one', () => {
@@ -91,12 +118,12 @@ it('holds the job of a suspended script until that continues, but not that of an
   expect(h.finish(script, 'progress', { progress: { stage: 'running' } })).toEqual([held]);
 });
 
-it('gives an awaited job to a draining executor only if that cannot stop before it', () => {
+it.each([{}, PASSIVE])('gives an awaited job to a draining executor only if that cannot stop first: %j', (hello) => {
   const { h, script } = running();
   h.reload({ executors: { script: { draining: true }, work: { draining: true } } });
   h.submit('script');
   const [elsewhere, beside] = [h.submit('work'), h.submit('script')];
-  for (const id of [elsewhere, beside]) wait(h, script, id);
+  for (const id of [elsewhere, beside]) wait(h, script, id, hello);
   expect(h.started()).toEqual([beside]);
 });
 
@@ -106,6 +133,38 @@ it('does not call a wait with a time limit endless', () => {
   const [script, id] = [h.submit('script'), h.submit('script')];
   const endless = (hello) => h.request(wait(h, script, id, hello), 'inspect', { what: 'job', id }).data.waiting.endless;
   expect([endless({ timed_wait: true }), endless({})]).toEqual([undefined, expect.stringContaining('all slots')]);
+});
+
+it('calls a passive wait for a job that needs its own slot endless', () => {
+  const h = new SharedHost();
+  h.executor('script', { max_concurrency: 1 });
+  const [script, id] = [h.submit('script'), h.submit('script')];
+  const { data } = h.request(wait(h, script, id, PASSIVE), 'inspect', { what: 'job', id });
+  expect(data.waiting.endless).toContain('all slots');
+});
+
+it.each([false, true])('lists the jobs that need the queue, and those behind them; timed: %s', (timed_wait) => {
+  const h = new SharedHost();
+  for (const task of ['script', 'other', 'work']) h.executor(task, { max_concurrency: 1 });
+  const [script, other, , queued, own] = ['script', 'other', 'work', 'work', 'script'].map((task) => h.submit(task));
+  const having = (flag: string): string[] => heldJobs(h).flatMap((job) => (job[flag] ? [job.job_id] : []));
+  wait(h, script, queued, { ...PASSIVE, timed_wait });
+  expect([having('awaits_queue'), having('awaits_resume')]).toEqual([[script], []]);
+  pause(h);
+  wait(h, other, own);
+  expect(having('awaits_resume')).toEqual([script, other]);
+  h.reload({ tasks: { work: { ignore_pause: true } } });
+  expect([having('awaits_queue'), having('awaits_resume')]).toEqual([[script, other], []]);
+});
+
+it('counts the queued jobs that would start during a pause', () => {
+  const { h, script } = running();
+  h.executor('one', { max_concurrency: 1 });
+  const [, queued, first] = [1, 2, 3].map(() => h.submit('one'));
+  wait(h, script, queued, PASSIVE);
+  wait(h, script, h.submit('one', { after: [first] }));
+  wait(h, script, h.submit('unserved'));
+  expect(h.ask('inspect', { what: 'stats' }).data.needed_jobs).toBe(2);
 });
 
 it('lists who waits for a job, and all jobs that cannot end for lack of an executor', () => {

@@ -169,6 +169,8 @@ const stats = object(
     },
     /** Waiting parts and steps of other jobs. Absent if there are none. */
     waiting_parts: number,
+    /** Queued jobs that start even during a pause or a stop, for a running job. Absent if there are none. */
+    needed_jobs: number,
     /** The share of steps in `journal.jobs` and `counters`. */
     steps: object({ jobs: record(number), counters: record(number) }),
     /** Work that holds a slot, but is not among the jobs of a connected executor. */
@@ -198,7 +200,10 @@ const runtime = object(
     standby: text,
     foreign: flag,
     jobs: list(
-      object({ job_id: text, task: text, repeatable: flag }, { awaited: flag, awaited_by: list(text), stalled: flag }),
+      object(
+        { job_id: text, task: text, repeatable: flag },
+        { awaited: flag, awaited_by: list(text), stalled: flag, awaits_queue: flag, awaits_resume: flag },
+      ),
     ),
   },
 );

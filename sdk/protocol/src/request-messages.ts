@@ -50,6 +50,8 @@ export interface Hello extends Base<'hello'> {
   readonly within_job?: string;
   /** That wait has a time limit, so it is no part of a deadlock. */
   readonly timed_wait?: boolean;
+  /** That wait starts no job during a pause or a stop. */
+  readonly passive_wait?: boolean;
   readonly resume?: readonly ResumeEntry[];
 }
 

@@ -95,9 +95,11 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
     if (!isJobId(withinJob)) return invalidHello('within_job must be a job id');
     hello.within_job = withinJob;
   }
-  const timedWait = envelope.value('timed_wait') ?? false;
-  if (typeof timedWait !== 'boolean') return invalidHello('timed_wait must be a boolean');
-  if (timedWait) hello.timed_wait = true;
+  for (const name of ['timed_wait', 'passive_wait'] as const) {
+    const value = envelope.value(name) ?? false;
+    if (typeof value !== 'boolean') return invalidHello(`${name} must be a boolean`);
+    if (value) hello[name] = true;
+  }
   const resume = readResume(envelope.value('resume') ?? []);
   if (resume === undefined) return invalidHello('resume must be an array of at most 1024 executions');
   if (mode === 'client' && resume.length > 0) return invalidHello('a client has nothing to resume');

@@ -22,6 +22,7 @@ export interface ConnectionOptions {
   readonly software: string | undefined;
   readonly withinJob: string | undefined;
   readonly timedWait?: boolean | undefined;
+  readonly passiveWait?: boolean | undefined;
   readonly requestTimeoutMs: number;
 }
 
@@ -176,13 +177,14 @@ export class ClientConnection implements LinkOwner {
 
   greet(): void {
     this.#helloId = this.#requestId();
-    const { runtimeId, software, withinJob, timedWait } = this.#options;
+    const { runtimeId, software, withinJob, timedWait, passiveWait } = this.#options;
     const extended = {
       extensions: [EXTENSION],
       pid: process.pid,
       software,
       within_job: withinJob,
       timed_wait: timedWait,
+      passive_wait: passiveWait,
     };
     const hello = { mode: 'client', runtime_id: runtimeId, max_concurrency: 0, ...extended };
     this.#link.send(encode('hello', this.#helloId, hello));

@@ -60,6 +60,8 @@ export interface ClientOptions {
   readonly withinJob?: string | undefined;
   /** The wait of `withinJob` has a time limit, so it never counts as endless. A broker before 0.7.0 ignores it. */
   readonly timedWait?: boolean | undefined;
+  /** The wait of `withinJob` starts no job during a pause or a stop. A broker before 0.8.0 ignores it. */
+  readonly passiveWait?: boolean | undefined;
   /** Default: a line on standard error when no executor serves the task of a job. */
   readonly onEvent?: EventListener | undefined;
   /** How long `connect` waits for the first handshake; default 5,000. `Infinity` waits until a broker starts. */
@@ -158,6 +160,7 @@ export class BrokerClient implements ConnectionOwner {
       software: options.software,
       withinJob: options.withinJob,
       timedWait: options.timedWait,
+      passiveWait: options.passiveWait,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
     };
     this.#connection = new ClientConnection(connection, this);

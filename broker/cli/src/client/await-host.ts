@@ -17,8 +17,12 @@ export async function awaitHost(
   onEvent?: ClientOptions['onEvent'],
 ): Promise<BrokerClient> {
   const withinJob = enclosingJob();
-  const timedWait = withinJob === undefined ? undefined : options.waitLimit !== undefined;
-  const settings = { connectTimeoutMs: HOST_WITHIN_MS, withinJob, timedWait, ...(onEvent && { onEvent }) };
+  const nested = withinJob !== undefined && {
+    withinJob,
+    timedWait: options.waitLimit !== undefined,
+    passiveWait: true,
+  };
+  const settings = { connectTimeoutMs: HOST_WITHIN_MS, ...nested, ...(onEvent && { onEvent }) };
   const tryConnect = ({ socket }: RunningHost): Promise<BrokerClient | undefined> =>
     connect(socket, command, settings).catch((cause: unknown) => {
       if (codeOf(cause) !== 'not_running') throw asCommandError(cause);

@@ -17,6 +17,10 @@ export interface HeldJob {
   readonly awaitedBy?: readonly string[];
   /** It waits for an independent job that has no executor, or whose start time has not come. */
   readonly stalled?: true;
+  /** It cannot end before a queued job that a stop would not start. */
+  readonly awaitsQueue?: true;
+  /** It cannot end before a queued job that the present pause holds. */
+  readonly awaitsResume?: true;
 }
 
 /** An executor that is connected, or on standby. */
@@ -194,12 +198,14 @@ function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] 
 export function readExecutor(runtime: RuntimeView): ExecutorStatus {
   return {
     name: runtime.name || null,
-    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable, awaited_by: awaitedBy, stalled }) => ({
+    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable, awaited_by: awaitedBy, stalled, ...job }) => ({
       jobId: job_id,
       task,
       repeatable,
       ...(awaitedBy && { awaitedBy }),
       ...(stalled && { stalled }),
+      ...(job.awaits_queue && { awaitsQueue: true }),
+      ...(job.awaits_resume && { awaitsResume: true }),
     })),
     runtimeId: runtime.runtime_id,
     software: runtime.software || null,

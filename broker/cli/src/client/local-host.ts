@@ -56,6 +56,8 @@ export interface HostChoice extends PathOptions {
   /** With either, the command waits for its jobs. The broker must know that if the command is part of a job. */
   readonly wait?: boolean | undefined;
   readonly follow?: boolean | undefined;
+  /** The command queues a list of jobs, which a pause or a stop holds even if a job waits for them. */
+  readonly isBatch?: boolean;
 }
 
 /**
@@ -91,23 +93,26 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   const up = readUpStatus(host.stateDir);
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
-  if (isStopping(up) && waitingJob(options) === undefined)
-    note('the host is stopping; new jobs wait for its next start');
+  if (isStopping(up) && !isOwnWorkOfJob(options)) note('the host is stopping; new jobs wait for its next start');
   const connection = await reachBroker(attempt);
   return connection && (await reachExecutor(attempt, connection));
 }
 
-/** The job that waits for what this command submits. Neither a pause nor a stop holds such work. */
+/** The job that waits for what this command submits. */
 function waitingJob({ wait, follow }: HostChoice): string | undefined {
   return wait === true || follow === true ? enclosingJob() : undefined;
 }
 
+/** Whether a running job waits for the one job that this command submits. Neither a pause nor a stop holds that. */
+function isOwnWorkOfJob(options: HostChoice): boolean {
+  return waitingJob(options) !== undefined && options.isBatch !== true && options.isWatch !== true;
+}
+
 async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
   const { options, host, askedAt } = attempt;
-  const withinJob = waitingJob(options);
   const wants = options.attached === true ? 'wait' : 'start';
   for (;;) {
-    const connection = await tryConnect(host.socket, options.isWatch === true ? 'watch' : 'run', withinJob);
+    const connection = await tryConnect(host.socket, options);
     if (connection !== undefined) return connection;
     const isLate = Date.now() - askedAt > START_WITHIN_MS;
     switch (withoutBroker({ wants, isUpRunning: isUpRunning(host.stateDir), ownHost: attempt.ownHost, isLate })) {
@@ -169,7 +174,7 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
 /** The executor takes no local job while the host may not work. The user is told then that the job waits at the broker. */
 function needsExecutorNow({ options, host, note }: Attempt): boolean {
   const gate = readGate(host.stateDir);
-  if (gate.isOpen || waitingJob(options) !== undefined) return options.needsFfmpeg !== false;
+  if (gate.isOpen || isOwnWorkOfJob(options)) return options.needsFfmpeg !== false;
   const exception = options.needsFfmpeg === false ? ' (tasks with ignore_pause still start)' : '';
   note(`new jobs wait${exception}: this host is ${describeGate(gate)}`);
   return false;
@@ -243,16 +248,17 @@ interface Connection {
   readonly lost: Promise<'lost'>;
 }
 
-async function tryConnect(socketPath: string, command: string, withinJob?: string): Promise<Connection | undefined> {
+async function tryConnect(socketPath: string, options: HostChoice): Promise<Connection | undefined> {
+  const withinJob = waitingJob(options);
   let lose: () => void = () => undefined;
   const lost = new Promise<'lost'>((resolve) => {
     lose = () => resolve('lost');
   });
   try {
-    const client = await connect(socketPath, command, {
+    const client = await connect(socketPath, options.isWatch === true ? 'watch' : 'run', {
       runtimeId: `reelhost-run-${process.pid}`,
       connectOnce: true,
-      withinJob,
+      ...(withinJob !== undefined && { withinJob, passiveWait: !isOwnWorkOfJob(options) }),
       onEvent: (event) => event === 'client.disconnected' && lose(),
     });
     return { client, lost };

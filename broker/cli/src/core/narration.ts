@@ -47,7 +47,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.step_cancelled': ({ step, waitsFor }) =>
     `cancelled the step "${step}", so that the stop can end: it waited for ${waitsFor}`,
   'up.wait_abandoned': ({ task, jobId }) =>
-    `the stop will interrupt ${task} ${String(jobId).slice(0, 8)}: it waits for a job that has no executor, or starts later`,
+    `the stop will interrupt ${task} ${String(jobId).slice(0, 8)}: it waits for a job that cannot start before the host stops`,
   'up.waits': ({ jobs, leftMs }) => `still waiting for ${list(jobs)}, at most ${seconds(leftMs)} more`,
   'up.hurries': () => 'stopping without waiting',
   'up.stopped': ({ exitCode }) => (exitCode === 0 ? 'stopped' : `stopped with exit code ${exitCode}`),

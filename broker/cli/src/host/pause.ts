@@ -22,7 +22,7 @@ import {
   readRemoteWork,
   withClosedSessions,
 } from './pause-now.js';
-import { askWhatRuns, untilNothingRuns, workLeft } from './work-left.js';
+import { askWhatRuns, toStartLines, untilNothingRuns, workLeft } from './work-left.js';
 
 const NEXT_JOB_FAILS = 'Meanwhile a ReelBolt workflow fails unless another machine takes its next job.';
 
@@ -46,6 +46,10 @@ interface Answer extends Partial<PauseEffect> {
   readonly until: string | null;
   /** Jobs that have begun and not ended. With `--now`, suspended ones do not count. */
   readonly running?: number;
+  /** Scripts that only wait for jobs which the pause holds, if any. `running` leaves them out. */
+  readonly heldScripts?: number;
+  /** Queued jobs that may still start as part of a running script, if any. */
+  readonly toStart?: number;
   /** Executors and tasks with `ignore_pause`. */
   readonly exempt?: string[];
   /** The pause was made with `--now`. */
@@ -70,20 +74,23 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   const exempt = exemptions(host);
   if (options.json === true) {
     if (waits) await untilNothingRuns(host);
-    const { jobs } = await workLeft(host);
-    return answer(options, { paused: true, heard, until, running: jobs, exempt }, '');
+    const { jobs, heldScripts, toStart } = await workLeft(host);
+    const ofScripts = { ...(heldScripts > 0 && { heldScripts }), ...(toStart > 0 && { toStart }) };
+    return answer(options, { paused: true, heard, until, running: jobs, ...ofScripts, exempt }, '');
   }
   const code = answer(options, { paused: true, heard, until }, `no new work ${untilText(until)}`);
   print(...droppedEndLines(earlier, until), ...(await workflowLines(host)));
   print(...(await sessionLines(host, gate)));
   print(...holdLines(host, gate, isPausedNow(earlier)));
   if (waits) await untilNothingRuns(host);
-  const { jobs, first } = await workLeft(host);
+  const { jobs, first, heldScripts, toStart } = await workLeft(host);
   for (const line of exemptLines(exempt)) print(line);
   const what = cut(first?.what ?? '', TITLE_CHARS) + (jobs > 1 ? ` and ${jobs - 1} more` : '');
   const state = gate.holdsRunning ? 'unfinished' : 'still running';
   if (jobs === 0) print(NO_JOB_RUNS);
   else print(`${count(jobs, 'job')} ${state} (${what}). To wait for the end: reelhost pause --wait`);
+  if (!gate.holdsRunning) print(...toStartLines(toStart).map((line) => `${line}.`));
+  if (heldScripts > 0) print(`${count(heldScripts, 'script')} will wait for queued jobs until the pause ends.`);
   return code;
 }
 

@@ -3,6 +3,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
+import type { HeldJob } from '../client/broker-status.js';
+import { shortId } from '../client/job-ids.js';
 import { endedNow, runPriceLines, withSuspendLimits } from '../client/owner-endings.js';
 import { awaitedJobs, mayEndWithScript, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askToStop } from '../client/requests.js';
@@ -12,7 +14,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { runningUp } from './running-up.js';
-import { askWhatRuns } from './work-left.js';
+import { askWhatRuns, toStartLines } from './work-left.js';
 
 const LOOK_EVERY_MS = 100;
 /** Longest time until `up` shows that it stops. */
@@ -33,7 +35,7 @@ export async function stop(options: StopOptions): Promise<number> {
   const beganAt = Date.now();
   const patience = patienceOf(options);
   const [remote, local] = await Promise.all([readRemoteJobs(stateDir), localJobs({ stateDir, socket }, up, patience)]);
-  const { awaited, limited } = local ?? { awaited: 0, limited: 0 };
+  const { awaited, limited, toStart = 0 }: LocalJobs = local ?? { awaited: 0, limited: 0 };
   const jobs = remote.length + awaited;
   const continues = awaited + limited + withSuspendLimits(remote).length > 0 && readGate(stateDir).holdsRunning;
   const request = patience === 'all' ? ({ type: 'drain' } as const) : ({ type: 'stop', by: 'reelhost stop' } as const);
@@ -64,6 +66,10 @@ export async function stop(options: StopOptions): Promise<number> {
       stopped: !isUpAlive(up),
       /** How many jobs an orderly stop had to wait for when the command began. */
       jobs,
+      ...(toStart > 0 && {
+        /** Queued jobs that may still start as part of a running script, if any. */
+        toStart,
+      }),
       ...(local === null && {
         /** The broker did not answer, so `jobs` lacks the local ones. */
         jobsUnknown: true,
@@ -82,6 +88,9 @@ interface LocalJobs {
   readonly cancellable?: number;
   /** Those of the awaited jobs that themselves wait for a job which cannot start now. */
   readonly stalled?: number;
+  /** Those of the awaited jobs that wait for a job which the stop keeps queued. The stop interrupts them. */
+  readonly held?: readonly HeldJob[];
+  readonly toStart?: number;
   readonly hasSteps?: boolean;
   /** An earlier host does not tell it. */
   readonly stopSec?: number;
@@ -110,13 +119,13 @@ async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): P
   const finishing = awaitedJobs(broker, executors, patience) ?? [];
   const nested = local.filter(({ id }) => mayEndWithScript(broker, id, finishing));
   const cancellable = nested.filter(({ id }) => finishing.some(({ jobId }) => jobId === id)).length;
-  const stalled = local.filter(
-    (job) => !nested.includes(job) && finishing.some(({ jobId, stalled }) => jobId === job.id && stalled),
-  ).length;
+  const outer = finishing.filter(({ jobId }) => local.some((job) => job.id === jobId && !nested.includes(job)));
   return {
     awaited: countOf(patience),
     cancellable,
-    stalled,
+    stalled: outer.filter(({ stalled, awaitsQueue }) => stalled && !awaitsQueue).length,
+    held: outer.filter(({ awaitsQueue }) => awaitsQueue),
+    toStart: broker.stats?.needed_jobs ?? 0,
     limited: Math.max(0, countOf('all') - countOf(patience) - (nested.length - cancellable)),
     hasSteps,
     stopSec,
@@ -150,8 +159,8 @@ function priceLines(remote: readonly BridgeJob[]): string[] {
 }
 
 function announcement(jobs: number, local: LocalJobs | null): string[] {
-  const { limited = 0, stopSec = 0, cancellable = 0, stalled = 0 } = local ?? {};
-  const awaited = jobs - cancellable - stalled;
+  const { limited = 0, stopSec = 0, cancellable = 0, stalled = 0, held = [], toStart = 0 } = local ?? {};
+  const awaited = jobs - cancellable - stalled - held.length;
   const unless = 'unless the script is interrupted first';
   const time = stopSec === 0 ? 'as long as the setting stop_sec allows' : `for up to ${stopSec} s more (stop_sec)`;
   return [
@@ -161,5 +170,18 @@ function announcement(jobs: number, local: LocalJobs | null): string[] {
       : [`${count(limited, 'job')} may run ${time}, and will otherwise start over at the next start`]),
     ...(cancellable === 0 ? [] : [`it finishes ${count(cancellable, 'job')} that a script waits for, ${unless}`]),
     ...(stalled === 0 ? [] : [`it interrupts ${count(stalled, 'script')} soon, unless the awaited work can start`]),
+    ...toStartLines(toStart),
+    ...heldLines(held),
+  ];
+}
+
+function heldLines(held: readonly HeldJob[]): string[] {
+  if (held.length === 0) return [];
+  const failing = held.filter(({ repeatable }) => !repeatable).map(({ jobId }) => shortId({ id: jobId }));
+  return [
+    `it interrupts ${count(held.length, 'script')} whose awaited jobs do not start during a stop`,
+    ...(failing.length === 0
+      ? []
+      : [`${count(failing.length, 'script')} will fail; after the stop, run: reelhost retry ${failing.join(' ')}`]),
   ];
 }

@@ -19,6 +19,10 @@ const ANSWER_WITHIN_MS = 10_000;
 /** The jobs in work. */
 export interface WorkLeft {
   readonly jobs: number;
+  /** Scripts that only wait for jobs which the pause holds. They are not among `jobs`. */
+  readonly heldScripts: number;
+  /** Queued jobs that start for a running script. */
+  readonly toStart: number;
   /** The oldest one, and how far it is. */
   readonly first: { readonly what: string; readonly percent: number | null; readonly detail: string | null } | null;
 }
@@ -61,10 +65,15 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   const broker = await askWhatRuns(options);
   const held = await readRemoteJobs(stateDir);
   const { activity } = broker;
-  const running = activity?.running.filter(({ isIdle }) => isIdle !== true) ?? [];
+  const executing = broker.connected.flatMap(({ jobs }) => jobs);
+  const resting = new Set(executing.filter(({ awaitsResume }) => awaitsResume).map(({ jobId }) => jobId));
+  const begun = activity?.running.filter(({ isIdle }) => isIdle !== true) ?? [];
+  const running = begun.filter(({ id, runningStepIds = [] }) =>
+    [id, ...runningStepIds].some((each) => !resting.has(each)),
+  );
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
   // A job may have started between the two questions to the broker.
-  const unlisted = ids.size > 0 ? [] : broker.connected.flatMap(({ jobs }) => jobs);
+  const unlisted = ids.size > 0 ? [] : executing.filter(({ jobId }) => !resting.has(jobId));
   const stopping = ids.size > 0 ? 0 : stoppingJobs(broker);
   const [job] = running;
   const { percent = null, detail = null } = (job?.currentSteps?.[0] ?? job?.ops.at(-1))?.progress ?? {};
@@ -78,8 +87,15 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
     (relayed > 0 ? 'model request' : undefined);
   return {
     jobs: ids.size + unlisted.length + stopping + relayed,
+    heldScripts: begun.length - running.length,
+    toStart: running.length === 0 ? 0 : (broker.stats?.needed_jobs ?? 0),
     first: what === undefined ? null : { what, percent, detail },
   };
+}
+
+/** What `pause` and `stop` say of the queued jobs that they do not hold. */
+export function toStartLines(jobs: number): string[] {
+  return jobs === 0 ? [] : [`${count(jobs, 'queued job')} may still start, as part of a running script`];
 }
 
 /** Shows how far the rest is, and returns when nothing is left. @throws CommandError if the pause ends first */

@@ -83,7 +83,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     await user.ok('resume');
   });
 
-  it.each(['pause', 'stop'])('what it waits for starts during a %s, and what it only queues does not', async (verb) => {
+  it.each(['pause', 'stop'])('its own work starts during a %s, and what it only queues does not', async (verb) => {
     const encode = `reelhost run -- ffmpeg -v error -f lavfi -i ${sine(0.1)}`;
     user.write('nested', `${encode} ${verb}-nested.wav`);
     user.write('last', `touch ${verb}-last`);
@@ -96,7 +96,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
        reelhost run --detach -- ffmpeg -f lavfi -i ${sine(0.1)} ${verb}-queued.wav > ${verb}-queued 2>&-
        ${encode} ${verb}-own.wav
        reelhost submit --no-outputs --wait -- sh nested 2> ${verb}-notes
-       reelhost wait --timeout 2m $(reelhost submit --no-outputs -- sh last 2>&-)`,
+       reelhost submit --no-outputs --follow -- sh last`,
     );
     await until(() => read(verb) !== '', PATIENT);
     await user.ok(verb);
@@ -109,6 +109,29 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     expect(await user.job(id)).toMatchObject({ state: 'done' });
     await user.run('cancel', read(`${verb}-queued`).trim(), other);
     if (verb === 'pause') await user.ok('resume');
+  });
+
+  it('a wait for jobs that do not start holds up no pause or stop, and the script is not done', async () => {
+    user.write('mark', 'echo >> marks');
+    user.write(
+      'batch',
+      `echo > began; until test -e paused; do sleep 0.1; done
+       echo mark | reelhost submit --batch - repeatable file={} --wait || true`,
+    );
+    const batch = await user.ok('submit', '--no-outputs', '--', 'sh', 'batch');
+    await until(() => read('began') !== '', PATIENT);
+    await user.ok('pause');
+    user.write('paused');
+    const queued = await user.ok('submit', 'repeatable', 'mark');
+    user.write('waiter', 'reelhost wait --task repeatable || true');
+    const waiter = await user.ok('submit', 'urgent', 'waiter');
+    expect(await user.ok('pause', '--wait')).toContain('2 scripts will wait for queued jobs');
+    expect(await user.ok('stop', '--wait')).toMatch(/^reelhost is stopping\nit interrupts 2 scripts .*\n.* retry /);
+    const states = [];
+    for (const id of [batch, waiter, queued]) states.push((await user.job(id)).state);
+    expect([states, read('marks')]).toEqual([['failed', 'failed', 'waiting'], '']);
+    await user.ok('cancel', queued);
+    await user.ok('resume');
   });
 
   it('a wait for a job without an executor does not hold up a stop, and the script is not done', async () => {

@@ -73,7 +73,7 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
   const jobs = await withBroker(options, (client) => findJobs(client, words));
   if (jobs.length > 1 && (options.follow === true || options.stdin !== undefined))
     throw new CommandError(ExitCode.usage, '--follow and --stdin take one job');
-  return withTaskHost(options, async (client, releaseHost) => {
+  return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
     const together = new Set(jobs.map(({ id }) => id));
     const plans = new Map(
       await inBatches(jobs, async (job) => [job.id, await planRerun(client, job, together, options)] as const),

@@ -49,7 +49,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     remark(`no ${states.join(' or ')} job to retry`);
     return ExitCode.done;
   }
-  return withTaskHost(options, async (client, releaseHost) => {
+  return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
     await renewValues(client, jobs);
     // Once a job runs, its finished steps include new ones.
     const skipped = new Map(await inBatches(jobs, async ({ id }) => [id, await readSkippedSteps(client, id)] as const));

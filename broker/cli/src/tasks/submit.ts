@@ -43,7 +43,8 @@ export function submitTask(
   options: SubmitOptions,
 ): Promise<number> {
   const { jsonl, batch, json = false, wait = false } = options;
-  return withTaskHostOnDemand(options, async (openHost, releaseHost) => {
+  const isBatch = (jsonl ?? batch) !== undefined;
+  return withTaskHostOnDemand({ ...options, isBatch }, async (openHost, releaseHost) => {
     const submission = await readSubmission(words, isAfterSeparator, options, openHost);
     if (submission === undefined) {
       remark('the input has no lines; no job was submitted');
@@ -94,7 +95,7 @@ export function submitTask(
     if (options.follow === true && jobs[0] !== undefined)
       return followSubmitted(client, jobs[0].handle, task, interrupt);
     if (wait && failure === undefined)
-      return follow(client, jobs, { asRecords: json || (jsonl ?? batch) !== undefined, interrupt, cancels: true });
+      return follow(client, jobs, { asRecords: json || isBatch, interrupt, cancels: true });
     if (wait) remark('The submitted jobs go on, but this command does not wait for them; "reelhost wait ID" does.');
     // Only now: a reader that leaves early, such as `head`, ends this process.
     for (const { handle, line } of jobs) {

@@ -1,7 +1,7 @@
 /**
  * Keeps a stop from waiting for ever for a job whose work has no executor. A step is cancelled, and the job sees that. Any
  * other awaited job is independent and stays queued, so the stop gives up on the job that waits, and interrupts it.
- * It does the same if the awaited job has a later start time.
+ * It does the same if the awaited job has a later start time, or if the stop itself keeps it queued.
  */
 import { askBroker, type BrokerStatus, type HeldJob } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
@@ -13,6 +13,8 @@ const ANSWER_WITHIN_MS = 5_000;
 const RECONNECT_WITHIN_MS = 10_000;
 /** While one of the host's executors offers no task yet. It may be loading a model. */
 const LOAD_WITHIN_MS = 300_000;
+/** A script may give up its wait for a queued job by itself. */
+const BRIEF_WAIT_MS = 10_000;
 
 export class UnservedSteps {
   readonly #socket: string;
@@ -36,12 +38,13 @@ export class UnservedSteps {
     const before = this.#since;
     this.#since = new Map();
     const limitMs = mayBeServed ? LOAD_WITHIN_MS : RECONNECT_WITHIN_MS;
-    const isOverdue = (id: string): boolean => performance.now() - (this.#since.get(id) ?? 0) >= limitMs;
+    const isOverdue = (id: string, ms: number = limitMs): boolean =>
+      performance.now() - (this.#since.get(id) ?? 0) >= ms;
     const track = (id: string): void => void this.#since.set(id, before.get(id) ?? performance.now());
-    for (const { jobId, task, stalled } of jobs) {
-      if (stalled !== true) continue;
+    for (const { jobId, task, stalled, awaitsQueue } of jobs) {
+      if (stalled !== true && awaitsQueue !== true) continue;
       track(jobId);
-      if (!isOverdue(jobId)) continue;
+      if (!isOverdue(jobId, awaitsQueue === true ? BRIEF_WAIT_MS : limitMs)) continue;
       this.#abandon(jobId);
       this.#log('warn', 'up.wait_abandoned', { jobId, task });
     }

@@ -21,7 +21,7 @@ import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
 import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
-import { dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
+import { activeWaitersOf, dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
 import { hasOwners } from '../sharing/servers.js';
 import { requestStart } from '../sharing/standby.js';
@@ -145,8 +145,8 @@ function separateAwaitedJobs(core: Core): void {
   for (const { draining } of core.policy.executors.values()) isHeld ||= draining === true;
   const groups = new Map<Job, string>();
   for (const job of isHeld ? dueAwaitedJobs(core) : []) {
-    const waiters = waitersOf(core, job).map((waiter) => waiter.job.id);
-    groups.set(job, waiters.join());
+    const waiters = [waitersOf(core, job), activeWaitersOf(core, job)];
+    groups.set(job, waiters.map((runs) => runs.map((run) => run.job.id).join()).join(';'));
   }
   core.lanes.regroup(groups);
 }

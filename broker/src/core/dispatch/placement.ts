@@ -16,7 +16,7 @@ import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
 import { freeSlots, takenPlaces } from '../sharing/coordinators.js';
-import { waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
+import { activeWaitersOf, waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
 import { isDraining, needsOn, queueLimit } from '../sharing/policy.js';
 import { candidates } from '../sharing/servers.js';
 import type { Core } from '../state.js';
@@ -100,7 +100,7 @@ function ruleAgainst(
 
 /**
  * What a drain or a pause means for a job. Both let running jobs finish, so they do not hold a job that a running one
- * waits for, whether as its step or not. The exception is a pause that has suspended the waiting job.
+ * waits for, whether as its step or not. The exceptions are a passive wait, and a pause that has suspended the waiting job.
  */
 export function holdAgainst(
   core: Core,
@@ -111,7 +111,9 @@ export function holdAgainst(
   const isStopping = peer !== null && isDraining(core, peer);
   const isPaused = isPausedFor(core, job, peer);
   if (!isStopping && !isPaused) return null;
-  const waiters = ancestors.length > 0 ? ancestors : waitersOf(core, job);
+  // The restart of one executor interrupts no job, so it must serve a passive wait too.
+  const find = isPaused || core.policy.draining ? activeWaitersOf : waitersOf;
+  const waiters = ancestors.length > 0 ? ancestors : find(core, job);
   if (isStopping && (waiters.length === 0 || awaitsSuccessor(core, peer))) return 'stopping';
   return isPaused && (waiters.length === 0 || waiters.some(isSuspended)) ? 'paused' : null;
 }
@@ -129,7 +131,7 @@ function isSuspended({ job }: Execution): boolean {
   return typeof job.suspension?.since === 'number';
 }
 
-function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
+export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
   const { definition } = job;
   if (!core.isPaused || definition.sessionId !== null || stepRulesOf(core, job)?.ignore_pause) return false;
   return peer?.rules.ignore_pause !== true && core.policy.tasks.get(definition.task)?.ignore_pause !== true;

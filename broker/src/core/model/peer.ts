@@ -63,6 +63,8 @@ export class Peer {
   withinJob: string | null = null;
   /** That wait ends by itself, so it is no part of a deadlock. */
   hasTimedWait = false;
+  /** That wait starts no job during a pause or a stop. */
+  hasPassiveWait = false;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */
   offeredSlots = 0;
   maxConcurrency = 0;

@@ -41,6 +41,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.wantsResults = request.after_results === true;
   peer.withinJob = request.within_job ?? null;
   peer.hasTimedWait = request.timed_wait === true;
+  peer.hasPassiveWait = request.passive_wait === true;
   identify(core, peer);
   if (peer.mode !== 'client') {
     recognise(core, peer, request);

@@ -1,12 +1,13 @@
 /**
  * Which running jobs wait for an independent job, as a script does for its plain `reelhost run`. The fact comes from the
  * waiting client: it names its job in `within_job`, and watches the other one. An awaited job is part of the work that
- * has begun, so a pause or a stop that lets its waiter finish must let it start. A job that was only queued is not.
+ * has begun, so a pause or a stop that lets its waiter finish must let it start. A job that was only queued is not,
+ * and neither is that of a passive wait, which may cover a whole queue.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
 import { type Execution, isRepeatable } from '../model/execution.js';
-import type { Job } from '../model/job.js';
+import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { serversOf } from './servers.js';
@@ -14,11 +15,28 @@ import { serversOf } from './servers.js';
 /** Bounds the work for one client. Its later jobs are examined when earlier ones have ended. */
 const MAX_EXAMINED = 1_024;
 
+/** The executions that cannot end while the host takes no new work. */
+export interface HeldWaiters {
+  /** Also before the stop has begun. */
+  readonly byStop: ReadonlySet<Execution>;
+  /** Empty unless the host is paused. */
+  readonly byPause: ReadonlySet<Execution>;
+}
+
 /**
  * The executions whose programs wait for a job, for the job that it is a part of, or for one that depends on it. A step
  * has none, because its ancestors take their role.
  */
 export function waitersOf(core: Core, job: Job): Execution[] {
+  return findWaiters(core, job, () => true);
+}
+
+/** The waiters for whose sake a job starts during a pause or a stop. A passive one gets only the parts of a running job. */
+export function activeWaitersOf(core: Core, job: Job): Execution[] {
+  return findWaiters(core, job, (client, watched) => !client.hasPassiveWait || watched.state === 'executing');
+}
+
+function findWaiters(core: Core, job: Job, counts: (client: Peer, watched: Job) => boolean): Execution[] {
   if (waitingClients(core).length === 0) return [];
   const waiters = new Set<Execution>();
   const jobs = new Set([job]);
@@ -30,7 +48,7 @@ export function waitersOf(core: Core, job: Job): Execution[] {
     for (const dependent of each.dependents ?? []) jobs.add(dependent);
     for (const client of core.subscribers.get(each.id) ?? []) {
       const waiter = enclosingRun(core, client);
-      if (waiter !== undefined) waiters.add(waiter);
+      if (waiter !== undefined && counts(client, each)) waiters.add(waiter);
     }
   }
   return [...waiters];
@@ -41,10 +59,40 @@ export function dueAwaitedJobs(core: Core): Job[] {
   return awaitedJobs(core).filter(({ state }) => state === 'available');
 }
 
+/** How many queued jobs would start during a pause or a stop, because a running job waits for them. */
+export function countNeededJobs(core: Core): number {
+  return neededJobs(core).filter((job) => isQueued(job) && !cannotStart(core, job)).length;
+}
+
+/** The executions that wait passively for a queued job which `isHeld` accepts, and which no other wait would start. */
+export function passiveWaiters(core: Core, isHeld: (job: Job) => boolean): Execution[] {
+  const needed = new Set(neededJobs(core));
+  const stays = (job: Job): boolean => isQueued(job) && !needed.has(job) && isHeld(job);
+  return waitingClients(core)
+    .filter((client) => client.hasPassiveWait && awaitedJobs(core, [client]).some(stays))
+    .flatMap((client) => enclosingRun(core, client) ?? []);
+}
+
+function neededJobs(core: Core): Job[] {
+  const active = waitingClients(core).filter(({ hasPassiveWait }) => !hasPassiveWait);
+  return awaitedJobs(core, active);
+}
+
+/** A reserved job has begun, and so has any job of an open session. */
+function isQueued({ state, isReserved, definition }: Job): boolean {
+  return state !== 'executing' && !isFinal(state) && !isReserved && definition.sessionId === null;
+}
+
+function cannotStart(core: Core, job: Job): boolean {
+  return job.state === 'available'
+    ? serversOf(core, job).length === 0
+    : job.state === 'scheduled' && (job.dueAt ?? 0) > core.now.wall;
+}
+
 /** The unfinished ones. Parts are left out: each job's parts have a lane to themselves. */
-function awaitedJobs(core: Core): Job[] {
+function awaitedJobs(core: Core, clients: readonly Peer[] = waitingClients(core)): Job[] {
   const ids = new Set<string>();
-  for (const { watches } of waitingClients(core)) {
+  for (const { watches } of clients) {
     let left = MAX_EXAMINED;
     for (const id of watches) {
       ids.add(id);
@@ -68,13 +116,15 @@ export function waitsForJobs(core: Core, execution: Execution): boolean {
 
 /** The executions that cannot end before an awaited job which no executor serves, or whose start time has not come. */
 export function stalledWaiters(core: Core): Set<Execution> {
-  const cannotStart = (job: Job): boolean =>
-    job.state === 'available'
-      ? serversOf(core, job).length === 0
-      : job.state === 'scheduled' && (job.dueAt ?? 0) > core.now.wall;
-  const stalled = new Set(awaitedJobs(core).flatMap((job) => (cannotStart(job) ? waitersOf(core, job) : [])));
-  for (const { job } of stalled) for (const outer of enclosingRuns(core, job)) stalled.add(outer);
-  return stalled;
+  const stalled = awaitedJobs(core).flatMap((job) => (cannotStart(core, job) ? waitersOf(core, job) : []));
+  return withEnclosingRuns(core, stalled);
+}
+
+/** Adds the executions that wait for these, at any depth. */
+export function withEnclosingRuns(core: Core, runs: readonly Execution[]): Set<Execution> {
+  const all = new Set(runs);
+  for (const { job } of all) for (const outer of enclosingRuns(core, job)) all.add(outer);
+  return all;
 }
 
 /** The executions that see this job's outcome: the parent of a step, or the waiters of any other job. */

@@ -11,7 +11,7 @@ import { spaceView } from '../new-work.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
 import { takenSlots } from './coordinators.js';
 import { awaitStop, recordOps, recordRegistration } from './kept-ops.js';
-import { isRepeatableWithWaiters, stalledWaiters, waitersOf } from './nested-waits.js';
+import { type HeldWaiters, isRepeatableWithWaiters, stalledWaiters, waitersOf } from './nested-waits.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
@@ -63,17 +63,18 @@ function registryFields(core: Core, subscriber: Peer, prefix: string): string {
   // An executor that has never run has declared no attributes yet. The subscription starts it.
   const hasRun = ({ name }: Peer): boolean => core.standby.get(name ?? '')?.retired !== null;
   const executors = listedExecutors(core).filter((peer) => hasRun(peer) || !needsLiveRegistry(subscriber));
-  return `,"runtimes":${runtimesText(core, prefix, false, executors)},"space":${JSON.stringify(spaceView(core))}`;
+  return `,"runtimes":${runtimesText(core, prefix, null, executors)},"space":${JSON.stringify(spaceView(core))}`;
 }
 
 /**
  * All executors as JSON text, with the tasks whose key begins with `prefix`. If that is too large for a frame, the
  * executors with the most tasks are shown without them. So one executor with too many tasks cannot hide the others.
+ * With `held`, each executor lists its jobs.
  */
 export function runtimesText(
   core: Core,
   prefix = '',
-  withJobs = false,
+  held: HeldWaiters | null = null,
   executors: readonly Peer[] = listedExecutors(core),
 ): string {
   const units = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT);
@@ -81,7 +82,7 @@ export function runtimesText(
   const shown = executors.map((peer) => {
     const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix) && mayOffer(core, peer, task));
     let text = runtimeText(core, peer, tasks);
-    if (withJobs) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer)}}`;
+    if (held !== null) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer, held)}}`;
     room -= text.length;
     return { peer, tasks, text };
   });
@@ -120,7 +121,7 @@ export function endStandby(core: Core, name: string | null): void {
   registryChanged(core);
 }
 
-function jobsText(core: Core, peer: Peer): string {
+function jobsText(core: Core, peer: Peer, held: HeldWaiters): string {
   const running = [...core.executions.values()].filter(
     (each) => each.connection === peer && each.phase !== 'detached' && !core.coordinators.has(each),
   );
@@ -134,6 +135,8 @@ function jobsText(core: Core, peer: Peer): string {
       ...(waiters.some(({ connection }) => connection !== peer) && { awaited: true }),
       ...(waiters.length > 0 && { awaited_by: waiters.map(({ job }) => job.id) }),
       ...(stalled?.has(each) === true && { stalled: true }),
+      ...(held.byStop.has(each) && { awaits_queue: true }),
+      ...(held.byPause.has(each) && { awaits_resume: true }),
     };
   });
   return JSON.stringify(views);

@@ -88,9 +88,14 @@ export function runsBehindSteps(core: Core): Execution[] {
   return [...stuckAmong(core, waits, [...scripts, ...waiters])].filter(holdsSlot);
 }
 
+/** These executions, and those that cannot end before one of them, for example because they need its slot. */
+export function runsBehind(core: Core, runs: readonly Execution[]): Stuck {
+  return runs.length === 0 ? new Set() : stuckAmong(core, allWaits(core), runs);
+}
+
 /** Assumes that all waiters are stuck, and drops those that can end even so, until none can. The `given` ones stay. */
 function stuckAmong(core: Core, waits: readonly Wait[], given: readonly Execution[] = []): Stuck {
-  let stuck = new Set(waits.map(({ waiter }) => waiter));
+  let stuck = new Set([...waits.map(({ waiter }) => waiter), ...given]);
   for (;;) {
     const left = new Set(given);
     for (const { waiter, job } of waits) {
@@ -134,7 +139,10 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
   return whyBlocked(core, job, runs, budget);
 }
 
-/** Whether a drain holds it. That is so for a watched job only if the client is another user's. */
+/**
+ * Whether a drain ends the wait for it, which is so only for another user's client. A script could ignore the failure of a
+ * passive wait and succeed, so the stop interrupts that script instead.
+ */
 function isNewWork(core: Core, job: Job): boolean {
   return job.definition.sessionId === null && ancestorsOf(core, job).length + waitersOf(core, job).length === 0;
 }

@@ -1,0 +1,17 @@
+/** The running jobs that cannot end while the host takes no new work. Neither a pause nor a stop may wait for them. */
+
+import type { Execution } from '../model/execution.js';
+import type { Job } from '../model/job.js';
+import { type HeldWaiters, passiveWaiters, withEnclosingRuns } from '../sharing/nested-waits.js';
+import { serversOf } from '../sharing/servers.js';
+import type { Core } from '../state.js';
+import { runsBehind } from '../steps/deadlock.js';
+import { isPausedFor } from './placement.js';
+
+export function heldWaiters(core: Core): HeldWaiters {
+  const behind = (isHeld: (job: Job) => boolean): ReadonlySet<Execution> =>
+    runsBehind(core, [...withEnclosingRuns(core, passiveWaiters(core, isHeld))]);
+  const isPaused = (job: Job): boolean =>
+    isPausedFor(core, job, null) && serversOf(core, job).every((peer) => isPausedFor(core, job, peer));
+  return { byStop: behind(() => true), byPause: behind(isPaused) };
+}
