@@ -3,6 +3,8 @@
 export { awakeClock, isInterruptedStep, OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 export * from './contracts/command-order.js';
 export * from './contracts/fault-retry.js';
+export * from './contracts/gateway-contact.js';
+export * from './contracts/gateway-outage.js';
 export * from './contracts/job-placeholders.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/offers.js';

@@ -12,7 +12,7 @@ import type { EncodeOptions, EncodeRequest, EncodeResult } from './encode/reques
 import { GatewayAway, Refused } from './errors.js';
 import { type FileStore, gatewayFiles } from './files/file-store.js';
 import { OP_LOGS, Places } from './files/places.js';
-import { GatewayApi } from './gateway/gateway-api.js';
+import { CONTACT, type Contact, GatewayApi } from './gateway/gateway-api.js';
 import { type JobOrder, oneLine } from './gateway/job.js';
 import { ABANDON_AFTER_SEC, Keepalive } from './gateway/keepalive.js';
 import { Lookahead } from './gateway/lookahead.js';
@@ -62,7 +62,7 @@ export class Engine {
   constructor(options: EngineOptions) {
     const { token = '' } = options;
     if (token === '') throw new TypeError('the token is missing; the gateway keeps it in the file internal-token');
-    this.#api = new GatewayApi(options.gateway, token);
+    this.#api = new GatewayApi(options.gateway, token, (options as { readonly [CONTACT]?: Contact })[CONTACT]);
     this.#orgId = options.orgId;
     this.#ownFiles = options.files;
     this.#keepalive = new Keepalive(this.#api);

@@ -4,6 +4,7 @@ import { gatewayFiles } from './files/file-store.js';
 import { GatewayApi } from './gateway/gateway-api.js';
 
 export { SharedInput } from './files/shared-input.js';
+export { CONTACT } from './gateway/gateway-api.js';
 export { TASK_JOB, TaskJob } from './session/task-job.js';
 
 const ANSWER_WITHIN_MS = 10_000;

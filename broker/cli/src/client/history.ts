@@ -326,7 +326,7 @@ function isSuspended(job: JobView): boolean {
 }
 
 /** A gateway's job is a session here. */
-function keyOf(job: JobView): string {
+export function keyOf(job: JobView): string {
   return job.session_id || job.id;
 }
 

@@ -49,7 +49,7 @@ export interface Selection {
 }
 
 /** The broker's lists, in the order of a job's life: a job that moves on during the search is still found. */
-const LISTS: Readonly<Record<JobState, readonly string[]>> = {
+export const LISTS: Readonly<Record<JobState, readonly string[]>> = {
   waiting: ['scheduled', 'retryable', 'available'],
   running: ['executing'],
   done: ['completed'],

@@ -1,12 +1,13 @@
 /** What the list of jobs and the view of one job share. */
 
+import { outageIn } from '@reelhost/daemon/internal';
 import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/history.js';
 import { ID_SHOWN } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
 import { failedRunText } from '../client/owner-endings.js';
 import { type Waiting, waitText } from '../client/waiting.js';
 import { count, formatDuration } from '../terminal/amounts.js';
-import { progressText } from '../terminal/progress-text.js';
+import { FOR_GATEWAY, progressText } from '../terminal/progress-text.js';
 import { cut } from '../terminal/table.js';
 import { type Colors, lineWidth, widthOf } from '../terminal/terminal.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
@@ -29,6 +30,7 @@ export function withoutHost(job: JobEntry): JobEntry {
 export function stateText({ state, reason, errorType, progress, waiting, skipped }: OpEntry): string {
   if (skipped) return 'done: skipped';
   if (state === 'waiting' && waiting) return waitText(waiting);
+  if (state === 'running' && outageIn(progress?.detail) !== undefined) return FOR_GATEWAY;
   if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
   return reason === null ? state : `${state}: ${failureText(reason, errorType)}`;
 }

@@ -2,6 +2,7 @@
 
 import { GATEWAY_PAUSE, readBridgeStatus } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
+import { outageText, readOutages } from '../client/gateway-outages.js';
 import type { JobEntry } from '../client/history.js';
 import { versionWarnings } from '../client/host-version.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/job-filter.js';
@@ -10,10 +11,11 @@ import { envNamesOf, markedName } from '../client/job-names.js';
 import { readUpStatus } from '../client/status-file.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { count, formatMoment } from '../terminal/amounts.js';
+import { formatMoment } from '../terminal/amounts.js';
 import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson, remark } from '../terminal/terminal.js';
 import { jobTable } from './job-table.js';
 import { NO_HOST, resultText, tookText, withoutHost, withResult } from './job-text.js';
+import { readTotals, standstillText, summary } from './job-totals.js';
 
 /** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */
 const SHOWN = 20;
@@ -36,11 +38,16 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const filter = filterOf(options);
   const usual = since === undefined ? SHOWN : SHOWN_SINCE;
   const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
-  const { found, isCut, hostRuns, stateDir } = await withBroker(options, async (client, { runs, stateDir }) => {
-    const { jobs, isCut } = await listJobs(client, filter, runs, limit);
-    if (runs && json !== true) await warnAboutHost(stateDir, client.terms.brokerVersion);
-    return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir };
-  });
+  const { found, isCut, hostRuns, stateDir, totals, outages } = await withBroker(
+    options,
+    async (client, { runs, stateDir }) => {
+      const { jobs, isCut } = await listJobs(client, filter, runs, limit);
+      if (runs && json !== true) await warnAboutHost(stateDir, client.terms.brokerVersion);
+      const totals = isCut && json !== true ? await readTotals(client, filter, runs) : undefined;
+      const outages = runs && json !== true ? await readOutages(client) : [];
+      return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir, totals, outages };
+    },
+  );
   if (json === true) {
     printJson({ schema: 'reelhost.jobs/1', jobs: found, more: isCut });
     return ExitCode.done;
@@ -66,9 +73,19 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
     return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultText(job), colors);
   });
   for (let at = 0; at < lines.length; at += LINES_PER_WRITE) print(...lines.slice(at, at + LINES_PER_WRITE));
-  const next = isCut ? `Older ones: add --limit ${limit * 5} or --all` : `Details: reelhost jobs ${shortId(first)}`;
-  print('', `${summary(found)}.  ${colors.dim(next)}`);
-  if (found.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
+  const counted = totals?.jobs ?? found;
+  const total = `${summary(counted, totals?.cutStates)}.`;
+  const details = `Details: reelhost jobs ${shortId(first)}`;
+  if (isCut) print(colors.dim(`Older ones: add --limit ${limit * 5} or --all`), '', total);
+  else if (`${total}  ${details}`.length > lineWidth()) print('', total, colors.dim(details));
+  else print('', `${total}  ${colors.dim(details)}`);
+  const standstill = isCut && outages.length === 0 ? standstillText(counted) : undefined;
+  if (standstill !== undefined) print(plain(standstill));
+  const failure = hiddenFailure(counted, found);
+  if (failure !== undefined)
+    print(withResult(`Latest failure: ${shortId(failure)} `, failure, resultText(failure), colors));
+  for (const outage of outages) remark(outageText(outage));
+  if (counted.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
   return ExitCode.done;
 }
 
@@ -78,12 +95,11 @@ async function warnAboutHost(stateDir: string, version: string | undefined): Pro
   if ((await readBridgeStatus(stateDir)).pausedByGateway) remark(`this host is ${GATEWAY_PAUSE}`);
 }
 
-export function summary(found: readonly JobEntry[]): string {
-  const shown = found.map(({ state, suspended }) => (state === 'running' && suspended ? 'suspended' : state));
-  const states: typeof shown = ['running', 'suspended', 'waiting', 'done', 'failed', 'cancelled'];
-  const parts = states.flatMap((state) => {
-    const number = shown.filter((each) => each === state).length;
-    return number === 0 ? [] : [`${number} ${state}`];
-  });
-  return `${count(found.length, 'job')}: ${parts.join(', ')}`;
+/** The latest failure since the oldest row was submitted, unless it has a row itself. */
+function hiddenFailure(all: readonly JobEntry[], rows: readonly JobEntry[]): JobEntry | undefined {
+  const since = rows.at(-1)?.createdAt ?? '';
+  const [latest] = all
+    .filter(({ state, endedAt }) => state === 'failed' && (endedAt ?? '') >= since)
+    .sort((a, b) => Date.parse(b.endedAt ?? '') - Date.parse(a.endedAt ?? ''));
+  return rows.some(({ id }) => id === latest?.id) ? undefined : latest;
 }

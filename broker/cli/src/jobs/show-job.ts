@@ -5,6 +5,7 @@ import { readGate } from '@reelhost/daemon/work-gate';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { withBroker } from '../client/broker-access.js';
 import { lastExecutorLines } from '../client/executor-death.js';
+import { outagesOf, outageText } from '../client/gateway-outages.js';
 import { hasEndedEarly, inBatches, type JobEntry, type OpEntry } from '../client/history.js';
 import { findJob, isSingleJob, shortId, withoutDashes } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
@@ -22,7 +23,7 @@ import { readJobRecord } from '../logs/job-log.js';
 import { outputTails } from '../logs/job-output.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS, table } from '../terminal/table.js';
-import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult } from '../terminal/terminal.js';
+import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult, remark } from '../terminal/terminal.js';
 import { firstFailure, type JobDetails, readDetails } from './job-details.js';
 import { NO_HOST, paint, stateText, stepText, tookText, withoutHost, withResult } from './job-text.js';
 import { retryAdvice, stepAdvice } from './retry-advice.js';
@@ -101,6 +102,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   print(...(await deadlineLines(job, host.stateDir)));
   for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
   if (waiting?.reason === 'executor') print(...executorCrashes(host.stateDir, job.task));
+  for (const outage of outagesOf([job])) remark(outageText(outage));
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined)
     print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors));

@@ -185,7 +185,7 @@ withFfmpeg('a fleet job names a wrong token, CA or encoder, and leaves the token
   const { out: stuck } = await host.reelhost(`${run} --org nobody --detach -- -i ${long} out/d.mp4`);
   await shows('no runner with ffmpeg is connected for nobody');
   await gateway.kill();
-  await shows('waiting for the fleet: the gateway is unavailable');
+  await shows('the gateway is unavailable: it has not answered since');
   expect((await host.reelhost(`cancel ${stuck}`)).code).toBe(0);
   await until(() => host.hidden().length === 0, PATIENT);
 

@@ -9,6 +9,7 @@ import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
+import { outagesOf, outageWarning } from '../client/gateway-outages.js';
 import { versionWarnings } from '../client/host-version.js';
 import { isFields, numberOf, textOf } from '../client/json-fields.js';
 import { locateHost } from '../client/locate-host.js';
@@ -92,6 +93,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const warnings = [
     ...versionWarnings(broker.stats?.version, up),
     ...(up?.alive === true ? upWarnings(up, broker) : []),
+    ...outagesOf(broker.activity?.running ?? []).map(outageWarning),
     ...journalWarnings(broker),
     ...unservedWarnings(broker, up),
     ...sandboxWarnings(broker),

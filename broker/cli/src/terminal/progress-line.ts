@@ -1,6 +1,7 @@
 /** Shows how far a job is. */
 
-import { progressBar, progressText } from './progress-text.js';
+import { outageIn } from '@reelhost/daemon/internal';
+import { FOR_GATEWAY, progressBar, progressText } from './progress-text.js';
 import { canRedraw, printable, remark, widthOf } from './terminal.js';
 import { withoutFigures, withShortIds } from './wait-reasons.js';
 
@@ -28,6 +29,7 @@ export class ProgressLine {
 
   /** Draws it again. In the stages `paused` and `waiting`, `detail` is the reason. */
   show(percent: number | undefined, detail: string | undefined, reported?: string): void {
+    if (outageIn(detail) !== undefined) return this.note(FOR_GATEWAY, FOR_GATEWAY);
     if (reported === 'waiting' && detail !== undefined) return this.note(withShortIds(detail), withoutFigures(detail));
     const isPaused = reported === 'paused';
     const stage = isPaused || reported === 'resumed' ? reported : null;

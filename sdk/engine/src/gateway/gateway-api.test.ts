@@ -1,7 +1,10 @@
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { tmpdir } from 'node:os';
+import { GatewayContact, outageDetail, outageIn } from '@reelhost/daemon/internal';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { readSmall } from '../files/transfer.js';
 import { GatewayApi } from './gateway-api.js';
 
@@ -12,10 +15,12 @@ const OWN: Reply = [200, '{"id":"j"}'];
 const PLAIN_404: Reply = [404, '404 page not found\n'];
 const patience = { until: Number.POSITIVE_INFINITY };
 
-async function serve(reply: (path: string) => Reply): Promise<string> {
+/** Without a reply it drops the connection. */
+async function serve(reply: (path: string) => Reply | undefined): Promise<string> {
   const server = createServer((request, response) => {
-    const [status, text] = reply(request.resume().url ?? '');
-    response.writeHead(status).end(text);
+    const [status, text] = reply(request.resume().url ?? '') ?? [];
+    if (status === undefined) response.destroy();
+    else response.writeHead(status).end(text);
   });
   onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -45,6 +50,58 @@ it('does not wait for a wrong address, a route that the gateway lacks, or a requ
   await right.call('GET', '/jobs/j', undefined, patience);
   expect((await right.call('POST', '/routing', {}, patience)).status).toBe(404);
   expect((await right.call('POST', '/jobs', {}, patience)).status).toBe(413);
+});
+
+function newStateDir(): string {
+  const stateDir = mkdtempSync(`${tmpdir()}/contact-`);
+  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  return stateDir;
+}
+
+it('after a restart waits for the address that has answered, but not for a mistyped one', async () => {
+  vi.useFakeTimers({ toFake: ['Date'] });
+  onTestFinished(() => void vi.useRealTimers());
+  let drops = 0;
+  const url = await serve((path) => {
+    if (drops === 0) return path.startsWith('/wrong') ? [404, '{"error":"not found"}'] : OWN;
+    drops -= 1;
+    vi.setSystemTime(Date.now() + 60_000);
+    return undefined;
+  });
+  const stateDir = newStateDir();
+  const callAnew = (address: string, dropped: number, countsFrom?: number) => {
+    drops = dropped;
+    const api = new GatewayApi(address, 'token', new GatewayContact(stateDir, address, countsFrom));
+    return api.call('GET', '/jobs/j', undefined, patience).then(
+      ({ status }) => status,
+      ({ code }) => code,
+    );
+  };
+  expect(await callAnew(url, 1)).toBe('gateway_away');
+  expect(await callAnew(url, 0)).toBe(200);
+  expect(await callAnew(`${url}/wrong`, 0)).toBe(404);
+  expect(await callAnew(`${url}/wrong`, 1)).toBe('gateway_away');
+  expect(await callAnew(`${url}/`, 2)).toBe(200);
+  // An encode counts only the answers since its submission.
+  expect(await callAnew(url, 1, Date.now() - 1)).toBe(200);
+  expect(await callAnew(url, 1, Date.now() + 1)).toBe('gateway_away');
+});
+
+it('dates an outage from the last answer, also after a restart, and ignores a single failure', () => {
+  const [stateDir, gateway, why] = [newStateDir(), 'http://127.0.0.1:1', 'refused (twice)'];
+  const [first, second] = [new GatewayContact(stateDir, gateway), new GatewayContact(stateDir, gateway)];
+  const told = [];
+  for (const contact of [first, second]) contact.watch((outage) => told.push(outage && outageIn(outageDetail(outage))));
+  first.answered(20_000);
+  first.failed(why, 21_000);
+  first.answered(22_000);
+  first.failed(why, 23_000);
+  expect(told).toEqual([]);
+  first.failed(why, 25_000);
+  second.failed(why, 90_000);
+  second.answered(91_000);
+  const outage = { gateway, why, answeredAt: 22_000 };
+  expect(told).toEqual([outage, outage, undefined]);
 });
 
 it("repeats a transfer after a proxy's page, but not after the store's own 404", async () => {

@@ -29,6 +29,17 @@ export interface Patience {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** What a host knows of a gateway beyond this process. It hears how each request ends. */
+export interface Contact {
+  /** The gateway has answered at this address, so a failure is an outage. */
+  readonly isKnown: boolean;
+  answered(): void;
+  failed(why: string): void;
+}
+
+/** The key of a {@link Contact} in the options of an engine. */
+export const CONTACT: unique symbol = Symbol('contact');
+
 /** The first pause between two tries. It doubles up to the last. */
 const FIRST_PAUSE_MS = 200;
 const LAST_PAUSE_MS = 5_000;
@@ -52,6 +63,7 @@ const TRUST_ADVICE =
 export class GatewayApi {
   readonly #base: string;
   readonly #token: string;
+  readonly #contact: Contact | undefined;
   #hasAnswered = false;
   /** The gateway itself has answered, so the address is right. */
   #isConfirmed = false;
@@ -61,12 +73,13 @@ export class GatewayApi {
   outage: string | undefined;
 
   /** @throws TypeError if `gateway` is no http address */
-  constructor(gateway: string, token: string) {
+  constructor(gateway: string, token: string, contact?: Contact) {
     const url = new URL(gateway);
     if (!/^https?:$/.test(url.protocol))
       throw new TypeError(`the gateway's address begins with http, not ${url.protocol}`);
     this.#base = `${url.origin}${url.pathname.replace(/\/$/, '')}/internal/v1`;
     this.#token = token;
+    this.#contact = contact;
   }
 
   /** Resolves with any answer that another try would not change. @throws GatewayAway, NotDeployed, Refused, Cancelled */
@@ -91,7 +104,9 @@ export class GatewayApi {
       this.awayAt = Date.now();
       this.outage = last;
       if (!this.#hasAnswered && UNKNOWN_CA.test(last)) throw new GatewayAway(`${this.#base}: ${last}; ${TRUST_ADVICE}`);
-      const rest = (this.#hasAnswered ? patience.until : Math.min(patience.until, soon)) - Date.now();
+      this.#contact?.failed(last);
+      const rest =
+        (this.#hasAnswered || this.#isConfirmed ? patience.until : Math.min(patience.until, soon)) - Date.now();
       if (rest <= 0) throw new GatewayAway(`the gateway at ${this.#base} is unavailable: ${last}`);
       await sleep(Math.min(FIRST_PAUSE_MS * 2 ** tries, LAST_PAUSE_MS, rest), patience.signal);
     }
@@ -100,6 +115,7 @@ export class GatewayApi {
   /** One try. Once the address is confirmed, a reply that is not the gateway's own is an outage. */
   async #ask(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
     let reply = await this.#try(method, path, body, signal);
+    this.#isConfirmed ||= this.#contact?.isKnown === true;
     if (this.#isConfirmed && isPlainNoRoute(reply) && !SPECIFIED.test(`${method} ${path}`)) {
       // A gateway that lacks one of our extensions may send the same plain 404 as a proxy that starts.
       const probe = await this.#try('GET', '/jobs/00000000-0000-0000-0000-000000000000', undefined, signal);
@@ -109,6 +125,8 @@ export class GatewayApi {
     }
     if (reply instanceof Error) return reply;
     this.#isConfirmed ||= reply.isOwn;
+    // Any server at a mistyped address may send an error in JSON.
+    if (reply.isOwn && reply.status < 300) this.#contact?.answered();
     if (reply.isOwn || !this.#isConfirmed || TOO_LARGE.has(reply.status) || AWAY.has(reply.status)) return reply;
     return new Error(`a reply with status ${reply.status} is not the gateway's own`);
   }
@@ -123,7 +141,10 @@ export class GatewayApi {
       });
       return replyOf(response.status, await textOf(response));
     } catch (error) {
-      if ((signal?.reason as Error | undefined)?.name === 'TimeoutError') this.outage = 'it does not answer';
+      if ((signal?.reason as Error | undefined)?.name === 'TimeoutError') {
+        this.outage = 'it does not answer';
+        this.#contact?.failed(this.outage);
+      }
       throwIfCancelled(signal);
       return error as Error;
     }

@@ -1,6 +1,6 @@
 /** Shows a task that runs elsewhere as the local job's own: its progress, its log, and its two streams. */
 import { Writable } from 'node:stream';
-import { OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
+import { type GatewayOutage, OutputWriter, outageDetail, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
 import type { MediaSession, SessionEvent } from '@reelhost/engine';
 import type { TaskContext } from '@reelhost/sdk';
 import { checkLeftovers } from '../files/output-rule.js';
@@ -10,6 +10,8 @@ import { fieldsOf, type TaskReply } from './task-op.js';
 
 const MAX_DETAIL_CHARS = 300;
 
+type Report = Parameters<TaskContext['progress']>[0];
+
 export class SentOutput {
   /** The runner of the latest session. */
   host = 'a runner';
@@ -18,6 +20,9 @@ export class SentOutput {
   readonly #files: OutputWriter | undefined;
   readonly #warnings: string[] = [];
   #endsWithinLine = false;
+  /** The latest progress, which an outage hides while it lasts. */
+  #report: Report = { stage: 'waiting', detail: 'waiting for a host' };
+  #outage: string | undefined;
 
   constructor(
     private readonly task: string,
@@ -37,7 +42,7 @@ export class SentOutput {
       this.#progress(`on ${this.host}`);
     } else if (event.type === 'waiting') {
       const what = event.isBusy ? 'a free host' : `a host that offers ${this.task}: ${event.why}`;
-      this.job.progress({ stage: 'waiting', detail: `waiting for ${what}`.slice(0, MAX_DETAIL_CHARS) });
+      this.#show({ stage: 'waiting', detail: `waiting for ${what}`.slice(0, MAX_DETAIL_CHARS) });
     } else if (event.type === 'progress') {
       const { stage, detail, percent } = event;
       const what = stage === 'paused' ? `suspended, ${detail}` : detail || stage;
@@ -46,6 +51,13 @@ export class SentOutput {
       this.job.log.warn(`left ${this.host}: ${event.why}`);
       this.#progress(`left ${this.host}`);
     } else if (event.type === 'warning') this.job.log.warn(event.why);
+  }
+
+  tellOutage(outage: GatewayOutage | undefined): void {
+    const detail = outage && outageDetail(outage);
+    if (detail === this.#outage) return;
+    this.#outage = detail;
+    this.job.progress(detail === undefined ? this.#report : { stage: 'waiting', detail });
   }
 
   /** Fetches standard output that the reply does not hold. Call it last: what it has written cannot be taken back. */
@@ -91,9 +103,14 @@ export class SentOutput {
     keepWarnings(this.job, [...warnings, ...this.#warnings]);
   }
 
+  #show(report: Report): void {
+    this.#report = report;
+    if (this.#outage === undefined) this.job.progress(report);
+  }
+
   /** Never the runner's own stage: `paused` would mark this job as suspended here. */
   #progress(detail: string, percent?: number): void {
-    this.job.progress({
+    this.#show({
       stage: 'fleet',
       detail: detail.slice(0, MAX_DETAIL_CHARS),
       ...(percent !== undefined && { percent }),

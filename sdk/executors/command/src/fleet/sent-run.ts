@@ -3,7 +3,7 @@
  * Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
  */
 
-import { TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import { type GatewayContact, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from '../files/delivery.js';
@@ -36,6 +36,8 @@ export interface SentTask extends InputTask {
   readonly maxOutputBytes: number;
   readonly replace: boolean | undefined;
   readonly sender: Sender;
+  /** All jobs share it. Call it before `engine`. */
+  contact(job: TaskContext): GatewayContact;
   /** @throws TaskError `token_missing` */
   engine(): Engine;
 }
@@ -51,7 +53,9 @@ interface Run {
 /** @throws TaskError */
 export async function runSent(task: SentTask, args: JsonObject, job: TaskContext): Promise<RawJson> {
   const output = new SentOutput(task.name, job);
-  const { resultJson, error } = await sendAndDeliver(task, args, job, output).catch((cause: unknown) => {
+  const unwatch = task.contact(job).watch((outage) => output.tellOutage(outage));
+  const sent = sendAndDeliver(task, args, job, output).finally(unwatch);
+  const { resultJson, error } = await sent.catch((cause: unknown) => {
     job.signal.throwIfAborted();
     const { code, message, final } = taskErrorOf(cause, task, output.host);
     // A dependent job must not take the missing output for an empty one.
@@ -59,7 +63,7 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   });
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
-  throw new TaskError(type, message, {
+  throw new TaskError(type, `on ${output.host}: ${message}`, {
     retryable,
     ...(details !== undefined && { details: fieldsOf(details) as JsonObject }),
   });

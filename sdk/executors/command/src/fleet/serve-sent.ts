@@ -2,10 +2,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import type { Logger } from '@reelhost/daemon';
-import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { DEFAULT_INPUT_LIMITS, GatewayContact, stateDirOf, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { withCaFile } from '@reelhost/daemon/internal/http-client';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Engine } from '@reelhost/engine';
+import { CONTACT } from '@reelhost/engine/internal';
 import { createExecutor, type JsonObject, type TaskDefinition, TaskError } from '@reelhost/sdk';
 import { runExecutor } from '@reelhost/session-ops/internal';
 import {
@@ -109,6 +110,7 @@ function read(argv: readonly string[]): Options | 'help' | 'check' {
 function serve(options: Options, log: Logger): Promise<void> {
   const { task: name, gateway, org, defaults, concurrency, 'timeout-sec': timeoutSec } = options;
   let current: { readonly token: string; readonly engine: Engine } | undefined;
+  let contact: GatewayContact | undefined;
   const task: SentTask = {
     name,
     gateway,
@@ -123,11 +125,15 @@ function serve(options: Options, log: Logger): Promise<void> {
     maxOutputBytes: options['max-output-bytes'],
     replace: options.replace,
     sender: new Sender(),
+    contact({ terms }) {
+      contact ??= new GatewayContact(stateDirOf(terms), gateway);
+      return contact;
+    },
     // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
     engine() {
       const token = readToken(options['token-file']);
-      if (current?.token !== token)
-        current = { token, engine: new Engine({ gateway, token, ...(org !== undefined && { orgId: org }) }) };
+      const access = { gateway, token, ...(org !== undefined && { orgId: org }), [CONTACT]: contact };
+      if (current?.token !== token) current = { token, engine: new Engine(access) };
       return current.engine;
     },
   };

@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { StepKind } from '@reelhost/chunked/internal';
+import { GatewayContact } from '@reelhost/daemon/internal';
 import {
   type GatewayOrder,
   jobFile,
@@ -23,7 +24,7 @@ import {
   StoreFailed,
   withCa,
 } from '@reelhost/engine';
-import { discardEncode } from '@reelhost/engine/internal';
+import { CONTACT, discardEncode } from '@reelhost/engine/internal';
 import { MediaError } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
@@ -105,16 +106,27 @@ async function encodePatiently(
   request: EncodeRequest,
   options: EncodeOptions,
 ): Promise<EncodeResult> {
-  const { job } = fleet.coordinator;
+  const { job, steps, reporter } = fleet.coordinator;
+  // An encode that is submitted during an outage fails soon, so that a script can fall back on this host.
+  const submittedAt = await steps.submittedAt().catch(() => Date.now());
+  const contact = new GatewayContact(job.stateDir, fleet.gateway.url, submittedAt);
+  contact.watch((outage) => {
+    reporter.outage = outage;
+    // The engine takes its own report of the outage back only a moment later.
+    if (outage === undefined) reporter.waitingForFleet = undefined;
+  });
   for (;;) {
-    const access = accessOf(job.stateDir, job.context.jobId, fleet.gateway);
+    const access = { ...accessOf(job.stateDir, job.context.jobId, fleet.gateway), [CONTACT]: contact };
     try {
       fleet.checkInput();
-      return await withCa(fleet.gateway.ca, () => new Engine(access).encode(request, options));
+      const result = await withCa(fleet.gateway.ca, () => new Engine(access).encode(request, options));
+      reporter.outage = undefined;
+      return result;
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
       if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
-      if (!isOutage(error) || !hasReachedRunner(place)) throw asTaskError(error);
+      const hasWorked = hasReachedRunner(place) || (contact.outage !== undefined && contact.isKnown);
+      if (!isOutage(error) || !hasWorked) throw asTaskError(error);
       showWait(fleet.coordinator, error.message);
       renewLocalOrder(job.stateDir, job.context.jobId);
       await wait(TRY_AGAIN_MS, undefined, { signal: job.context.signal });

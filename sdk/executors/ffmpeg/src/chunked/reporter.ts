@@ -3,6 +3,7 @@
  * The broker pushes the report back, with the reason if the job or its steps have to wait.
  */
 import { EventEmitter, once } from 'node:events';
+import { type GatewayOutage, outageDetail } from '@reelhost/daemon/internal';
 import type { EncodeProgress } from '@reelhost/engine';
 import type { ProgressReport } from '@reelhost/sdk';
 import { formatTime } from '../core/progress.js';
@@ -13,6 +14,7 @@ const REPORT_EVERY_MS = 500;
 export class Reporter {
   /** Continues "waiting for". */
   waitingForFleet: string | undefined;
+  outage: GatewayOutage | undefined;
   /** The latest report that the broker has pushed back. */
   echo: ProgressReport | undefined;
   /** The latest report of each unfinished step. */
@@ -72,6 +74,7 @@ export class Reporter {
     const paused = [...this.steps.values()].find(({ stage }) => stage === 'paused');
     const why = this.echo?.waiting ?? this.waitingForFleet;
     if (paused !== undefined) this.#obstacle = { stage: 'paused', detail: paused.detail ?? '' };
+    else if (this.outage !== undefined) this.#obstacle = { stage: 'waiting', detail: outageDetail(this.outage) };
     else this.#obstacle = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
     if (this.#obstacle === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
     this.#report();

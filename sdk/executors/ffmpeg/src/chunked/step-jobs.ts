@@ -120,6 +120,12 @@ export class StepJobs {
     return isInterruptedStep(error) ? 'interrupted' : 'cancelled';
   }
 
+  /** When the whole job was submitted, in Unix milliseconds. */
+  async submittedAt(): Promise<number> {
+    const { data } = await (await this.#broker()).inspect('job', { id: this.job.context.jobId });
+    return (data as { readonly created_at: number }).created_at;
+  }
+
   /** Cancels the steps of this and earlier runs. */
   async cancelAll(): Promise<void> {
     for (const id of this.#ids().reverse()) {

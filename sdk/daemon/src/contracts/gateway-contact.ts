@@ -1,0 +1,97 @@
+/**
+ * When an address last answered this host. The record in `gateway-answers/` tells an outage from a mistyped address, also
+ * after a restart. It holds no start of an outage, because nobody knows what the gateway did while nobody asked it.
+ */
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { makePrivateFolder } from '../fs/private-folder.js';
+import { writeWhole } from '../fs/whole-file.js';
+import type { GatewayOutage } from './gateway-outage.js';
+
+const RECORD_EVERY_MS = 10_000;
+/** One request that a proxy has cut is no outage. */
+const OUTAGE_AFTER_MS = 1_000;
+
+/** Unix milliseconds. Undefined without a readable record. */
+export function lastAnswerOf(stateDir: string, gateway: string): number | undefined {
+  try {
+    return Date.parse(readFileSync(recordOf(stateDir, gateway), 'utf8').trim()) || undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Hears how an engine's requests end, keeps the record, and tells jobs of an outage. */
+export class GatewayContact {
+  outage: GatewayOutage | undefined;
+  readonly #listeners = new Set<(outage: GatewayOutage | undefined) => void>();
+  #answeredAt: number | undefined;
+  #recordedAt = 0;
+  #failingSince: number | undefined;
+
+  /** @param countsFrom an answer before this time does not make the gateway known */
+  constructor(
+    private readonly stateDir: string | undefined,
+    private readonly gateway: string,
+    private readonly countsFrom: number = 0,
+  ) {}
+
+  get isKnown(): boolean {
+    return this.#answeredAt !== undefined || (this.#recorded() ?? -1) >= this.countsFrom;
+  }
+
+  /** Calls `listener` at each failed request of an outage, and at its end. @returns a function that ends the calls */
+  watch(listener: (outage: GatewayOutage | undefined) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  answered(now: number = Date.now()): void {
+    this.#answeredAt = now;
+    this.#failingSince = undefined;
+    if (this.outage !== undefined || Math.abs(now - this.#recordedAt) >= RECORD_EVERY_MS) this.#record(now);
+    if (this.outage !== undefined) this.#tell(undefined);
+  }
+
+  failed(why: string, now: number = Date.now()): void {
+    this.#failingSince ??= now;
+    const own = this.#answeredAt;
+    if (own !== undefined && Math.abs(now - this.#failingSince) < OUTAGE_AFTER_MS) return;
+    const recorded = this.#recorded();
+    const isNewer = own !== undefined && own > (recorded ?? 0);
+    if (isNewer) this.#record(own);
+    this.#tell({ gateway: addressOf(this.gateway), why, answeredAt: isNewer ? own : recorded });
+  }
+
+  #tell(outage: GatewayOutage | undefined): void {
+    this.outage = outage;
+    for (const listener of this.#listeners) listener(outage);
+  }
+
+  #recorded(): number | undefined {
+    return this.stateDir === undefined ? undefined : lastAnswerOf(this.stateDir, this.gateway);
+  }
+
+  #record(at: number): void {
+    if (this.stateDir === undefined) return;
+    this.#recordedAt = at;
+    try {
+      const file = recordOf(this.stateDir, this.gateway);
+      makePrivateFolder(dirname(file));
+      writeWhole(file, `${new Date(at).toISOString()}\n`);
+    } catch {
+      // A full disk must not fail the request. A later answer writes the record.
+    }
+  }
+}
+
+function addressOf(gateway: string): string {
+  const { origin, pathname } = new URL(gateway);
+  return origin + pathname.replace(/\/$/, '');
+}
+
+function recordOf(stateDir: string, gateway: string): string {
+  // An import would slow the start of every command.
+  const { hash } = process.getBuiltinModule('node:crypto');
+  return join(stateDir, 'gateway-answers', hash('sha256', addressOf(gateway)));
+}
