@@ -1,8 +1,8 @@
 /**
  * Paces the large messages of one connection by what the peer has read, because a heartbeat cannot overtake them.
  *
- * A socket's own count leaves out the megabytes in the kernel, the router and proxies. So a WebSocket ping follows each
- * large message, and its pong is the receipt. The next large message waits until the unread ones would cross within
+ * A socket's own count leaves out the megabytes in the kernel, the router and proxies. So a ping or a heartbeat follows
+ * each large message, and its reply is the receipt. The next large message waits until the unread ones would cross within
  * {@link WINDOW_MS}: a slow line carries one at a time, and a fast line never idles. A small message waits only behind
  * messages of its own job.
  */
@@ -90,8 +90,8 @@ export class SendQueue<M extends Queued> {
   }
 
   /**
-   * Writes what may leave now. `mayStart` is asked right before each large message. If `write` gets a mark, it must send a
-   * ping with that mark after the message. `areReceiptsHeld` says that they wait behind a large message of the peer.
+   * Writes what may leave now. `mayStart` is asked right before each large message. If `write` gets a mark, it must ask
+   * for that receipt after the message. `areReceiptsHeld` says that they wait behind a large message of the peer.
    */
   flush(
     now: number,

@@ -55,6 +55,17 @@ test('a small answer overtakes waiting ones, and a heartbeat reply is a receipt 
   expect(answered(rig.answer())).toEqual(['a', 'c', 'b']);
 });
 
+test.each([
+  ['reelhost-gateway', 1, 0],
+  ['another', 0, 1],
+])('with the software %s, %d pings and %d heartbeats ask for a receipt', (software, pings, heartbeats) => {
+  const rig = new Rig({ slots: 2 }).brokerUp().welcome([], { software });
+  read(read(rig.held({ jobId: 'a' }).held({ jobId: 'b' }).mark(), 'a'), 'b');
+  expect(rig.did('ping')).toHaveLength(pings);
+  expect(rig.types.slice(rig.types.indexOf('op.response') + 1)).toEqual(Array(heartbeats).fill('heartbeat'));
+  expect(answered(arrive(rig))).toEqual(['a', 'b']);
+});
+
 test('answers leave together while their receipts wait behind a slow request', () => {
   const rig = withSessions().input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
   read(read(read(rig, 'a'), 'b'), 'c', JSON.stringify({ content: 'x'.repeat(1_800_000) }));

@@ -5,6 +5,7 @@
 import { MAX_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol';
 import { writeAnswer } from './answers.js';
 import { isCancelled } from './endings.js';
+import { isOwnGateway } from './gateway-kind.js';
 import { beat } from './leases.js';
 import { phaseOf } from './phase.js';
 import type { BridgeState, OpenLink } from './state.js';
@@ -22,7 +23,7 @@ const MAX_WAITING_PER_SLOT = 2_000;
 
 /** Sends the answers whose turn has come, and the heartbeats that large messages need. */
 export function pace(turn: Turn, link: OpenLink): void {
-  const { state, now, orders } = turn;
+  const { state, now } = turn;
   const { answers } = link;
   // The replies wait behind the arriving message, and give the next one its time.
   if (link.receivingSince !== null && state.jobs.size > 0) refreshLeases(turn, link);
@@ -39,10 +40,16 @@ export function pace(turn: Turn, link: OpenLink): void {
     },
     (message, mark) => {
       writeAnswer(turn, link, message);
-      if (mark !== undefined) orders.push({ kind: 'ping', generation: state.generation, mark });
+      if (mark !== undefined) askForReceipt(turn, mark);
     },
     areReceiptsHeld(link, now),
   );
+}
+
+/** ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. A heartbeat's reply may wait. */
+function askForReceipt(turn: Turn, mark: number): void {
+  if (isOwnGateway(turn.state)) turn.orders.push({ kind: 'ping', generation: turn.state.generation, mark });
+  else beat(turn);
 }
 
 /** Later than a heartbeat interval into a request, more answers would delay the renewal that must follow it. */
