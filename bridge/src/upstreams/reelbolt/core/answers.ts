@@ -21,10 +21,11 @@ export function problem(code: string, message: string, retryable: boolean): Fail
   return { ok: false, code, message, retryable };
 }
 
-export function tooLarge(op: string): Failure {
+export function tooLarge(op: string, sizes?: string): Failure {
+  const text = `does not fit into one message${sizes ? ` (${sizes})` : ''}`;
   return READING_OPS.has(op)
-    ? problem('file_too_large', 'the content does not fit into one message; publish it instead', false)
-    : problem('output_too_large', 'the result does not fit into one message', false);
+    ? problem('file_too_large', `the content ${text}; publish it instead`, false)
+    : problem('output_too_large', `the result ${text}`, false);
 }
 
 /**
@@ -46,10 +47,10 @@ export function answer(
     return encode(turn, link, { type: 'op.response', id, jobId: job.jobId, sessionId, payload });
   };
   let written = write(tooSlow(turn, job, opId, op) ?? outcome);
-  if (!written.ok) {
-    const isTooLarge = written.reason === 'payload_too_large';
-    written = write(isTooLarge ? tooLarge(op) : problem('invalid_result', 'the answer cannot be sent', false));
-  }
+  if (!written.ok && written.reason === 'payload_too_large') {
+    const sizes = `the answer has at least ${written.payloadBytes} bytes, and the limit is ${link.maxPayloadBytes}`;
+    written = write(tooLarge(op, sizes));
+  } else if (!written.ok) written = write(problem('invalid_result', 'the answer cannot be sent', false));
   if (!written.ok) return true;
   const message: Answer = { job, opId, messageId: id, text: written.text, bytes: written.payloadBytes };
   // This answer ends the job, so nobody waits for an earlier one.
@@ -85,7 +86,7 @@ function errorOf(op: string, { code, message, retryable, notStarted }: Failure):
     return { code: 'op_expired', message: 'the result of this op is not kept any more', retryable: false };
   }
   if (code === 'session_busy') return { code: 'op_in_flight', message: 'another op still runs', retryable: true };
-  if (code === 'result_too_large') return errorOf(op, tooLarge(op));
+  if (code === 'result_too_large') return errorOf(op, tooLarge(op, message));
   return {
     code: code.slice(0, CODE_LENGTH) || 'internal',
     message: message.slice(0, TEXT_LENGTH),

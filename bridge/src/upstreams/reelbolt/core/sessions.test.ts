@@ -375,7 +375,8 @@ describe('ops', () => {
       .held()
       .running('op-1', op)
       .settled('op-1', JSON.stringify({ content: 'ü'.repeat(2_097_152) }));
-    expect(rig.of('op.response')).toMatchObject([{ payload: { ok: false, error: { code, retryable: false } } }]);
+    const error = { code, retryable: false, message: expect.stringMatching(/4194\d{3} bytes, .* limit is 4194304/) };
+    expect(rig.of('op.response')).toMatchObject([{ payload: { ok: false, error } }]);
     expect(rig.state.link.phase).toBe('open');
   });
 
