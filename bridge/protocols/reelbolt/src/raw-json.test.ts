@@ -43,4 +43,10 @@ test('UTF-8 bytes are those of the encoder', () => {
     }),
   );
   expect(utf8Bytes('\ud800')).toBe(3);
+  for (const tail of ['ü', '€', '😀', '\ud800']) {
+    for (let length = 65_531; length <= 65_537; length += 1) {
+      const text = 'x'.repeat(length) + tail.repeat(40_000);
+      expect(utf8Bytes(text)).toBe(new TextEncoder().encode(text).length);
+    }
+  }
 });

@@ -92,8 +92,18 @@ export function stringifyWithRaw(value: JsonObject): string {
 }
 
 const UTF8 = new TextEncoder();
+/** Texts are measured piece by piece in here, so that none is copied whole. */
+const SCRATCH = new Uint8Array(65_536);
 
 /** Size of `text` in UTF-8 bytes. With `limit` the result is exact only up to that limit. */
 export function utf8Bytes(text: string, limit = Number.POSITIVE_INFINITY): number {
-  return text.length > limit ? text.length : UTF8.encode(text).length;
+  if (text.length > limit) return text.length;
+  let bytes = 0;
+  for (let at = 0; at < text.length; ) {
+    // The last character never fits, so no surrogate pair is cut.
+    const { read, written } = UTF8.encodeInto(text.slice(at, at + SCRATCH.length + 1), SCRATCH);
+    at += read;
+    bytes += written;
+  }
+  return bytes;
 }
