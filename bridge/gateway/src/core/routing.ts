@@ -31,7 +31,12 @@ export interface Lane {
   readonly runtimeImageDigest: string | null;
   readonly fontsetVersion: string | null;
   /** Absent if the jobs ask for no more than the specification's pins. */
-  readonly needs?: { readonly requires: Requirements; readonly avoidRunners: readonly string[] };
+  readonly needs?: {
+    readonly requires: Requirements;
+    readonly avoidRunners: readonly string[];
+    /** Runners that the jobs' specs have long failed to reach. They still get offers. */
+    readonly slowRunners?: readonly string[];
+  };
 }
 
 /** A waiting job. A lower `seq` is older. */

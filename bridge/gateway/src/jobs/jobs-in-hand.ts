@@ -84,8 +84,9 @@ export class JobsInHand {
     runners.take(connection, held);
     tally.claims += 1;
     connection.declaredFreeSlots -= 1;
-    const runnerId = connection.welcomed?.identity.runnerId ?? '';
-    connection.send(assignOf(job, token.text), (lostMs) => this.#slowOffers.interrupted(jobId, runnerId, lostMs));
+    connection.send(assignOf(job, token.text), (lostMs) => {
+      if (connection.welcomed !== undefined) this.#slowOffers.interrupted(jobId, connection.welcomed.identity, lostMs);
+    });
     const answerBy = job.answerBy ?? clock.now();
     // A large spec has more time, and would hold up the shared timer.
     if (answerBy > clock.now() + limits.acceptWithinMs) return this.#atDeadline(answerBy);

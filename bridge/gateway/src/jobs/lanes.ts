@@ -10,9 +10,11 @@ export function laneAt(target: Target, { orgId, jobType, requires, avoidRunners 
   return laneOf(target, orgId, jobType, JSON.parse(requires), JSON.parse(avoidRunners ?? '[]'));
 }
 
-/** The lane of a stored job that avoids one more runner. */
-export function laneWithout(runnerId: string, { target, needs }: Lane, { orgId, jobType, requires }: NewJob): Lane {
-  return laneOf(target, orgId, jobType, JSON.parse(requires), [...(needs?.avoidRunners ?? []), runnerId]);
+/** The same lane with one more slow runner. */
+export function laneWithSlow(runnerId: string, { id: _, ...lane }: Lane): Lane {
+  const { runtimeImageDigest, fontsetVersion } = lane;
+  const needs = lane.needs ?? { requires: { runtimeImageDigest, fontsetVersion }, avoidRunners: [] };
+  return withId({ ...lane, needs: { ...needs, slowRunners: sorted([...(needs.slowRunners ?? []), runnerId]) } });
 }
 
 export function laneOf(target: Target, orgId: string, jobType: string, requires: JsonObject, avoided: string[]): Lane {
@@ -25,7 +27,6 @@ export function laneOf(target: Target, orgId: string, jobType: string, requires:
     fontsetVersion: pinned('fontsetVersion'),
   };
   const checked = REQUIREMENT_NAMES.filter((name) => requires[name] != null);
-  const sorted = (list: readonly string[]): string[] => [...new Set(list)].sort();
   const entries = checked.map((name) => [
     name,
     Array.isArray(requires[name]) ? sorted(requires[name]) : requires[name],
@@ -35,6 +36,13 @@ export function laneOf(target: Target, orgId: string, jobType: string, requires:
   const full = isPlain
     ? lane
     : { ...lane, needs: { requires: Object.fromEntries(entries), avoidRunners: sorted(avoided) } };
-  const id = hash('sha256', JSON.stringify(full), 'base64url').slice(0, 22);
-  return { id, ...full };
+  return withId(full);
+}
+
+function withId(lane: Omit<Lane, 'id'>): Lane {
+  return { id: hash('sha256', JSON.stringify(lane), 'base64url').slice(0, 22), ...lane };
+}
+
+function sorted(list: readonly string[]): string[] {
+  return [...new Set(list)].sort();
 }

@@ -16,6 +16,7 @@ import type { Health } from '../fleet/health.js';
 import type { Held, Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import { UNSTORABLE } from '../store/database.js';
+import { OpTime } from './op-time.js';
 
 /** A postponed timeout is checked no more often than this. */
 const RECHECK_MS = 1_000;
@@ -51,7 +52,7 @@ interface Pending {
   timeoutSec: number;
   /** How long its request was on the line of connections that ended before it had arrived. */
   lostMs: number;
-  readonly waiters: Set<(outcome: OpOutcome) => void>;
+  readonly waiters: Map<(outcome: OpOutcome) => void, OpTime>;
 }
 
 interface OpsParts extends Context {
@@ -74,7 +75,7 @@ export class Ops {
     const known = this.#pending.get(sessionId);
     if (known !== undefined && known.opId !== opId) return Promise.resolve({ kind: 'inFlight', opId: known.opId });
     const timeoutSec = Math.min(ask.timeoutSec ?? jobTimeoutSec, jobTimeoutSec);
-    const pending: Pending = known ?? { opId, op, args, timeoutSec, lostMs: 0, waiters: new Set() };
+    const pending: Pending = known ?? { opId, op, args, timeoutSec, lostMs: 0, waiters: new Map() };
     this.#pending.set(sessionId, pending);
     const outcome = this.#wait(pending, timeoutSec, ask);
     // If nobody waited any more, the engine has tried again. Ask the runner again, too.
@@ -134,7 +135,7 @@ export class Ops {
   end(sessionId: string, outcome: OpOutcome): void {
     const pending = this.#pending.get(sessionId);
     this.#pending.delete(sessionId);
-    for (const resolve of pending?.waiters ?? []) resolve(outcome);
+    for (const resolve of pending?.waiters.keys() ?? []) resolve(outcome);
   }
 
   /** Something happened to a session. Those who wait for its op look again where it is served. */
@@ -158,16 +159,12 @@ export class Ops {
     for (const sessionId of [...this.#pending.keys()]) this.end(sessionId, { kind: 'lost', reason: 'gateway_stopped' });
   }
 
-  /**
-   * The time of large requests does not count, because they hold up other requests and the receipts for answers. Only the
-   * present connection postpones the timeout, so a runner that never reads cannot do so for ever.
-   */
   #wait(pending: Pending, timeoutSec: number, { sessionId, signal }: OpAsk): Promise<OpOutcome> {
     const { clock, limits, runners } = this.parts;
     const connection = runners.ofSession(sessionId)?.connection;
-    const countedNow = (): number => clock.now() - (connection?.busyMs ?? 0);
+    const time = new OpTime(clock);
+    if (connection !== undefined) time.follow(connection);
     const allowedMs = timeoutSec * 1000 + limits.opAnswerGraceMs;
-    const deadline = countedNow() + allowedMs;
     const timeout: OpOutcome = { kind: 'timeout', opId: pending.opId };
     return new Promise((resolve) => {
       const done = (outcome: OpOutcome): void => {
@@ -176,13 +173,13 @@ export class Ops {
         resolve(outcome);
       };
       const check = (): void => {
-        const leftMs = deadline - countedNow();
+        const leftMs = allowedMs - time.elapsedMs;
         if (leftMs <= 0) done(timeout);
         else stopTimer = clock.at(clock.now() + Math.max(leftMs, RECHECK_MS), check);
       };
       let stopTimer = clock.at(clock.now() + allowedMs, check);
       signal.addEventListener('abort', () => done(timeout), { once: true });
-      pending.waiters.add(done);
+      pending.waiters.set(done, time);
     });
   }
 
@@ -198,6 +195,7 @@ export class Ops {
     if (pending === undefined || inHand === undefined || inHand.held.state !== 'running') return;
     const { held, connection } = inHand;
     const { opId, op, args, timeoutSec } = pending;
+    for (const time of pending.waiters.values()) time.follow(connection);
     if (cannotCross(pending.lostMs, limits.leaseMs)) return this.#abandon(held, sessionId, pending);
     const begun = await store.sessions.beginOp(held.hold, sessionId, opId, clock.now());
     if (begun.kind === 'mine') {

@@ -1,56 +1,84 @@
 /**
- * Keeps a job away from a runner whose line has proven too slow for its spec, and fails it if no other runner is left.
- * The job moves to a lane that avoids the runner, so all replicas know it, and the job holds up no other.
+ * Spaces out the offers of a spec that does not cross a runner's line, so that the line can recover and carry other jobs.
+ * The job fails when that has lasted for every connected runner. Its lane names those runners, so all replicas know them.
  */
 import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { Context } from '../context.js';
+import type { RunnerIdentity } from '../core/routing.js';
 import { whyWaiting } from '../core/waiting.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
+import type { Runners } from '../runners/runners.js';
 import type { Availability } from '../store/availability.js';
 import type { NewFailure } from '../store/failures.js';
 import type { Assigner } from './assigner.js';
-import { laneWithout } from './lanes.js';
+import { laneWithSlow } from './lanes.js';
 
 /** How long the gateway remembers that a job's spec was on a line in vain. */
-const KEEP_LOST_OFFERS_MS = 3_600_000;
+const KEEP_LOST_OFFERS_MS = 24 * 3_600_000;
+/** The pause after a round of vain offers. It doubles until the runner counts as slow. */
+const FIRST_PAUSE_MS = 60_000;
+const SLOW_AFTER_ROUNDS = 4;
+
+interface Tries {
+  /** How long the offers of this round were on the line in vain. */
+  lostMs: number;
+  rounds: number;
+  /** Whether only slow runners were connected after the last round. Another one may have been reconnecting. */
+  wasHopeless: boolean;
+}
 
 export interface SlowOffersParts extends Context {
   readonly availability: Availability;
+  readonly runners: Runners;
   readonly assigner: Assigner;
   readonly fleet?: Pick<FleetWatch, 'candidates'>;
 }
 
 export class SlowOffers {
-  /** By job and runner, how long the offers were on the line in vain. */
-  readonly #lostMs = new Map<string, number>();
+  /** By job and runner. */
+  readonly #tries = new Map<string, Tries>();
 
   constructor(
     private readonly parts: SlowOffersParts,
     private readonly fail: (jobId: string, failure: NewFailure) => Promise<unknown>,
   ) {}
 
-  interrupted(jobId: string, runnerId: string, triedMs: number): void {
-    const { clock, limits, availability } = this.parts;
-    const key = `${jobId} ${runnerId}`;
-    if (!this.#lostMs.has(key)) clock.at(clock.now() + KEEP_LOST_OFFERS_MS, () => this.#lostMs.delete(key));
-    const lostMs = (this.#lostMs.get(key) ?? 0) + triedMs;
-    this.#lostMs.set(key, lostMs);
-    if (cannotCross(lostMs, limits.leaseMs)) availability.inBackground('offer', () => this.#avoid(jobId, runnerId));
+  interrupted(jobId: string, { key: runnerKey, runnerId }: RunnerIdentity, triedMs: number): void {
+    const { clock, limits, availability, runners, log } = this.parts;
+    const key = `${jobId} ${runnerKey}`;
+    if (!this.#tries.has(key)) clock.at(clock.now() + KEEP_LOST_OFFERS_MS, () => this.#tries.delete(key));
+    const tries = this.#tries.get(key) ?? { lostMs: 0, rounds: 0, wasHopeless: false };
+    this.#tries.set(key, tries);
+    tries.lostMs += triedMs;
+    if (!cannotCross(tries.lostMs, limits.leaseMs)) return;
+    tries.lostMs = 0;
+    tries.rounds += 1;
+    const pauseMs = FIRST_PAUSE_MS * 2 ** (Math.min(tries.rounds, SLOW_AFTER_ROUNDS) - 1);
+    const until = clock.now() + pauseMs;
+    clock.at(until, runners.spare(runnerKey, jobId, until));
+    log('warn', 'offer.too_slow', { jobId, runnerId, pauseMs });
+    if (tries.rounds < SLOW_AFTER_ROUNDS) return;
+    availability.inBackground('offer', () => this.#failIfAllAreSlow(jobId, runnerId, tries));
   }
 
-  async #avoid(jobId: string, runnerId: string): Promise<void> {
+  async #failIfAllAreSlow(jobId: string, runnerId: string, tries: Tries): Promise<void> {
     const { store, limits, assigner, fleet, log } = this.parts;
     const job = await store.jobs.read(jobId);
     const earlier = job && (await store.queue.lane(job.lane));
     if (job === undefined || earlier === undefined) return;
-    const lane = laneWithout(runnerId, earlier, job);
+    const lane = laneWithSlow(runnerId, earlier);
     await store.queue.addLane(lane);
     if (!(await store.queue.changeLane(jobId, earlier.id, lane.id))) return;
     assigner.waits(lane.id);
+    const connected = (await fleet?.candidates()) ?? [];
+    const others = connected.filter(({ identity }) => !lane.needs?.slowRunners?.includes(identity.runnerId));
+    const { reason } = whyWaiting(lane, job.maxOutputBytes, others);
+    const isHopeless = reason !== 'busy' && reason !== 'unavailable';
+    const isConfirmed = isHopeless && tries.wasHopeless;
+    tries.wasHopeless = isHopeless;
+    if (!isConfirmed) return;
     const message = slowLineText('spec', Buffer.byteLength(job.spec), limits.leaseMs);
     log('warn', 'request.abandoned', { jobId, runnerId, reason: message });
-    const { reason } = whyWaiting(lane, job.maxOutputBytes, (await fleet?.candidates()) ?? []);
-    if (reason === 'busy' || reason === 'unavailable') return;
     await this.fail(jobId, { op: '', code: 'input_too_large', fault: 'input', message, log: null });
   }
 }

@@ -81,7 +81,7 @@ export abstract class RunnerSlots {
   /** The runner does not get this job until then. */
   spare(jobId: string, until: number): void {
     this.#rejections ??= new Map();
-    this.#rejections.set(jobId, until);
+    this.#rejections.set(jobId, Math.max(until, this.#rejections.get(jobId) ?? 0));
   }
 
   forgetRejections(now: number): void {

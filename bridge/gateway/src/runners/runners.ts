@@ -23,6 +23,7 @@ export class Runners {
   /** Runners that get no work, wherever they are. */
   #paused: ReadonlySet<string> = new Set();
   #slotLimits: ReadonlyMap<string, number> = new Map();
+  readonly #spared = new Set<{ readonly runnerKey: string; readonly jobId: string; readonly until: number }>();
 
   /** The welcomed connections. */
   get all(): Connection[] {
@@ -49,6 +50,15 @@ export class Runners {
     this.#byKey.set(runnerKey, connection);
     connection.isPaused = this.#paused.has(runnerKey);
     connection.slotLimit = this.#slotLimits.get(runnerKey);
+    for (const each of this.#spared) if (each.runnerKey === runnerKey) connection.spare(each.jobId, each.until);
+  }
+
+  /** The runner does not get this job until then, even if it reconnects. Call the result when the time is over. */
+  spare(runnerKey: string, jobId: string, until: number): () => void {
+    const entry = { runnerKey, jobId, until };
+    this.#spared.add(entry);
+    this.ofKey(runnerKey)?.spare(jobId, until);
+    return () => this.#spared.delete(entry);
   }
 
   /** These runners may hold only so many jobs from now on, and all others as many as they have slots. */
