@@ -6,6 +6,7 @@ import type { BrokerClient } from '@reelhost/sdk';
 import { count } from '../terminal/amounts.js';
 import { plain } from '../terminal/terminal.js';
 import { codeOf, inspect } from './connection.js';
+import { fewWarnings } from './few-warnings.js';
 import { inBatches } from './history.js';
 import { shortId } from './job-ids.js';
 import { stepName } from './job-names.js';
@@ -15,9 +16,8 @@ import { readStepViews } from './steps.js';
 
 /** A host that stops with its last job may be gone before it answers. */
 const ANSWER_WITHIN_MS = 5_000;
-/** A batch that runs again has this warning for every job, each with other names. */
-const REPLACED = /^warning: .*: replaced .*; set replace = /s;
-const MAX_REPLACED_SHOWN = 3;
+
+type Label = readonly [id: string, label: string];
 
 /** For jobs that have ended. It never fails, and leaves out a job for which the broker gives no answer. */
 export async function readStepWarnings(client: BrokerClient, ids: readonly string[]): Promise<string[]> {
@@ -26,37 +26,25 @@ export async function readStepWarnings(client: BrokerClient, ids: readonly strin
     return (await untilEnd(question(), undefined, ANSWER_WITHIN_MS).catch(() => undefined)) as T | undefined;
   };
   const scripts = (await ask(() => withSteps(client, ids))) ?? [];
-  const ofSteps = await inBatches(scripts, async (id) => (await ask(() => warningsOf(client, id))) ?? []);
-  const labels = new Map(ids.map((id) => [id, shortId({ id })]));
-  return withFewReplaced([...executorWarnings(client, labels), ...ofSteps.flat()]);
+  const ofSteps = (await inBatches(scripts, async (id) => (await ask(() => warningsOf(client, id))) ?? [])).flat();
+  const labels = new Map([
+    ...ids.map((id): Label => [id, shortId({ id })]),
+    ...ofSteps.flatMap(({ labels }) => labels),
+  ]);
+  return [...executorWarnings(client, labels), ...ofSteps.flatMap(({ warnings }) => warnings)];
 }
 
-function withFewReplaced(warnings: string[]): string[] {
-  const replaced = warnings.filter((each) => REPLACED.test(each));
-  const left = replaced.length - MAX_REPLACED_SHOWN;
-  if (left <= 0) return warnings;
-  return [
-    ...warnings.filter((each) => !REPLACED.test(each)),
-    ...replaced.slice(0, MAX_REPLACED_SHOWN),
-    `warning: ${count(left, 'more warning')} about replaced files; see: reelhost logs --since 24h`,
-  ];
-}
-
-/** What executors have noted for jobs that are done, each text once. @param labels what to call each job, by id */
-export function executorWarnings({ terms }: BrokerClient, labels: ReadonlyMap<string, string>): string[] {
+/** What executors have noted for jobs that are done, in a few lines. @param labels what to call each job, by id */
+export function executorWarnings(
+  { terms }: Pick<BrokerClient, 'terms'>,
+  labels: ReadonlyMap<string, string>,
+): string[] {
   const stateDir = stateDirOf(terms);
   if (stateDir === undefined) return [];
-  const byText = new Map<string, { readonly label: string; others: number }>();
-  for (const [id, label] of labels) {
-    for (const text of readJobWarnings(outputDirOf(stateDir), id)) {
-      const known = byText.get(text);
-      if (known === undefined) byText.set(text, { label, others: 0 });
-      else known.others += 1;
-    }
-  }
-  return [...byText].map(([text, { label, others }]) =>
-    plain(`warning: ${label}${others === 0 ? '' : ` and ${others} more`}: ${text}`),
-  );
+  const outputDir = outputDirOf(stateDir);
+  return fewWarnings(
+    [...labels].flatMap(([id, label]) => readJobWarnings(outputDir, id).map((text) => ({ label, text }))),
+  ).map((line) => plain(line));
 }
 
 /** A few questions spare a large batch one for each of its jobs. */
@@ -73,10 +61,14 @@ async function withSteps(client: BrokerClient, ids: readonly string[]): Promise<
   return found;
 }
 
-async function warningsOf(client: BrokerClient, id: string): Promise<string[]> {
+async function warningsOf(client: BrokerClient, id: string): Promise<{ labels: Label[]; warnings: string[] }> {
   const steps = await readStepViews(client, id);
-  const labels = new Map(steps.map((step) => [step.id ?? '', `step "${stepName(step.step_path ?? [])}"`]));
-  const warnings = [...staleWarnings(id, steps), ...executorWarnings(client, labels)];
+  const labels = steps.map((step): Label => [step.id ?? '', `step "${stepName(step.step_path ?? [])}"`]);
+  return { labels, warnings: await replayWarnings(client, id, steps) };
+}
+
+async function replayWarnings(client: BrokerClient, id: string, steps: readonly JobView[]): Promise<string[]> {
+  const warnings = staleWarnings(id, steps);
   if (steps.every(hasSucceeded)) return warnings;
   const { data: job } = await inspect(client, 'job', { id });
   const names = (hasSucceeded(job) ? abandonedSteps(job, steps) : []).map(({ step_path: path = [] }) => stepName(path));

@@ -16,6 +16,7 @@ import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson, remark }
 import { jobTable } from './job-table.js';
 import { NO_HOST, resultText, tookText, withoutHost, withResult } from './job-text.js';
 import { readTotals, standstillText, summary } from './job-totals.js';
+import { listWarnings } from './list-warnings.js';
 
 /** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */
 const SHOWN = 20;
@@ -38,14 +39,15 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const filter = filterOf(options);
   const usual = since === undefined ? SHOWN : SHOWN_SINCE;
   const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
-  const { found, isCut, hostRuns, stateDir, totals, outages } = await withBroker(
+  const { found, isCut, hostRuns, stateDir, totals, outages, warnings } = await withBroker(
     options,
     async (client, { runs, stateDir }) => {
       const { jobs, isCut } = await listJobs(client, filter, runs, limit);
       if (runs && json !== true) await warnAboutHost(stateDir, client.terms.brokerVersion);
       const totals = isCut && json !== true ? await readTotals(client, filter, runs) : undefined;
       const outages = runs && json !== true ? await readOutages(client) : [];
-      return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir, totals, outages };
+      const warnings = json === true ? [] : await listWarnings(client, { jobs, isCut }, runs);
+      return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir, totals, outages, warnings };
     },
   );
   if (json === true) {
@@ -84,6 +86,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const failure = hiddenFailure(counted, found);
   if (failure !== undefined)
     print(withResult(`Latest failure: ${shortId(failure)} `, failure, resultText(failure), colors));
+  for (const warning of warnings) remark(warning);
   for (const outage of outages) remark(outageText(outage));
   if (counted.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
   return ExitCode.done;
