@@ -9,6 +9,7 @@ export * from './contracts/job-placeholders.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/offers.js';
 export * from './contracts/order-claims.js';
+export { pathArrayOf } from './contracts/path-array.js';
 export { pauseEndIn } from './contracts/pause-end.js';
 export * from './contracts/pins.js';
 export { RetentionClock } from './contracts/retention-clock.js';

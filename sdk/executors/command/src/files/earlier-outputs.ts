@@ -1,11 +1,11 @@
 /**
  * Tells a task's earlier outputs from the user's own files, where `out` lies inside an input folder. A hidden file beside
- * `out` has a line for each delivered file. A file without a line, or one that has changed since, is the user's.
+ * `out` has lines for each delivered file. A file without them, or one that has changed since, is the user's.
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { constants, lstat, open, readdir, readFile, realpath } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { outFolderOf, outNameOf } from './out-name.js';
 
 export const OUTPUT_RECORD = '.reelhost-outputs';
@@ -33,7 +33,7 @@ export async function recordOutputs(work: Work, from: string, to: string): Promi
     let lines = '\n';
     for (const name of await readdir(from, { recursive: true })) {
       const stats = await lstat(`${from}/${name}`, { bigint: true });
-      if (stats.isFile()) lines += `${lineOf(work, name, stats)}\n`;
+      if (stats.isFile()) lines += `${lineOf(work, name, stats)}\n${taskLineOf(work.task, name, stats)}\n`;
     }
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | PLAIN_FILE;
     const record = await open(`${to}/${OUTPUT_RECORD}`, flags, 0o600);
@@ -44,6 +44,17 @@ export async function recordOutputs(work: Work, from: string, to: string): Promi
   } catch {
     // See above.
   }
+}
+
+/** Leaves out what the task has delivered for any `out`. @param records their paths; a missing one is empty */
+export async function withoutDelivered<Each extends Entry>(
+  task: string,
+  files: readonly Each[],
+  records: readonly string[],
+): Promise<readonly Each[]> {
+  const lines = new Set<string>();
+  for (const record of new Set(records)) for (const line of await linesIn(record).catch(() => [])) lines.add(line);
+  return lines.size === 0 ? files : files.filter(({ real, stats }) => !lines.has(taskLineOf(task, real, stats)));
 }
 
 export class EarlierOutputs {
@@ -93,12 +104,23 @@ export class EarlierOutputs {
   async #read(record: string): Promise<void> {
     const { size } = await lstat(record);
     if (size === this.#recordBytes) return;
-    this.#lines = new Set((await readFile(record, { encoding: 'latin1', flag: PLAIN_FILE })).split('\n'));
+    this.#lines = new Set(await linesIn(record));
     this.#recordBytes = size;
   }
 }
 
 function lineOf({ task, out }: Work, name: string, { size, mtimeNs }: BigIntStats): string {
-  const facts = [task, outNameOf(out), name, size, mtimeNs].join('\0');
-  return createHash('sha256').update(facts).digest('hex').slice(0, 32);
+  return digestOf([task, outNameOf(out), name, size, mtimeNs]);
+}
+
+function taskLineOf(task: string, path: string, { size, mtimeNs }: BigIntStats): string {
+  return digestOf([task, basename(path), size, mtimeNs]);
+}
+
+function digestOf(facts: readonly (string | bigint)[]): string {
+  return createHash('sha256').update(facts.join('\0')).digest('hex').slice(0, 32);
+}
+
+async function linesIn(record: string): Promise<string[]> {
+  return (await readFile(record, { encoding: 'latin1', flag: PLAIN_FILE })).split('\n');
 }

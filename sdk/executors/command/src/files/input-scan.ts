@@ -44,6 +44,10 @@ export interface FoundInputs {
   readonly folders: string[];
   readonly files: readonly FoundFile[];
   readonly named: readonly NamedPath[];
+  /** The places of the named paths that lie in no other one. */
+  readonly places: readonly string[];
+  /** The real paths of the records of outputs in the folders. */
+  readonly records: readonly string[];
 }
 
 export interface ScanOptions {
@@ -78,7 +82,8 @@ export async function scanInputs(
     const paths = named.filter(({ argument }) => argument === name).map(({ place }) => relative(common, place));
     return [name, isArray ? paths : paths[0]];
   });
-  return { args: Object.fromEntries(args), folders: [...scan.folders], files: [...scan.files.values()], named };
+  const { folders, files, places, records } = scan;
+  return { args: Object.fromEntries(args), folders: [...folders], files: [...files.values()], named, places, records };
 }
 
 /** Knows each file by its real path, and by its device and inode. */
@@ -117,6 +122,8 @@ async function existingPath(argument: string, path: string): Promise<Omit<NamedP
 class Scan {
   readonly folders = new Set<string>();
   readonly files = new Map<string, FoundFile>();
+  readonly places: string[] = [];
+  readonly records: string[] = [];
   #bytes = 0;
 
   constructor(
@@ -128,6 +135,7 @@ class Scan {
   async addNamed(named: NamedPath): Promise<void> {
     const path = relative(this.common, named.place);
     if (this.folders.has(path) || this.files.has(path)) return;
+    this.places.push(named.place);
     const above: string[] = [];
     for (let at = parentOf(path); at !== '' && !this.folders.has(at); at = parentOf(at)) above.unshift(at);
     for (const folder of above) this.folders.add(folder);
@@ -154,6 +162,7 @@ class Scan {
     const listed = await readdir(real, 'buffer').catch((error: unknown) => Promise.reject(readError(real, error)));
     const unnamed = listed.find((name) => !isUtf8(name));
     if (unnamed !== undefined) throw this.#invalid(`${path}/${unnamed}`, 'has a name that is not UTF-8; rename it');
+    if (listed.some((name) => String(name) === OUTPUT_RECORD)) this.records.push(`${real}/${OUTPUT_RECORD}`);
     const names = listed.map(String).filter((name) => name !== OUTPUT_RECORD && !WAITING_OUTPUTS.test(name));
     this.#requireRoomFor(names.length);
     const entries = await inBatches(names.sort(), async (name) => {

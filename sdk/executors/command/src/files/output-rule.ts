@@ -79,7 +79,8 @@ export function checkLeftovers(
   if (names === '') return [];
   if (out === undefined || hasOutputs || leftovers.length === 0) return [LOSSES[place](names)];
   const problem = `the task wrote nothing whose path begins with out, but left behind: ${names}`;
-  throw new TaskError('output_missing', `${problem}; ${fixFor(out, leftovers)}`, { final: true });
+  const advice = `${fixFor(out, leftovers)}; if the task makes no output, omit out`;
+  throw new TaskError('output_missing', `${problem}; ${advice}`, { final: true });
 }
 
 function fixFor(out: string, leftovers: readonly string[]): string {
@@ -91,7 +92,7 @@ function fixFor(out: string, leftovers: readonly string[]): string {
 }
 
 /** The first names, and the number of the others. */
-export function shortList(names: readonly string[]): string[] {
-  const more = names.length - MAX_NAMES_SHOWN;
-  return more > 0 ? [...names.slice(0, MAX_NAMES_SHOWN), `and ${more} more`] : [...names];
+export function shortList(names: readonly string[], shown = MAX_NAMES_SHOWN): string[] {
+  const more = names.length - shown;
+  return more > 0 ? [...names.slice(0, shown), `and ${more} more`] : [...names];
 }

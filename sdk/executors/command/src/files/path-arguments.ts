@@ -1,5 +1,6 @@
 /** Reads the values of `file`, `out` and the arguments in `inputs`, for a task on a fleet and for one in a sandbox. */
 import { isAbsolute } from 'node:path';
+import { pathArrayOf } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 
 export interface InputPaths {
@@ -24,11 +25,11 @@ export function pathOf(name: string, value: unknown, cwd = process.cwd()): strin
 }
 
 /**
- * A value is a path or an array of paths. A command line gives only strings, so the JSON of an array counts too.
+ * A value is a path or an array of paths.
  * @throws TaskError `invalid_args`
  */
 export function inputPathsOf(name: string, value: unknown, cwd = process.cwd()): InputPaths {
-  const array = Array.isArray(value) ? value : arrayIn(value);
+  const array = pathArrayOf(value);
   const paths = (array ?? [value]).map((each: unknown) => {
     const text = typeof each === 'string' || typeof each === 'number' ? String(each) : '';
     if (text !== '' && !text.includes('\0')) return isAbsolute(text) ? text : `${cwd}/${text}`;
@@ -38,15 +39,4 @@ export function inputPathsOf(name: string, value: unknown, cwd = process.cwd()):
     });
   });
   return { paths, isArray: array !== undefined };
-}
-
-/** Only an array of strings counts, so that `[2024]` and `[draft] notes` stay names. */
-function arrayIn(value: unknown): unknown[] | undefined {
-  if (typeof value !== 'string' || !value.startsWith('[')) return undefined;
-  try {
-    const array = JSON.parse(value) as unknown[];
-    return array.every((each) => typeof each === 'string') ? array : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,10 +1,14 @@
 /** What a job takes along to the host that runs it: at most one file, or with the key `inputs`, files and folders. */
+import { realpath, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { MediaSession } from '@reelhost/engine';
+import { SharedInput } from '@reelhost/engine/internal';
 import type { JsonObject, TaskContext } from '@reelhost/sdk';
 import type { InputGuard } from '../files/input-guard.js';
 import { pathOf } from '../files/path-arguments.js';
+import { savedWarnings } from '../files/saved-inputs.js';
 import { requireFile } from './input-file.js';
+import { readUntorn } from './inputs/file-content.js';
 import { type InputTask, SentInputs } from './inputs/sent-inputs.js';
 import { inputName, type TaskRequest } from './task-op.js';
 
@@ -14,8 +18,10 @@ export interface SentFiles {
   readonly request: Pick<TaskRequest, 'file' | 'inputs'>;
   readonly guard: InputGuard;
   stage(session: Pick<MediaSession, 'stage'>): Promise<void>;
-  /** About files that do not travel. */
+  /** About files that have changed or do not travel. Read them after `stage`. */
   readonly warnings?: readonly string[];
+  /** What to add to the error of a failed program. */
+  readonly failureNote?: string;
   /** Call it when the job has ended. */
   release(): void;
 }
@@ -30,16 +36,39 @@ export async function findFiles(
   const isPath = ([name]: readonly [string, unknown]): boolean => name === 'file' || task.inputs.includes(name);
   const paths = Object.fromEntries(Object.entries(args).filter(isPath));
   const values = Object.fromEntries(Object.entries(args).filter((entry) => !isPath(entry)));
-  const files = task.inputs.length > 0 ? SentInputs.find(task, paths, out, job) : singleFile(paths['file'], job.cwd);
+  const files =
+    task.inputs.length > 0 ? SentInputs.find(task, paths, out, job) : singleFile(task, paths['file'], out, job);
   return { files: await files, values };
 }
 
-async function singleFile(value: unknown, cwd: string | undefined): Promise<SentFiles> {
+async function singleFile(
+  task: InputTask,
+  value: unknown,
+  out: string | undefined,
+  job: TaskContext,
+): Promise<SentFiles> {
   const release = (): void => undefined;
   if (value === undefined) return { name: undefined, request: {}, guard: '', stage: async () => undefined, release };
-  const path = pathOf('file', value, cwd);
+  const path = pathOf('file', value, job.cwd);
   await requireFile(path);
   const name = basename(path);
   const file = inputName(name);
-  return { name, request: { file }, guard: path, stage: (session) => session.stage(path, file), release };
+  const at = Date.now();
+  const real = await realpath(path);
+  const found = { real, stats: await stat(real, { bigint: true }), under: { place: path } };
+  let warnings = await task.savedCheck.warningsFor(job, { files: [found], places: [path], records: [], out, at });
+  const onChange = (): void => {
+    warnings = savedWarnings([real]);
+  };
+  const input = new SharedInput({ bytes: Number(found.stats.size), open: () => readUntorn(found, onChange) });
+  return {
+    name,
+    request: { file },
+    guard: path,
+    get warnings() {
+      return warnings;
+    },
+    stage: (session) => session.stage(input, file),
+    release: () => task.shelf.discard(input),
+  };
 }

@@ -8,7 +8,7 @@ import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from '../files/delivery.js';
 import { slashAdvice } from '../files/job-files.js';
-import { aliasOf, extensionOf, outNameOf, plainName } from '../files/out-name.js';
+import { aliasOf, extensionOf, outFolderOf, outNameOf, plainName } from '../files/out-name.js';
 import { pathOf } from '../files/path-arguments.js';
 import type { InputTask } from './inputs/sent-inputs.js';
 import type { RemoteRun, Sender } from './send.js';
@@ -22,6 +22,7 @@ const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or l
 /** How a host before 0.8.0 refuses a folder as `out`. This sender gives it no other name that is not plain. */
 const NO_FOLDERS = 'args.out: must be a plain file name';
 const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
+const DISK_FULL: readonly unknown[] = ['ENOSPC', 'EDQUOT'];
 const NO_FILE = 'args.file is missing; for jobs without a file, add inputs = [] to the [[task]]';
 
 export interface SentTask extends InputTask {
@@ -91,14 +92,21 @@ async function sendAndDeliver(
     output.warn(files.warnings);
     job.signal.throwIfAborted();
     const { error } = reply;
-    if (error !== undefined)
-      return { ...reply, error: { ...error, message: error.message + (await slashAdvice(out, job.signal)) } };
+    if (error !== undefined) {
+      const note = fieldsOf(error.details)['exitCode'] === undefined ? '' : (files.failureNote ?? '');
+      const message = error.message + note + (await slashAdvice(out, job.signal));
+      return { ...reply, error: { ...error, message } };
+    }
     if (reply.exitCode !== 0) return reply;
     output.checkLeftovers(reply, out && outNameOf(out));
     const replaced = (await delivery?.commit()) ?? [];
     output.warn(replaced);
     output.keepWarnings(reply);
     return withResultWarnings(reply, replaced);
+  } catch (cause) {
+    const { code, message } = (cause ?? {}) as NodeJS.ErrnoException;
+    if (out === undefined || !DISK_FULL.includes(code)) throw cause;
+    throw new TaskError('disk_full', `on this host, in ${outFolderOf(out)}: ${message}`, { cause });
   } finally {
     files.release();
     await delivery?.discard().catch(() => undefined);
@@ -187,9 +195,5 @@ function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes }: Sen
   if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
   const { code, syscall, message } = cause as NodeJS.ErrnoException;
   if (syscall === undefined) throw cause;
-  return new TaskError(
-    code === 'ENOSPC' || code === 'EDQUOT' ? 'disk_full' : 'file_error',
-    `on this host: ${message}`,
-    { cause },
-  );
+  return new TaskError(DISK_FULL.includes(code) ? 'disk_full' : 'file_error', `on this host: ${message}`, { cause });
 }

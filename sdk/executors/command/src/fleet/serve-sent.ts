@@ -21,6 +21,7 @@ import {
 import { REPLACE_OPTION } from '../task/options.js';
 import { eventsTo } from '../task/task-process.js';
 import { PackShelf } from './inputs/pack-shelf.js';
+import { SavedCheck } from './inputs/saved-check.js';
 import { Sender } from './send.js';
 import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
@@ -121,6 +122,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     needsFile: options.inputs === undefined,
     inputLimits: { maxFiles: options['max-input-files'], maxBytes: options['max-input-bytes'] },
     shelf: new PackShelf(() => task.engine().files),
+    savedCheck: new SavedCheck(options.socket),
     socket: options.socket,
     maxOutputBytes: options['max-output-bytes'],
     replace: options.replace,
@@ -141,7 +143,11 @@ function serve(options: Options, log: Logger): Promise<void> {
   const definition: TaskDefinition = {
     idempotent: true,
     maxTimeoutMs: timeoutSec && timeoutSec * 1_000,
-    attributes: { sentTo: gateway, required: task.needsFile && !Object.hasOwn(defaults, 'file') ? ['file'] : [] },
+    attributes: {
+      sentTo: gateway,
+      required: task.needsFile && !Object.hasOwn(defaults, 'file') ? ['file'] : [],
+      sentPaths: Object.fromEntries(['file', ...task.inputs].map((key) => [key, defaults[key] ?? null])),
+    },
     handler: (args, job) => trusting(() => runSent(task, args, job)),
   };
   const executor = createExecutor({

@@ -75,7 +75,7 @@ export async function copyInputs(
 }
 
 /** The folder of `file`, or `file` itself if it is one. A job without `file` starts in the common folder. */
-function startOf({ args, folders }: InputList): string {
+export function startOf({ args, folders }: Pick<InputList, 'args' | 'folders'>): string {
   const [file = ''] = [args['file'] ?? []].flat();
   return folders.includes(file) ? file : parentOf(file);
 }

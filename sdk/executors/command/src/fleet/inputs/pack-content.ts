@@ -4,7 +4,7 @@ import { constants, type FileHandle, open } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type FoundFile, inputChanged, readError } from '../../files/input-scan.js';
 
-const CHUNK_BYTES = 256 * 1024;
+export const CHUNK_BYTES = 256 * 1024;
 /** How long a file system may stamp writes with one time. Some count whole seconds, or every second one. */
 const TICK_MS = { fine: 20, coarse: 2_000 };
 

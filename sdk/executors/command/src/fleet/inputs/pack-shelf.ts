@@ -60,9 +60,14 @@ export class PackShelf {
     clearTimeout(this.#idle.get(pack));
     this.#idle.delete(pack);
     this.#users.delete(pack);
+    this.discard(pack.input);
+  }
+
+  /** Removes an upload from the store in the background. `close` waits for that. */
+  discard(input: SharedInput): void {
     // The token may have become unreadable.
     const removal = Promise.resolve()
-      .then(() => pack.input.remove(this.store()))
+      .then(() => input.remove(this.store()))
       .catch(() => undefined)
       .finally(() => this.#removals.delete(removal));
     this.#removals.add(removal);

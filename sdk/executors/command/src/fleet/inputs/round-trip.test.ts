@@ -3,15 +3,21 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Delivery } from '../../files/delivery.js';
+import { findFiles } from '../sent-files.js';
 import { copyInputs } from './input-copy.js';
 import { LIST_NAME, packName } from './input-list.js';
 import { PackShelf } from './pack-shelf.js';
+import { SavedCheck } from './saved-check.js';
 import { SentInputs } from './sent-inputs.js';
 
-vi.mock('../../files/job-origin.js', () => ({ isFromWatch: async (_socket, job) => job.jobId === 'watched' }));
+vi.mock('../../files/job-origin.js', () => ({
+  isFromWatch: async (_socket, job) => job.jobId === 'watched',
+  inputsDueAt: async (_socket, job) => job.dueAt ?? Date.now(),
+}));
 vi.mock('@reelhost/engine/internal', () => ({
   SharedInput: class {
     missingBytes = 0;
@@ -23,6 +29,8 @@ vi.mock('@reelhost/engine/internal', () => ({
 }));
 
 const { signal } = new AbortController();
+/** Longer than the tick of the clock that stamps files. */
+const TICK_MS = 25;
 const MIB = 'x'.repeat(1024 ** 2);
 
 /** A content that begins with `->` makes a link, and a name that ends with `/` a folder. */
@@ -37,8 +45,22 @@ function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) 
   }
   const store = { removed: [] };
   const shelf = new PackShelf(() => store);
-  const task = { inputs, inputLimits: { ...DEFAULT_INPUT_LIMITS, ...limits }, shelf };
-  const jobOf = (jobId: string, task = 't') => ({ cwd: at('.'), signal, jobId, task });
+  const task = {
+    inputs,
+    inputLimits: { ...DEFAULT_INPUT_LIMITS, ...limits },
+    shelf,
+    savedCheck: new SavedCheck(undefined),
+  };
+  const terms = { sessionsDir: join(top, 'state/sessions') };
+  const jobOf = (jobId: string, task = 't') => ({ cwd: at('.'), signal, jobId, task, terms });
+  /** @returns a function that starts a job of a batch submitted now, each time in a sender that has restarted */
+  async function submit(args) {
+    await wait(TICK_MS);
+    const job = { ...jobOf('job'), dueAt: Date.now() };
+    await wait(TICK_MS);
+    return async (out?: string) =>
+      (await findFiles({ ...task, savedCheck: new SavedCheck(undefined) }, args, out && at(out), job)).files;
+  }
   const find = (args, out?, jobId = 'job') => SentInputs.find(task, args, out, jobOf(jobId));
   const uploads = new Map<object, Buffer>();
   async function carry(sent: SentInputs) {
@@ -80,7 +102,7 @@ function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) 
       .filter((name) => !name.endsWith('/'))
       .sort();
   }
-  return { at, find, carry, run, shelf, store, uploadedBytes, send: async (args) => carry(await find(args)) };
+  return { at, find, carry, run, submit, shelf, store, uploadedBytes, send: async (args) => carry(await find(args)) };
 }
 
 function treeOf(root: string): Record<string, string> {
@@ -327,4 +349,64 @@ test.each(['p/', 'p/frames/'])('the outputs in the folder %s do not travel with 
   await run({ assets: 'p' }, out, { '1.png': 'first' });
   expect(await run({ assets: 'p' }, out, { '1.png': 'second' })).toEqual(['p/scene']);
   expect(fs.readFileSync(at(`${out}1.png`), 'utf8')).toBe('second');
+});
+
+const PROJECT = { 'p/a': 'a', 'p/d/b': 'b', 'q/a': 'other', link: '->p' };
+const changed = (path: string) => [expect.stringContaining(`changed after the job was submitted: ${path};`)];
+
+test.each([
+  ['echo new >p/a', { assets: 'p' }, 'p/a'],
+  ['mv q/a p/a', { assets: 'p' }, 'p/a'],
+  ['printf x >x; touch -r p/a x; cp -p x p/a', { assets: 'p' }, 'p/a'],
+  ['cp -p q/a p/c', { assets: 'p' }, 'p/c'],
+  ['rm p/d/b', { assets: 'p' }, 'p'],
+  ['rm -r p/*', { assets: 'p' }, 'p'],
+  ['ln -sfn q link', { assets: 'link' }, 'link'],
+  ['echo new >p/a', { file: 'p/a' }, 'p/a'],
+  ['mv p old; mv q p', { file: 'p/a' }, 'p/a'],
+])('after "%s", the later jobs with %j warn, and the next batch does not', async (script, args, name) => {
+  const { at, submit } = laptop(PROJECT, 'file' in args ? [] : ['assets']);
+  const start = await submit(args);
+  expect((await start()).warnings).toEqual([]);
+  execFileSync('sh', ['-c', script], { cwd: at('.') });
+  expect([(await start()).warnings, (await start()).warnings]).toEqual([changed(at(name)), changed(at(name))]);
+  expect((await (await submit(args))()).warnings).toEqual([]);
+});
+
+test('a change between two batches, a passing file, and the outputs of other jobs give no warning', async () => {
+  const { at, submit, run } = laptop(PROJECT);
+  await (await submit({ assets: 'p' }))();
+  fs.rmSync(at('p/d/b'));
+  const start = await submit({ assets: 'p' });
+  await run({ assets: 'p' }, 'p/1', { 1: 'one' });
+  await run({ assets: 'p' }, 'p/frames/2/x', { 'x/deep': 'two' });
+  execFileSync('sh', ['-c', ': >p/swap; rm p/swap'], { cwd: at('.') });
+  expect((await start('p/frames/3/x')).warnings).toEqual([]);
+  fs.writeFileSync(at('p/1'), 'edited');
+  expect((await start('p/4')).warnings).toEqual(changed(at('p/1')));
+});
+
+test.each([
+  [':', 'silent'],
+  ['echo new >b; mv b a', 'warned'],
+  ['echo more >>a', 'warned'],
+  ['printf y 1<>a', 'input_changed'],
+  [': >a', 'input_changed'],
+])('"%s" during the upload of a single file: %s', async (script, end) => {
+  const { at, submit } = laptop({ a: MIB }, []);
+  const files = await (await submit({ file: 'a' }))();
+  let sent = '';
+  const staging = files.stage({
+    async stage({ content }) {
+      for await (const chunk of content.open()) {
+        if (sent === '') execFileSync('sh', ['-c', script], { cwd: at('.') });
+        sent += chunk;
+      }
+    },
+  });
+  const found = await staging.then(
+    () => (files.warnings.length === 0 ? 'silent' : 'warned'),
+    ({ code }) => code,
+  );
+  expect([found, sent === MIB]).toEqual([end, end !== 'input_changed']);
 });

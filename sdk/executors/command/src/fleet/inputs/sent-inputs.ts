@@ -1,15 +1,19 @@
 /** The inputs of one job on the sending host. Order of events: `find` → `stage` in each session → `release`. */
+import { join } from 'node:path';
 import type { InputLimits } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { EarlierOutputs } from '../../files/earlier-outputs.js';
 import type { InputGuard } from '../../files/input-guard.js';
+import { commonFolder } from '../../files/input-place.js';
 import { type FoundInputs, guardOf, scanInputs } from '../../files/input-scan.js';
 import { isFromWatch } from '../../files/job-origin.js';
 import { inputPathsOf, pathOf } from '../../files/path-arguments.js';
+import { startOf } from './input-copy.js';
 import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
 import { versionOf } from './pack-content.js';
 import type { Pack, PackShelf } from './pack-shelf.js';
+import type { CheckedJob, SavedCheck } from './saved-check.js';
 import { checkWatched } from './watched-inputs.js';
 
 export interface InputTask {
@@ -17,6 +21,7 @@ export interface InputTask {
   readonly inputs: readonly string[];
   readonly inputLimits: InputLimits;
   readonly shelf: PackShelf;
+  readonly savedCheck: SavedCheck;
   /** Of the broker. */
   readonly socket: string | undefined;
 }
@@ -27,6 +32,7 @@ export class SentInputs {
   readonly #packs: readonly Pack[];
   readonly #list: Buffer;
   readonly guard: InputGuard;
+  readonly failureNote: string;
 
   private constructor(
     found: FoundInputs,
@@ -37,6 +43,7 @@ export class SentInputs {
     this.#packs = shelf.take(found.files);
     this.#list = Buffer.from(JSON.stringify(listOf(found, this.#packs)));
     this.guard = guardOf(found);
+    this.failureNote = startNoteOf(found);
   }
 
   /** Checks everything before any upload. @param args a job's `file`, and those that `inputs` names @throws TaskError */
@@ -44,7 +51,7 @@ export class SentInputs {
     task: InputTask,
     args: Readonly<Record<string, unknown>>,
     out: string | undefined,
-    job: Pick<TaskContext, 'cwd' | 'signal' | 'jobId' | 'task'>,
+    job: CheckedJob & Pick<TaskContext, 'cwd' | 'signal'>,
   ): Promise<SentInputs> {
     const { cwd = process.cwd(), signal } = job;
     const given = Object.entries(args).map(([name, value]) => [
@@ -55,12 +62,14 @@ export class SentInputs {
     ]);
     const earlierOutputs = out === undefined ? undefined : new EarlierOutputs({ task: job.task, out });
     const options = { cwd, limits: task.inputLimits, signal, earlierOutputs };
+    const at = Date.now();
     const found = await scanInputs(Object.fromEntries(given), options);
     const file = task.inputs.includes('file') ? undefined : found.named.find(({ argument }) => argument === 'file');
     if (file !== undefined && found.folders.includes(String(found.args['file'])))
       throw new TaskError('invalid_args', `${file.path} is not a regular file; to send a folder, add "file" to inputs`);
     await checkWatched(found.named, out, () => isFromWatch(task.socket, job));
-    const inputs = new SentInputs(found, task.shelf, earlierOutputs?.warnings ?? []);
+    const saved = await task.savedCheck.warningsFor(job, { ...found, out, at });
+    const inputs = new SentInputs(found, task.shelf, [...saved, ...(earlierOutputs?.warnings ?? [])]);
     if (inputs.#list.length <= MAX_LIST_BYTES) return inputs;
     inputs.release();
     throw new TaskError(
@@ -85,6 +94,13 @@ export class SentInputs {
   release(): void {
     this.shelf.release(this.#packs);
   }
+}
+
+/** The sender does not know whether the runner's task has a `working_dir`. */
+function startNoteOf(found: FoundInputs): string {
+  if (found.named.length === 0) return '';
+  const folder = join(commonFolder(found.named.map(({ place }) => place)), startOf(found));
+  return `; it started in the copy of ${folder}, unless its task has a working_dir`;
 }
 
 function listOf({ args, folders, files }: FoundInputs, packs: readonly Pack[]): InputList {

@@ -1,0 +1,60 @@
+/** What a task's latest jobs have found under the paths that they name. It outlasts a restart, and never fails a job. */
+import { mkdirSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+
+/** The path that has been unused for longest is forgotten first. */
+const MAX_PATHS = 256;
+
+/** Times are Unix milliseconds. */
+interface Sighting {
+  readonly digest: string;
+  readonly seenAt: number;
+  /** The last change was no earlier than this. It is 0 if none is known. */
+  readonly changedAt: number;
+}
+
+export class InputHistory {
+  readonly #sightings: Map<string, Sighting>;
+
+  /** @param file only the task's own process writes it */
+  constructor(private readonly file?: string) {
+    try {
+      this.#sightings = new Map(file === undefined ? [] : JSON.parse(readFileSync(file, 'utf8')));
+    } catch {
+      this.#sightings = new Map();
+    }
+  }
+
+  /**
+   * @param dateChange asked only after a change; it may know a later time than that of the last sighting
+   * @returns a time at or after which the path has changed, or 0
+   */
+  async note(path: string, digest: string, seenAt: number, dateChange: () => Promise<number>): Promise<number> {
+    const dated = (this.#sightingOf(path)?.digest ?? digest) === digest ? 0 : await dateChange();
+    const last = this.#sightingOf(path) ?? { digest, seenAt, changedAt: 0 };
+    // Scans run side by side, so an earlier one may end later.
+    const [older, newer] = seenAt < last.seenAt ? [{ digest, seenAt }, last] : [last, { digest, seenAt }];
+    const changedAt = last.digest === digest ? last.changedAt : Math.max(last.changedAt, older.seenAt, dated);
+    this.#sightings.delete(path);
+    this.#sightings.set(path, { ...newer, changedAt });
+    return changedAt;
+  }
+
+  save(): void {
+    for (const path of [...this.#sightings.keys()].slice(0, -MAX_PATHS)) this.#sightings.delete(path);
+    if (this.file === undefined) return;
+    try {
+      mkdirSync(dirname(this.file), { recursive: true, mode: 0o700 });
+      writeWhole(this.file, JSON.stringify([...this.#sightings]), { flush: false });
+    } catch {
+      // This process still knows them, and the next job writes them again.
+    }
+  }
+
+  /** One from before the clock was set back would make every job warn. */
+  #sightingOf(path: string): Sighting | undefined {
+    const sighting = this.#sightings.get(path);
+    return sighting && sighting.seenAt <= Date.now() ? sighting : undefined;
+  }
+}

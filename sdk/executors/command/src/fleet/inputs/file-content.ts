@@ -1,0 +1,47 @@
+/** Reads the only file of a job. The last bytes come only if all belong to one version of it. */
+import { createHash } from 'node:crypto';
+import { constants, type FileHandle, open } from 'node:fs/promises';
+import { inputChanged, readError } from '../../files/input-scan.js';
+import { CHUNK_BYTES, type PackedFile, versionOf } from './pack-content.js';
+
+/**
+ * A save by rename, an appended line or a new mode leaves the bytes that were read as they are, so it fails nothing.
+ * @param onChange hears of such a change
+ * @throws TaskError `input_changed`, `invalid_args`, `file_error`
+ */
+export async function* readUntorn(file: PackedFile, onChange: () => void): AsyncGenerator<Uint8Array> {
+  let handle: FileHandle | undefined;
+  try {
+    // A FIFO may have taken the file's place.
+    handle = await open(file.real, constants.O_RDONLY | constants.O_NONBLOCK);
+    if ((await handle.stat({ bigint: true })).size !== file.stats.size) throw inputChanged(file.real);
+    const sent = createHash('sha256');
+    let held: Uint8Array | undefined;
+    for await (const chunk of chunksOf(handle, file)) {
+      sent.update(chunk);
+      if (held !== undefined) yield held;
+      held = chunk;
+    }
+    if (versionOf({ real: file.real, stats: await handle.stat({ bigint: true }) }) !== versionOf(file)) {
+      const now = createHash('sha256');
+      for await (const chunk of chunksOf(handle, file)) now.update(chunk);
+      if (now.digest('hex') !== sent.digest('hex')) throw inputChanged(file.real);
+      onChange();
+    }
+    if (held !== undefined) yield held;
+  } catch (error) {
+    throw readError(file.real, error);
+  } finally {
+    await handle?.close();
+  }
+}
+
+async function* chunksOf(handle: FileHandle, { real, stats }: PackedFile): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < stats.size; ) {
+    const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, Number(stats.size) - at));
+    const { bytesRead } = await handle.read(chunk, 0, chunk.length, at);
+    if (bytesRead === 0) throw inputChanged(real);
+    at += bytesRead;
+    yield chunk.subarray(0, bytesRead);
+  }
+}

@@ -1,0 +1,33 @@
+/** Compares what a sent job has found with the time of its submission, which the journal keeps across restarts and retries. */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { stateDirOf } from '@reelhost/daemon/internal';
+import type { TaskContext } from '@reelhost/sdk';
+import { InputHistory } from '../../files/input-history.js';
+import { inputsDueAt } from '../../files/job-origin.js';
+import { type SeenInputs, savedSince, savedWarnings } from '../../files/saved-inputs.js';
+
+const UNCHECKED = 'the broker did not say when the job was submitted, so its inputs may have changed since';
+
+export type CheckedJob = Pick<TaskContext, 'jobId' | 'task' | 'after' | 'terms'>;
+
+/** One serves all jobs of a task. */
+export class SavedCheck {
+  #history: InputHistory | undefined;
+
+  /** @param socket of the broker */
+  constructor(private readonly socket: string | undefined) {}
+
+  async warningsFor(job: CheckedJob, seen: Omit<SeenInputs, 'task'>): Promise<string[]> {
+    if (seen.places.length === 0) return [];
+    const since = await inputsDueAt(this.socket, job).catch(() => undefined);
+    if (since === undefined) return [UNCHECKED];
+    this.#history ??= new InputHistory(historyFileOf(job));
+    return savedWarnings(await savedSince(since, { ...seen, task: job.task }, this.#history));
+  }
+}
+
+function historyFileOf({ task, terms }: CheckedJob): string | undefined {
+  const stateDir = stateDirOf(terms);
+  return stateDir && join(stateDir, 'sent-inputs', createHash('sha256').update(task).digest('hex').slice(0, 32));
+}
