@@ -20,6 +20,7 @@ import {
   requireAllowed,
   warnOfOtherValues,
 } from './job-variables.js';
+import { ownLogWarnings } from './log-in-inputs.js';
 import { readBatchOperands, readOperands } from './operands.js';
 import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
@@ -99,6 +100,7 @@ export async function readSubmission(
   for (const { args, line } of inputs) requireArguments(task, facts, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));
+  if (facts.sentPaths !== undefined) for (const warning of ownLogWarnings(facts.sentPaths, inputs)) remark(warning);
   const takesInput = facts.takesOrders && facts.hasStdin !== true && operands[0] !== '-';
   if (step && stdin === undefined && takesInput) warnOfDroppedInput(step);
   return {

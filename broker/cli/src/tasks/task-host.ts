@@ -44,6 +44,8 @@ export interface TaskFacts {
   readonly isForeign?: boolean;
   /** It is a `[[task]]` with `gateway`. */
   readonly isSent?: boolean;
+  /** The arguments of such a task that name inputs, each with its default or null. */
+  readonly sentPaths?: Readonly<Record<string, unknown>>;
   /** Its jobs can bring variables and standard input. */
   readonly takesOrders: boolean;
   /** Null if this user cannot read the host's state. */
@@ -118,14 +120,15 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const own = all.filter(({ name }) => name === `task ${task}`);
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
     if (servers.length > 0) {
-      const { required, placeholders, inputs, demands, hasStdin, sentTo } =
+      const { required, placeholders, inputs, demands, hasStdin, sentTo, sentPaths } =
         servers.at(-1)?.tasks[task]?.attributes ?? {};
       const facts = {
         ...{ up, isUnknown: false, isNamed: true, isForeign: servers.some(({ foreign }) => foreign) },
         parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
         takesOrders: servers.every(({ software }) => READS_ORDERS.test(software ?? '')),
       };
-      if (sentTo !== undefined) return { ...facts, isSent: true, required: listOf(required).map(String) };
+      if (sentTo !== undefined)
+        return { ...facts, isSent: true, sentPaths: fieldsOf(sentPaths), required: listOf(required).map(String) };
       if (placeholders === undefined) return { ...facts, required: [] };
       return {
         ...facts,
