@@ -46,7 +46,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
       if (runs && json !== true) await warnAboutHost(stateDir, client.terms.brokerVersion);
       const totals = isCut && json !== true ? await readTotals(client, filter, runs) : undefined;
       const outages = runs && json !== true ? await readOutages(client) : [];
-      const warnings = json === true ? [] : await listWarnings(client, { jobs, isCut }, runs);
+      const warnings = json === true ? [] : listWarnings(client, jobs, totals?.jobs ?? []);
       return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir, totals, outages, warnings };
     },
   );
