@@ -1,5 +1,5 @@
 /** What a job takes along to the host that runs it: at most one file, or with the key `inputs`, files and folders. */
-import { realpath, stat } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { MediaSession } from '@reelhost/engine';
 import { SharedInput } from '@reelhost/engine/internal';
@@ -8,7 +8,7 @@ import type { InputGuard } from '../files/input-guard.js';
 import { pathOf } from '../files/path-arguments.js';
 import { savedWarnings } from '../files/saved-inputs.js';
 import { requireFile } from './input-file.js';
-import { readUntorn } from './inputs/file-content.js';
+import { readUntorn, singleFileAt } from './inputs/file-content.js';
 import { type InputTask, SentInputs } from './inputs/sent-inputs.js';
 import { inputName, type TaskRequest } from './task-op.js';
 
@@ -55,7 +55,7 @@ async function singleFile(
   const file = inputName(name);
   const at = Date.now();
   const real = await realpath(path);
-  const found = { real, stats: await stat(real, { bigint: true }), under: { place: path } };
+  const found = { ...(await singleFileAt(real)), under: { place: path } };
   let warnings = await task.savedCheck.warningsFor(job, { files: [found], places: [path], records: [], out, at });
   const onChange = (): void => {
     warnings = savedWarnings([real]);

@@ -4,17 +4,34 @@ import { constants, type FileHandle, open } from 'node:fs/promises';
 import { inputChanged, readError } from '../../files/input-scan.js';
 import { CHUNK_BYTES, type PackedFile, versionOf } from './pack-content.js';
 
+export interface SingleFile extends PackedFile {
+  /** Its last bytes, by which a file that has only grown differs from a longer version. */
+  readonly end: Buffer;
+}
+
+/** A FIFO may have taken the file's place. */
+const READING = constants.O_RDONLY | constants.O_NONBLOCK;
+
+export async function singleFileAt(real: string): Promise<SingleFile> {
+  const handle = await open(real, READING);
+  try {
+    const stats = await handle.stat({ bigint: true });
+    return { real, stats, end: await bytesBefore(handle, Number(stats.size)) };
+  } finally {
+    await handle.close();
+  }
+}
+
 /**
  * A save by rename, an appended line or a new mode leaves the bytes that were read as they are, so it fails nothing.
  * @param onChange hears of such a change
  * @throws TaskError `input_changed`, `invalid_args`, `file_error`
  */
-export async function* readUntorn(file: PackedFile, onChange: () => void): AsyncGenerator<Uint8Array> {
+export async function* readUntorn(file: SingleFile, onChange: () => void): AsyncGenerator<Uint8Array> {
   let handle: FileHandle | undefined;
   try {
-    // A FIFO may have taken the file's place.
-    handle = await open(file.real, constants.O_RDONLY | constants.O_NONBLOCK);
-    if ((await handle.stat({ bigint: true })).size !== file.stats.size) throw inputChanged(file.real);
+    handle = await open(file.real, READING);
+    if (!(await fitsItsSize(handle, file))) throw inputChanged(file.real);
     const sent = createHash('sha256');
     let held: Uint8Array | undefined;
     for await (const chunk of chunksOf(handle, file)) {
@@ -34,6 +51,18 @@ export async function* readUntorn(file: PackedFile, onChange: () => void): Async
   } finally {
     await handle?.close();
   }
+}
+
+/** The size of the upload is fixed before its turn comes, and would cut a longer version. */
+async function fitsItsSize(handle: FileHandle, { stats, end }: SingleFile): Promise<boolean> {
+  const { ino, size } = await handle.stat({ bigint: true });
+  return size === stats.size || (ino === stats.ino && end.equals(await bytesBefore(handle, Number(stats.size))));
+}
+
+async function bytesBefore(handle: FileHandle, position: number): Promise<Buffer> {
+  const length = Math.min(position, CHUNK_BYTES);
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(length), 0, length, position - length);
+  return buffer.subarray(0, bytesRead);
 }
 
 async function* chunksOf(handle: FileHandle, { real, stats }: PackedFile): AsyncGenerator<Uint8Array> {

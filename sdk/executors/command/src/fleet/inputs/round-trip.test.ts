@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/internal';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -409,4 +410,14 @@ test.each([
     ({ code }) => code,
   );
   expect([found, sent === MIB]).toEqual([end, end !== 'input_changed']);
+});
+
+test('before its upload, a single file may grow, but a longer version is not cut', async () => {
+  const { at, submit } = laptop({ a: 'old' }, []);
+  const files = await (await submit({ file: 'a' }))();
+  const read = () => files.stage({ stage: ({ content }) => text(content.open()) });
+  fs.appendFileSync(at('a'), ' and more');
+  expect([await read(), files.warnings]).toEqual(['old', changed(at('a'))]);
+  fs.writeFileSync(at('a'), 'new and longer');
+  await expect(read()).rejects.toMatchObject({ code: 'input_changed' });
 });
