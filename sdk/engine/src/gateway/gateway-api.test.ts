@@ -87,6 +87,17 @@ it('after a restart waits for the address that has answered, but not for a misty
   expect(await callAnew(url, 1, Date.now() + 1)).toBe('gateway_away');
 });
 
+it('takes a late answer for an outage, unless the request waits on purpose', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const url = await serve(() => vi.advanceTimersByTime(10_000) && OWN);
+  const heard: string[] = [];
+  const contact = { isKnown: true, answered: () => heard.push('answer'), failed: (why) => heard.push(why) };
+  const api = new GatewayApi(url, 'token', contact);
+  for (const path of ['/routing', '/sessions/s/ops', '/jobs/j?wait=30s']) await api.call('POST', path, {}, patience);
+  expect(heard).toEqual(['it does not answer', 'answer', 'answer', 'answer']);
+});
+
 it('dates an outage from the last answer, also after a restart, and ignores a single failure', () => {
   const [stateDir, gateway, why] = [newStateDir(), 'http://127.0.0.1:1', 'refused (twice)'];
   const [first, second] = [new GatewayContact(stateDir, gateway), new GatewayContact(stateDir, gateway)];

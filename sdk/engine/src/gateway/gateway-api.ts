@@ -45,6 +45,10 @@ const FIRST_PAUSE_MS = 200;
 const LAST_PAUSE_MS = 5_000;
 /** A gateway that has never answered is more likely a wrong address than a restart. */
 const FIRST_ANSWER_WITHIN_MS = 30_000;
+/** A gateway that hangs fails no request for minutes, so the contact hears of a silence this long. */
+const SILENCE_MS = 10_000;
+/** The requests that a healthy gateway may answer late. */
+const MAY_TAKE_LONG = /^\/sessions\/|^\/files\/move|\?wait=/;
 /** The result of an op has at most 4 MiB. A list of all runners of a large fleet may have more. */
 const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
 /** Proxies and gateways answer so when they are away themselves, or when they stood still. */
@@ -132,6 +136,8 @@ export class GatewayApi {
   }
 
   async #try(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Reply | Error> {
+    const contact = MAY_TAKE_LONG.test(path) ? undefined : this.#contact;
+    const silence = contact && setInterval(() => contact.failed('it does not answer'), SILENCE_MS);
     try {
       const response = await send(`${this.#base}${path}`, {
         method,
@@ -147,6 +153,8 @@ export class GatewayApi {
       }
       throwIfCancelled(signal);
       return error as Error;
+    } finally {
+      clearInterval(silence);
     }
   }
 }
