@@ -6,6 +6,7 @@ import { isInterruptedStep } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { printOrReport } from '../terminal/standard-output.js';
 import { remark } from '../terminal/terminal.js';
 import { awaitHost } from './await-host.js';
 import { inspect } from './connection.js';
@@ -87,6 +88,17 @@ export async function reportUndelivered(
   jobId = randomBytes(16).toString('hex'),
 ): Promise<void> {
   if (parent !== undefined) await client.cancel(jobId, { undelivered: true, step: name }).catch(() => undefined);
+}
+
+/** Prints a job's result. A step whose result cannot be written is reported as undelivered. */
+export async function deliverResult(
+  client: BrokerClient,
+  step: Step | undefined,
+  jobId: string,
+  print: () => void,
+): Promise<void> {
+  if (step === undefined) print();
+  else await printOrReport(print, () => reportUndelivered(client, step, jobId));
 }
 
 /** Reports a step as undelivered if its command ends with `error` because the host could not store it. */

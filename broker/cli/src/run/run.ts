@@ -19,6 +19,7 @@ import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { keepHost, openHost, untilLost } from '../client/local-host.js';
 import {
   asStepError,
+  deliverResult,
   endingWithSignal,
   openJobHost,
   reportIfUnstored,
@@ -198,7 +199,10 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     confinement = await tellConfinement(client, command, confinement);
     const kind = kindOf(command);
     const summary = isSilent ? 'none' : pipes.order?.stdout === undefined ? 'stdout' : 'stderr';
-    if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome), ...confinement });
+    if (options.json === true)
+      await deliverResult(client, step, id, () =>
+        printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome), ...confinement }),
+      );
     else tell(id, outcome, { kind, isLogShown, summary, isStep: step !== undefined });
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;

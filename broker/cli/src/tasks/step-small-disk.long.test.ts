@@ -92,6 +92,15 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     expect([read('code'), code, err]).toEqual(['1\n', 1, expect.stringContaining('step_unfinished')]);
   });
 
+  it.each([`${STEP} --json -- true`, 'reelhost run --json --step b -- -f lavfi -i sine=d=1 -f null -'])(
+    'a script fails if the destination does not take the result of %s',
+    async (line) => {
+      user.write('script', `${line} > /dev/full; echo $? > code`);
+      const { code, err } = await user.run('submit', '--wait', 'script', 'script');
+      expect([read('code'), code, err]).toEqual(['1\n', 1, expect.stringContaining('step_unfinished')]);
+    },
+  );
+
   it('a script is done if the destination of its step is a pipe that closes early', async () => {
     user.write('script', `${STEP} -- seq 100000 | head -3 > other`);
     await user.ok('submit', '--wait', 'script', 'script');

@@ -8,6 +8,7 @@ import { awaitJobs, interruptSignal } from '../client/job-wait.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
 import {
   asStepError,
+  deliverResult,
   endingWithSignal,
   type Step,
   stepFailure,
@@ -90,7 +91,7 @@ export async function awaitStep(
   } else await endingWithSignal(client, handle.jobId, ended);
   const [outcome] = await ended;
   const end = endOf(handle.jobId, outcome);
-  if (output === undefined) printResult(end, json);
+  if (output === undefined) await deliverResult(client, step, handle.jobId, () => printResult(end, json));
   for (const warning of executorWarnings(client, new Map([[handle.jobId, `step "${step.name}"`]]))) remark(warning);
   if (end.error === undefined) return ExitCode.done;
   output?.endLine();

@@ -5,6 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
+import { setImmediate as nextRound } from 'node:timers/promises';
 import { ExitCode } from '../exit-codes.js';
 
 /** Call it before anything is printed. */
@@ -12,12 +13,32 @@ export function guardStandardOutput(): void {
   const stream: Writable = process.stdout;
   // Pipes and terminals are sockets, whose short writes Node continues by itself.
   if (!(stream instanceof Socket)) stream._write = writeAll;
-  stream.on('error', (error: NodeJS.ErrnoException) => {
-    // `reelhost status | head -1` is not an error.
-    if (error.code === 'EPIPE') process.exit(ExitCode.done);
-    process.stderr.write(`reelhost: cannot write to standard output: ${error.message}\n`);
-    process.exit(ExitCode.unexpected);
-  });
+  stream.on('error', exitAfter);
+}
+
+/** Runs `print`. If its output is lost, the command ends as usual, but only after `report`. */
+export async function printOrReport(print: () => void, report: () => Promise<void>): Promise<void> {
+  let failure: NodeJS.ErrnoException | undefined;
+  const note = (error: Error): void => {
+    failure ??= error;
+  };
+  process.stdout.off('error', exitAfter).on('error', note);
+  try {
+    print();
+    // A file reports its error within this round. A pipe can only lose its reader.
+    await nextRound();
+    if (failure !== undefined && failure.code !== 'EPIPE') await report();
+  } finally {
+    process.stdout.off('error', note).on('error', exitAfter);
+  }
+  if (failure !== undefined) exitAfter(failure);
+}
+
+function exitAfter(error: NodeJS.ErrnoException): never {
+  // `reelhost status | head -1` is not an error.
+  if (error.code === 'EPIPE') process.exit(ExitCode.done);
+  process.stderr.write(`reelhost: cannot write to standard output: ${error.message}\n`);
+  process.exit(ExitCode.unexpected);
 }
 
 /** Node's own stream drops what a file has not taken. `writeFileSync` offers it again, and so gets the disk's error. */
