@@ -128,7 +128,8 @@ export class Backlog {
     const film = lookAt(this.setup.folder, name);
     const identity = film && this.#identityOf(film);
     if (identity === undefined || identity === before) return undefined;
-    return { job, identity, isOwn: this.#memory.editsInPlace || this.#memory.of(name)?.edit?.identity === before };
+    const isOwn = this.#memory.editsInPlace || this.#memory.of(name)?.edit?.identity === before;
+    return { job, identity, isOwn, isUnusual: this.#memory.hasLeftAlone };
   }
 
   #putBack({ name }: Film): void {
@@ -195,8 +196,9 @@ export class Backlog {
     setAwaited(this.#stateDir, job, true);
   }
 
-  record(memo: Attempt, job: string, outcome: JobOutcome): void {
-    this.#remember(memo, job, outcome);
+  /** @param mayEdit the job was able to change its file */
+  record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
+    this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo) : undefined }, job, outcome);
     setAwaited(this.#stateDir, job, false);
     this.#dropIfSettled(memo.name);
   }
@@ -214,16 +216,13 @@ export class Backlog {
     if (options.task !== undefined) {
       const { error, state, result } = endOf(job, outcome);
       if (error === undefined) {
-        this.#memory.add({ ...memo, state: 'done', edit: this.#editDuring(job, memo) });
+        this.#memory.add({ ...memo, state: 'done' });
         this.tally.done += 1;
         return voice.tell({ event: 'done', ...about, result: result?.value() ?? null });
       }
       const isSent = fieldsOf(error.details)['sentTo'] !== undefined;
       const failure = { ...error, isSent, isCancelled: state === 'cancelled' };
-      // A job that fails on a fleet has worked on a copy.
-      const edit = isSent ? undefined : this.#editDuring(job, memo);
-      const next = afterTaskFailure(failure, memo.attempt, options.once === true);
-      return this.#fail({ ...memo, edit }, job, next, error.message);
+      return this.#fail(memo, job, afterTaskFailure(failure, memo.attempt, options.once === true), error.message);
     }
     if (outcome.state === 'completed') {
       const result = fieldsOf(outcome.result);

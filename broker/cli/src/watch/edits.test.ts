@@ -22,7 +22,11 @@ beforeEach(() => {
 afterEach(() => vi.useRealTimers());
 
 /** A new `watch --once` with the stored state. It lists the files of its jobs and of its warnings. */
-async function watch(during: (name: string) => unknown, outcome: object = DONE, retry = false) {
+async function watch(
+  during: (name: string) => unknown,
+  outcome: object = DONE,
+  { retry = false, mayEdit = true } = {},
+) {
   const seen = { jobs: '', warned: '' };
   const tell = ({ event, file }): void => {
     if (event === 'warning') seen.warned = [...seen.warned, file].sort().join('');
@@ -38,7 +42,7 @@ async function watch(during: (name: string) => unknown, outcome: object = DONE, 
       const attempt = backlog.attemptAt(film);
       seen.jobs += film.name;
       during(film.name);
-      backlog.record(attempt, 'job', outcome);
+      backlog.record(attempt, 'job', outcome, mayEdit);
     }
   }
   return seen;
@@ -56,9 +60,18 @@ describe("a person's save gets a job", () => {
     expect(await watch(saveTimes(2))).toEqual({ jobs: 'abab', warned: '' });
   });
 
-  it('whenever it has failed an upload', async () => {
-    const error = { ...FAILED.error, type: 'input_changed', details: { sentTo: 'fleet' } };
-    expect(await watch(saveTimes(3), { ...FAILED, error })).toEqual({ jobs: 'aaaa', warned: '' });
+  it.each([DONE, FAILED])('always, if a $state job cannot have edited the file', async (outcome) => {
+    expect(await watch(saveTimes(3), outcome, { mayEdit: false })).toEqual({ jobs: 'aaaa', warned: '' });
+  });
+
+  it('beside a file that keeps growing, if any job has left its file alone', async () => {
+    await watch(read);
+    save('a');
+    await watch(saveTimes(2));
+    // This start drops all but the last line of the file.
+    await watch(read);
+    save('b');
+    expect(await watch(saveTimes(1))).toEqual({ jobs: 'bb', warned: '' });
   });
 
   it('after saves during two jobs in a row, once a job has left its file alone', async () => {
@@ -83,6 +96,6 @@ describe('a task that edits its files', () => {
 
   it('also ends if it fails, and runs once more with --retry', async () => {
     expect(await watch(save, FAILED)).toEqual({ jobs: 'aa', warned: 'a' });
-    expect(await watch(save, DONE, true)).toEqual({ jobs: 'a', warned: 'a' });
+    expect(await watch(save, DONE, { retry: true })).toEqual({ jobs: 'a', warned: 'a' });
   });
 });

@@ -4,7 +4,9 @@ import { basename, dirname, join } from 'node:path';
 import { makeFolder, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
+import { inspect } from '../client/connection.js';
 import { type JobFlags, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
+import { fieldsOf } from '../client/json-fields.js';
 import { type HostChoice, openHost } from '../client/local-host.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
@@ -46,6 +48,8 @@ export interface Feed {
   /** Connects to a host that can do the work. @throws CommandError */
   open(): Promise<BrokerClient>;
   submit(client: BrokerClient, arrival: Arrival): Promise<JobHandle>;
+  /** Whether a job can change its own file. True when in doubt. */
+  mayEdit(client: BrokerClient): Promise<boolean>;
 }
 
 const PLACEHOLDER = /\{(in|out|name)\}/g;
@@ -70,6 +74,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     title: flags.preset ?? 'with your command',
     key: flags.preset ?? template,
     overwrites: false,
+    mayEdit: async () => false,
     open: () => openHost({ ...flags, isWatch: true }, remark),
     async submit(client, { id, film: { path, mark, name }, out, outName, results }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
@@ -109,6 +114,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
     // Other spacing must not make every file new.
     key: ['--task', task, JSON.stringify(args.value())],
     overwrites: hasOut,
+    mayEdit: (client) => mayEdit(client, task, fieldsOf(args.value())['out']),
     async open() {
       const client = await openTaskHost({ ...flags, isWatch: true });
       if (!isFirst) return client;
@@ -139,6 +145,17 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       return client.enqueue({ ...options, id, task, args: raw(text) });
     },
   };
+}
+
+/** A task in a sandbox or on a fleet changes files only through `out`, and the folder of `{out}` is not watched. */
+async function mayEdit(client: BrokerClient, task: string, out: unknown): Promise<boolean> {
+  if (out !== undefined && !String(out).startsWith('{out}')) return true;
+  const answer = await inspect(client, 'runtimes').catch(() => undefined);
+  const declared = (answer?.data ?? []).flatMap(({ tasks }) => tasks[task] ?? []);
+  return (
+    declared.length === 0 ||
+    declared.some(({ attributes: { sentTo, isSandboxed } }) => sentTo === undefined && isSandboxed !== true)
+  );
 }
 
 function makeOutFolder(path: string): void {

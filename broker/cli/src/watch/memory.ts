@@ -36,13 +36,16 @@ export interface Edit {
   readonly identity: string;
   /** It counts as the task's own work, and so gets no job. */
   readonly isOwn: boolean;
+  /** An earlier job has left its file unchanged. It is repeated here, because only a file's last line is kept. */
+  readonly isUnusual: boolean;
 }
 
 /** The memory of one watched folder with one command. */
 export class WatchMemory {
   readonly #memos = new Map<string, Memo>();
   readonly #added = new Set<string>();
-  #editsInPlace = false;
+  #hasOwnEdit = false;
+  #hasLeftAlone = false;
 
   /** @param retries failed films count as not tried @throws CommandError for the state of a newer release */
   constructor(
@@ -68,9 +71,14 @@ export class WatchMemory {
     writeWhole(file, `${HEADER}\n${text}`);
   }
 
-  /** True from an edit that counts as the task's own, until a job succeeds and leaves its file as it was. */
+  /** Every successful job has changed its file, and one file has changed twice in a row. */
   get editsInPlace(): boolean {
-    return this.#editsInPlace;
+    return this.#hasOwnEdit && !this.#hasLeftAlone;
+  }
+
+  /** Whether any job has succeeded and left its file as it was. */
+  get hasLeftAlone(): boolean {
+    return this.#hasLeftAlone;
   }
 
   /** The last outcome of a film of this name. */
@@ -104,8 +112,8 @@ export class WatchMemory {
     // Keeps them in the order of their last outcomes.
     this.#memos.delete(memo.name);
     this.#memos.set(memo.name, memo);
-    if (memo.edit?.isOwn === true) this.#editsInPlace = true;
-    else if (memo.state === 'done' && memo.edit === undefined) this.#editsInPlace = false;
+    this.#hasOwnEdit ||= memo.edit?.isOwn === true;
+    this.#hasLeftAlone ||= memo.edit?.isUnusual ?? memo.state === 'done';
   }
 }
 

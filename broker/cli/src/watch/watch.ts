@@ -203,7 +203,7 @@ class Watcher {
       return this.#backlog.startAfresh(memo, job.jobId);
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       voice.tell({ event: 'warning', file: memo.name, job: job.jobId, message });
-    this.#backlog.record(memo, job.jobId, outcome);
+    this.#backlog.record(memo, job.jobId, outcome, await this.setup.feed.mayEdit(client));
     // A paused host may have started its executor only after the job was submitted.
     await this.#tellConfinement(client);
   }

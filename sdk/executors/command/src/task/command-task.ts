@@ -65,6 +65,7 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
       ...(inputs.length > 0 && { inputs }),
       ...demands,
       ...(task.stdin !== undefined && { hasStdin: true }),
+      ...(task.sandbox !== undefined && { isSandboxed: true }),
     },
     handler(args, job) {
       // Only a ReelBolt gateway has a say in task keys, and its work always arrives in a session.
