@@ -52,6 +52,8 @@ export interface Hello extends Base<'hello'> {
   readonly timed_wait?: boolean;
   /** That wait starts no job during a pause or a stop. */
   readonly passive_wait?: boolean;
+  /** The client's parent process, if that is a shell. */
+  readonly shell_pid?: number;
   readonly resume?: readonly ResumeEntry[];
 }
 

@@ -100,6 +100,11 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
     if (typeof value !== 'boolean') return invalidHello(`${name} must be a boolean`);
     if (value) hello[name] = true;
   }
+  const shellPid = envelope.value('shell_pid') ?? null;
+  if (shellPid !== null) {
+    if (!isCount(shellPid, Number.MAX_SAFE_INTEGER)) return invalidHello('shell_pid must be a positive integer');
+    hello.shell_pid = shellPid;
+  }
   const resume = readResume(envelope.value('resume') ?? []);
   if (resume === undefined) return invalidHello('resume must be an array of at most 1024 executions');
   if (mode === 'client' && resume.length > 0) return invalidHello('a client has nothing to resume');

@@ -23,6 +23,7 @@ export interface ConnectionOptions {
   readonly withinJob: string | undefined;
   readonly timedWait?: boolean | undefined;
   readonly passiveWait?: boolean | undefined;
+  readonly shellPid?: number | undefined;
   readonly requestTimeoutMs: number;
 }
 
@@ -177,7 +178,7 @@ export class ClientConnection implements LinkOwner {
 
   greet(): void {
     this.#helloId = this.#requestId();
-    const { runtimeId, software, withinJob, timedWait, passiveWait } = this.#options;
+    const { runtimeId, software, withinJob, timedWait, passiveWait, shellPid } = this.#options;
     const extended = {
       extensions: [EXTENSION],
       pid: process.pid,
@@ -185,6 +186,7 @@ export class ClientConnection implements LinkOwner {
       within_job: withinJob,
       timed_wait: timedWait,
       passive_wait: passiveWait,
+      shell_pid: shellPid,
     };
     const hello = { mode: 'client', runtime_id: runtimeId, max_concurrency: 0, ...extended };
     this.#link.send(encode('hello', this.#helloId, hello));

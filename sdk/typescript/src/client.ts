@@ -62,6 +62,8 @@ export interface ClientOptions {
   readonly timedWait?: boolean | undefined;
   /** The wait of `withinJob` starts no job during a pause or a stop. A broker before 0.8.0 ignores it. */
   readonly passiveWait?: boolean | undefined;
+  /** The parent process, if it is a shell of `withinJob`. A broker before 0.8.0 ignores it. */
+  readonly shellPid?: number | undefined;
   /** Default: a line on standard error when no executor serves the task of a job. */
   readonly onEvent?: EventListener | undefined;
   /** How long `connect` waits for the first handshake; default 5,000. `Infinity` waits until a broker starts. */
@@ -161,6 +163,7 @@ export class BrokerClient implements ConnectionOwner {
       withinJob: options.withinJob,
       timedWait: options.timedWait,
       passiveWait: options.passiveWait,
+      shellPid: options.shellPid,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
     };
     this.#connection = new ClientConnection(connection, this);

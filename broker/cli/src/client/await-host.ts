@@ -6,6 +6,7 @@ import { asCommandError } from './broker-access.js';
 import { codeOf, connect } from './connection.js';
 import { enclosingJob } from './enclosing-job.js';
 import { type AskOptions, askAcrossRestarts } from './next-broker.js';
+import { parentShell } from './parent-shell.js';
 
 /** How long a host that is just starting may take. */
 const HOST_WITHIN_MS = 10_000;
@@ -21,6 +22,7 @@ export async function awaitHost(
     withinJob,
     timedWait: options.waitLimit !== undefined,
     passiveWait: true,
+    shellPid: parentShell(),
   };
   const settings = { connectTimeoutMs: HOST_WITHIN_MS, ...nested, ...(onEvent && { onEvent }) };
   const tryConnect = ({ socket }: RunningHost): Promise<BrokerClient | undefined> =>

@@ -53,6 +53,26 @@ it('fails a script that exits before its step, but not one that has stopped the 
   ]);
 }, 240_000);
 
+it('starts a stopped server again, but not the stopped step of a parallel branch with a fallback', async () => {
+  const id = await queue(
+    'served',
+    `step server -- sh -c 'echo >> starts; touch ready; exec sleep 600' & server=$!
+     (step slow -- sh -c 'echo half > made; exec sleep 600' & echo $! > slow
+      wait $! || step fallback -- sh -c 'echo whole > made') & branch=$!
+     ${gate('ready')}; ${gate('made')}; rm ready
+     step use -- true
+     kill $server; wait $server || true
+     step pack -- true
+     test -e packed || kill $(cat slow)
+     wait $branch
+     test -e packed || { touch packed; sleep 600; }`,
+  );
+  await until(() => existsSync(path('packed')), { timeoutMs: 120_000 });
+  await user.ok('cancel', id);
+  await user.ok('retry', id);
+  expect([(await end(id)).state, read('starts'), read('made')]).toEqual(['done', '\n\n', 'whole\n']);
+}, 240_000);
+
 const HANDLERS = {
   typescript: [
     process.execPath,

@@ -33,6 +33,10 @@ export interface StepCourse {
   readonly firstEnded?: number | undefined;
   /** How many requests there had been when its job failed under a running parent. A stopped server has none. */
   readonly failed?: number | undefined;
+  /** The process id of the shell that has made the latest request, if a shell has. */
+  readonly shell?: number | undefined;
+  /** It was stopped after its shell had run another step beside it. */
+  readonly mayBeServer?: true | undefined;
   /** Its parent has gone past its failure, and has not failed by itself since. */
   readonly isPassed?: true | undefined;
   /** The path of a step that came before this one, and had run again when this one was last replayed. */

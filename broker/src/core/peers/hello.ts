@@ -42,6 +42,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.withinJob = request.within_job ?? null;
   peer.hasTimedWait = request.timed_wait === true;
   peer.hasPassiveWait = request.passive_wait === true;
+  peer.shellPid = request.shell_pid;
   identify(core, peer);
   if (peer.mode !== 'client') {
     recognise(core, peer, request);

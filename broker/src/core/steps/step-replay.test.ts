@@ -7,6 +7,8 @@ const LONG = { timeout_ms: 80_000_000 };
 /** A host with one running script. With `restarts`, the broker is killed after everything that the script does. */
 class Script extends SharedHost {
   id: string;
+  /** The shell that asks for the next steps. */
+  shell: number | undefined = 100;
   #live = new Set<string>();
 
   constructor(private readonly restarts = false) {
@@ -36,7 +38,7 @@ class Script extends SharedHost {
   /** The id of the step's job, and whether it is new. */
   begin(step: string, args = {}, parent = this.id) {
     const options = { parent, step, ...LONG };
-    const { job_id: id } = this.request(this.client({ within_job: parent }), 'enqueue', {
+    const { job_id: id } = this.request(this.client({ within_job: parent, shell_pid: this.shell }), 'enqueue', {
       task: 'work',
       args,
       options,
@@ -198,6 +200,24 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     const [earlier, slow] = [h.begin('earlier').id, h.begin('slow').id];
     meanwhile(h, slow, earlier);
     h.stop(slow);
+    h.step('fallback');
+    h.again('crash');
+    expect([h.step('slow'), h.step('fallback')]).toEqual(['replayed cancelled', 'replayed completed']);
+  });
+
+  it.each([
+    ['under timeout', [undefined, 100, 100]],
+    ['of a handler or an earlier CLI', [undefined, undefined, undefined]],
+    ['of one branch of a parallel loop', [101, 102, 101]],
+    ['of a shell under timeout', [101, 101, 100]],
+  ])('replays a stopped step %s, although another began and ended beside it', (_, shells) => {
+    const h = new Script(restarts);
+    h.shell = shells[0];
+    const { id } = h.begin('slow');
+    h.shell = shells[1];
+    h.step('sibling');
+    h.stop(id);
+    h.shell = shells[2];
     h.step('fallback');
     h.again('crash');
     expect([h.step('slow'), h.step('fallback')]).toEqual(['replayed cancelled', 'replayed completed']);

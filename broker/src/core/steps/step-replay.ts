@@ -56,17 +56,18 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
   // The signal that stops a script also cancels its step, and the script's trap may then run another step.
   if (job.state === 'cancelled' && execution.terms.excused) return;
   const { firstEnded = ledger.requests } = record.course;
-  // The script has not given up on a server that it stops after use, and its next attempt needs that server again.
-  const isServer = isStopped(job) && hasSpannedStep(core, ledger, record);
-  const failed = hasFailed(job) && !isServer ? ledger.requests : undefined;
-  recordStep(core, { ...record, course: { ...record.course, firstEnded, failed } });
+  const mayBeServer = (isStopped(job) && hasSpannedStep(core, ledger, record)) || undefined;
+  const failed = hasFailed(job) ? ledger.requests : undefined;
+  recordStep(core, { ...record, course: { ...record.course, firstEnded, failed, mayBeServer } });
   if (!hasFailed(job)) passFailures(core, ledger, record);
 }
 
-/** Whether its script has asked for another step since, which has ended by itself. */
+/** Whether its shell has asked for another step since, which has ended by itself. */
 function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }: StepRecord): boolean {
+  if (course.shell === undefined) return false;
   for (const other of records.values()) {
-    const job = other.askedIn === askedIn && other.course.asked > course.asked ? findJob(core, other.job) : null;
+    if (other.askedIn !== askedIn || other.course.shell !== course.shell) continue;
+    const job = other.course.asked > course.asked ? findJob(core, other.job) : null;
     if (job !== null && job !== 'expired' && isFinal(job.state) && !isStopped(job)) return true;
   }
   return false;
@@ -75,9 +76,13 @@ function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }
 /** A step has succeeded, so its script has gone past the steps that had failed when it asked for this one. */
 function passFailures(core: Core, { records }: StepLedger, success: StepRecord): void {
   for (const record of records.values()) {
-    const { failed, isPassed } = record.course;
+    const { failed, isPassed, mayBeServer, shell } = record.course;
     if (failed === undefined || isPassed === true || record.askedIn !== success.askedIn) continue;
-    if (failed < success.course.asked) recordStep(core, { ...record, course: { ...record.course, isPassed: true } });
+    if (failed >= success.course.asked) continue;
+    // The next attempt needs a server again. A shell that does not go on was stopped as a whole, as by `timeout sh`.
+    const isServer = mayBeServer === true && shell === success.course.shell;
+    const course: StepCourse = { ...record.course, ...(isServer ? { failed: undefined } : { isPassed: true }) };
+    recordStep(core, { ...record, course });
   }
 }
 

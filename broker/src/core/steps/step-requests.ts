@@ -11,7 +11,7 @@ import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import { pathKey, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
+import { pathKey, type StepCourse, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import { type Core, log } from '../state.js';
 import { countSteps, ledgerOf, linkStep, recordStep } from './step-records.js';
 import { isReplayable, newRun, recordRefusal, recordReplay } from './step-replay.js';
@@ -21,7 +21,7 @@ export interface NewStep {
   readonly kind: 'new';
   readonly terms: StepTerms;
   readonly record: Omit<StepRecord, 'course'>;
-  readonly programAskedAt: number | undefined;
+  readonly origin: Pick<StepCourse, 'programAskedAt' | 'shell'>;
   /** The job that it replaces. */
   readonly old: Job | null;
 }
@@ -42,8 +42,8 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
   const path = [...outer, name];
   const terms: StepTerms = { parent: parentId, root, path, fingerprint };
   const record = { root, path: pathKey(path), job: id, askedIn: execution.executionId, askedAs: id };
-  const programAskedAt = peer.withinJob === parentId ? core.now.wall : undefined;
-  const anew = { kind: 'new', terms, record, programAskedAt } as const;
+  const origin = { programAskedAt: peer.withinJob === parentId ? core.now.wall : undefined, shell: peer.shellPid };
+  const anew = { kind: 'new', terms, record, origin } as const;
   const ledger = ledgerOf(core, root);
   const earlier = ledger.records.get(record.path);
   const old = earlier === undefined ? null : findJob(core, earlier.job);
@@ -67,7 +67,7 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
     recordRefusal(core, earlier, 'changed');
     return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);
   }
-  recordReplay(core, ledger, { ...record, job: old.id, course: { ...earlier.course, programAskedAt } }, old);
+  recordReplay(core, ledger, { ...record, job: old.id, course: { ...earlier.course, ...origin } }, old);
   log(core, 'info', 'job.log', {
     jobId: root,
     replayed: old.id,
@@ -101,7 +101,7 @@ function rootOf(core: Core, id: string): Job {
 }
 
 /** Makes a new job the step. Call it before the job is admitted. */
-export function addStep(core: Core, job: Job, { terms, record, programAskedAt, old }: NewStep): void {
+export function addStep(core: Core, job: Job, { terms, record, origin, old }: NewStep): void {
   const root = rootOf(core, terms.root);
   if (old === null) root.stepCount = countSteps(core, root) + 1;
   // A job that names the old one in `after` must still find that it has failed.
@@ -110,5 +110,5 @@ export function addStep(core: Core, job: Job, { terms, record, programAskedAt, o
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;
   linkStep(core, job);
   const ledger = ledgerOf(core, terms.root);
-  recordStep(core, { ...record, course: { ...newRun(ledger, ledger.records.get(record.path)), programAskedAt } });
+  recordStep(core, { ...record, course: { ...newRun(ledger, ledger.records.get(record.path)), ...origin } });
 }

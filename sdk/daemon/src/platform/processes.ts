@@ -3,7 +3,7 @@
  * process that has ended, but was not collected by its parent, does not run. A file that names a process should hold
  * its mark too: compare both before you send a signal.
  */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readlinkSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
 import { readProcFile } from './proc-file.js';
 import { ps } from './ps.js';
@@ -42,6 +42,16 @@ export function readProcess(pid: number): ProcessIdentity | null {
 /** When the process started; null when it does not run. */
 export function processMark(pid: number): string | null {
   return readProcess(pid)?.mark ?? null;
+}
+
+/** The file name of its program, which for a script is the interpreter. Null if it cannot be read. */
+export function programName(pid: number): string | null {
+  if (process.platform !== 'linux') return readProcess(pid)?.name ?? null;
+  try {
+    return basename(readlinkSync(`/proc/${pid}/exe`));
+  } catch {
+    return null;
+  }
 }
 
 /** Whether a process of any user runs. */
