@@ -85,7 +85,9 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
     unhealthy: colors.yellow('unhealthy'),
     not_running: colors.red('not running'),
   };
-  const rests = found.state === 'healthy' && !found.work.isOpen ? ', and takes no new work now' : '';
+  const away = found.warnings.some(({ code }) => code === 'gateway_unavailable') ? ', but jobs wait for a gateway' : '';
+  const caveat = found.work.isOpen ? away : ', and takes no new work now';
+  const rests = found.state === 'healthy' ? caveat : '';
   const lines = [
     `reelhost is ${word[found.state]}${up?.alive === true && up.stopping === true ? ', and is stopping' : rests}`,
   ];

@@ -86,7 +86,9 @@ function statusCell(job: JobRow, width: number): string {
   const { state, progress, priority } = job;
   if (state !== 'running') {
     // The list's title says the state.
-    const text = job.status.replace(/^(?:waiting|failed:) (?:for )?/, '').replace(/^\S+ exited with code /, 'exit ');
+    const text = job.status
+      .replace(/^(?:waiting|failed:) (?:for )?/, '')
+      .replace(/^(on .+?: )?\S+ exited with code /, '$1exit ');
     const whole = `${priority === 0 ? '' : `[${priority > 0 ? '+' : ''}${priority}] `}${text}`;
     return cut(state === 'waiting' ? leadingClauses(whole, width) : whole, width);
   }

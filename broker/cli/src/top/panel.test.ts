@@ -168,6 +168,11 @@ describe('the screen', () => {
     expect(screen).toMatch(/1m15s {2}suspended at 50 %\n.*█░+ paused at 50 %/);
   });
 
+  it('shortens the error of a program on a fleet', () => {
+    const failed = [{ ...busy.failed[0], status: 'failed: on a: cp exited with code 2' }];
+    expect(play({ ...busy, failed }, []).screen).toContain('on a: exit 2');
+  });
+
   it('uses a larger window', () => {
     const { screen } = play(busy, [], { columns: 160, rows: 50 });
     expect(screen).toContain('Waiting 1-34 of 4000');
