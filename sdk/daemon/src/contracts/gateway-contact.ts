@@ -33,7 +33,7 @@ export class GatewayContact {
   constructor(
     private readonly stateDir: string | undefined,
     private readonly gateway: string,
-    private readonly countsFrom: number = 0,
+    public countsFrom: number = 0,
   ) {}
 
   get isKnown(): boolean {

@@ -41,3 +41,8 @@ export async function inputsDueAt(
     await client.close();
   }
 }
+
+/** @returns Unix milliseconds @throws if the broker cannot say */
+export function submittedAt(socketPath: string | undefined, jobId: string): Promise<number> {
+  return inputsDueAt(socketPath, { jobId, after: [] });
+}

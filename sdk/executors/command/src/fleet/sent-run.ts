@@ -38,7 +38,7 @@ export interface SentTask extends InputTask {
   readonly replace: boolean | undefined;
   readonly sender: Sender;
   /** All jobs share it. Call it before `engine`. */
-  contact(job: TaskContext): GatewayContact;
+  contact(job: TaskContext): Promise<GatewayContact>;
   /** @throws TaskError `token_missing` */
   engine(): Engine;
 }
@@ -54,9 +54,9 @@ interface Run {
 /** @throws TaskError */
 export async function runSent(task: SentTask, args: JsonObject, job: TaskContext): Promise<RawJson> {
   const output = new SentOutput(task.name, job);
-  const unwatch = task.contact(job).watch((outage) => output.tellOutage(outage));
+  const unwatch = (await task.contact(job)).watch((outage) => output.tellOutage(outage));
   const sent = sendAndDeliver(task, args, job, output).finally(unwatch);
-  const { resultJson, error } = await sent.catch((cause: unknown) => {
+  const { resultJson, error, isCommand } = await sent.catch((cause: unknown) => {
     job.signal.throwIfAborted();
     const { code, message, final } = taskErrorOf(cause, task, output.host);
     // A dependent job must not take the missing output for an empty one.
@@ -64,7 +64,9 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   });
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
-  throw new TaskError(type, `on ${output.host}: ${message}`, {
+  // An executor's message is its author's, whose program may read it. An older runner marks a command only by the type.
+  const place = isCommand === true || type === 'command_failed' ? `on ${output.host}: ` : '';
+  throw new TaskError(type, place + message, {
     retryable,
     ...(details !== undefined && { details: fieldsOf(details) as JsonObject }),
   });

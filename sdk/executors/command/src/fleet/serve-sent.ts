@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import type { Logger } from '@reelhost/daemon';
-import { DEFAULT_INPUT_LIMITS, GatewayContact, stateDirOf, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { withCaFile } from '@reelhost/daemon/internal/http-client';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Engine } from '@reelhost/engine';
@@ -18,11 +18,13 @@ import {
   UsageError,
   wholeNumber,
 } from '@reelhost/session-ops/options';
+import { submittedAt } from '../files/job-origin.js';
 import { REPLACE_OPTION } from '../task/options.js';
 import { eventsTo } from '../task/task-process.js';
 import { PackShelf } from './inputs/pack-shelf.js';
 import { SavedCheck } from './inputs/saved-check.js';
 import { Sender } from './send.js';
+import { SentContact } from './sent-contact.js';
 import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
 
@@ -111,7 +113,7 @@ function read(argv: readonly string[]): Options | 'help' | 'check' {
 function serve(options: Options, log: Logger): Promise<void> {
   const { task: name, gateway, org, defaults, concurrency, 'timeout-sec': timeoutSec } = options;
   let current: { readonly token: string; readonly engine: Engine } | undefined;
-  let contact: GatewayContact | undefined;
+  const contact = new SentContact(gateway, (jobId) => submittedAt(options.socket, jobId));
   const task: SentTask = {
     name,
     gateway,
@@ -127,14 +129,11 @@ function serve(options: Options, log: Logger): Promise<void> {
     maxOutputBytes: options['max-output-bytes'],
     replace: options.replace,
     sender: new Sender(),
-    contact({ terms }) {
-      contact ??= new GatewayContact(stateDirOf(terms), gateway);
-      return contact;
-    },
+    contact: (job) => contact.for(job),
     // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
     engine() {
       const token = readToken(options['token-file']);
-      const access = { gateway, token, ...(org !== undefined && { orgId: org }), [CONTACT]: contact };
+      const access = { gateway, token, ...(org !== undefined && { orgId: org }), [CONTACT]: contact.current };
       if (current?.token !== token) current = { token, engine: new Engine(access) };
       return current.engine;
     },
