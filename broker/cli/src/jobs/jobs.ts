@@ -83,9 +83,8 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   else print('', `${total}  ${colors.dim(details)}`);
   const standstill = isCut && outages.length === 0 ? standstillText(counted) : undefined;
   if (standstill !== undefined) print(plain(standstill));
-  const failure = hiddenFailure(counted, found);
-  if (failure !== undefined)
-    print(withResult(`Latest failure: ${shortId(failure)} `, failure, resultText(failure), colors));
+  const failure = isCut ? latestFailure(counted, found) : undefined;
+  if (failure !== undefined) print(`Latest failure: ${shortId(failure)} ${colors.red(plain(resultText(failure)))}`);
   for (const warning of warnings) remark(warning);
   for (const outage of outages) remark(outageText(outage));
   if (counted.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
@@ -98,11 +97,11 @@ async function warnAboutHost(stateDir: string, version: string | undefined): Pro
   if ((await readBridgeStatus(stateDir)).pausedByGateway) remark(`this host is ${GATEWAY_PAUSE}`);
 }
 
-/** The latest failure since the oldest row was submitted, unless it has a row itself. */
-function hiddenFailure(all: readonly JobEntry[], rows: readonly JobEntry[]): JobEntry | undefined {
+/** The latest failure since the oldest row was submitted. It may have no row, and a row may cut its cause off. */
+function latestFailure(all: readonly JobEntry[], rows: readonly JobEntry[]): JobEntry | undefined {
   const since = rows.at(-1)?.createdAt ?? '';
   const [latest] = all
     .filter(({ state, endedAt }) => state === 'failed' && (endedAt ?? '') >= since)
     .sort((a, b) => Date.parse(b.endedAt ?? '') - Date.parse(a.endedAt ?? ''));
-  return rows.some(({ id }) => id === latest?.id) ? undefined : latest;
+  return latest;
 }
