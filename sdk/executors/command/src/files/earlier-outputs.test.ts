@@ -3,16 +3,16 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { EarlierOutputs } from './earlier-outputs.js';
+import { EarlierOutputs, withoutDelivered } from './earlier-outputs.js';
 
 const RECORDED = join(import.meta.dirname, '../../../../../fixtures/releases/recorded/c79d0480/sender');
 
 test.each([
-  ['knows its output', 'render', 'frame', 1_700_000_000, 0],
-  ['leaves a changed file to the user', 'render', 'frame', 1_700_000_001, 1],
-  ['does not count for another task', 'encode', 'frame', 1_700_000_000, 1],
-  ['does not count for another out', 'render', 'frame-', 1_700_000_000, 1],
-])('the record of 0.7.0 %s', async (_, task, out, seconds, inputs) => {
+  ['knows its output', 'render', 'frame', 1_700_000_000, 0, 0],
+  ['leaves a changed file to the user', 'render', 'frame', 1_700_000_001, 1, 1],
+  ['does not count for another task', 'encode', 'frame', 1_700_000_000, 1, 1],
+  ['does not count for another out', 'render', 'frame-', 1_700_000_000, 1, 0],
+])('the record of 0.7.0 %s', async (_, task, out, seconds, inputs, undelivered) => {
   const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'earlier-')));
   onTestFinished(() => fs.rmSync(folder, { recursive: true }));
   fs.copyFileSync(join(RECORDED, '.reelhost-outputs'), join(folder, '.reelhost-outputs'));
@@ -22,4 +22,5 @@ test.each([
   const entries = [{ real, stats: fs.statSync(real, { bigint: true }) }];
   const earlier = new EarlierOutputs({ task, out: join(folder, out) });
   expect(await earlier.without(entries, new Set([folder]))).toHaveLength(inputs);
+  expect(await withoutDelivered(task, entries, [join(folder, '.reelhost-outputs')])).toHaveLength(undelivered);
 });

@@ -1,11 +1,11 @@
 /**
  * Tells a task's earlier outputs from the user's own files, where `out` lies inside an input folder. A hidden file beside
- * `out` has lines for each delivered file. A file without them, or one that has changed since, is the user's.
+ * `out` has a line for each delivered file. A file without a line, or one that has changed since, is the user's.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { constants, lstat, open, readdir, readFile, realpath } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { dirname } from 'node:path';
 import { outFolderOf, outNameOf } from './out-name.js';
 
 export const OUTPUT_RECORD = '.reelhost-outputs';
@@ -33,7 +33,7 @@ export async function recordOutputs(work: Work, from: string, to: string): Promi
     let lines = '\n';
     for (const name of await readdir(from, { recursive: true })) {
       const stats = await lstat(`${from}/${name}`, { bigint: true });
-      if (stats.isFile()) lines += `${lineOf(work, name, stats)}\n${taskLineOf(work.task, name, stats)}\n`;
+      if (stats.isFile()) lines += `${lineOf(work, name, stats)}\n`;
     }
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | PLAIN_FILE;
     const record = await open(`${to}/${OUTPUT_RECORD}`, flags, 0o600);
@@ -52,9 +52,23 @@ export async function withoutDelivered<Each extends Entry>(
   files: readonly Each[],
   records: readonly string[],
 ): Promise<readonly Each[]> {
-  const lines = new Set<string>();
-  for (const record of new Set(records)) for (const line of await linesIn(record).catch(() => [])) lines.add(line);
-  return lines.size === 0 ? files : files.filter(({ real, stats }) => !lines.has(taskLineOf(task, real, stats)));
+  const byFolder = new Map<string, ReadonlySet<string>>();
+  for (const record of new Set(records))
+    byFolder.set(record.slice(0, -OUTPUT_RECORD.length), new Set(await linesIn(record).catch(() => [])));
+  return files.filter(({ real, stats }) => {
+    for (let at = 1; at > 0; at = real.indexOf('/', at) + 1) {
+      const lines = byFolder.get(real.slice(0, at));
+      if (lines?.size && hasLine(lines, task, real.slice(at), stats)) return false;
+    }
+    return true;
+  });
+}
+
+/** A line does not show its `out`, but the name of an output begins with it. */
+function hasLine(lines: ReadonlySet<string>, task: string, name: string, stats: BigIntStats): boolean {
+  for (let length = `${name}/`.indexOf('/'); length >= 0; length -= 1)
+    if (lines.has(lineOf({ task, out: name.slice(0, length) }, name, stats))) return true;
+  return false;
 }
 
 export class EarlierOutputs {
@@ -110,15 +124,7 @@ export class EarlierOutputs {
 }
 
 function lineOf({ task, out }: Work, name: string, { size, mtimeNs }: BigIntStats): string {
-  return digestOf([task, outNameOf(out), name, size, mtimeNs]);
-}
-
-function taskLineOf(task: string, path: string, { size, mtimeNs }: BigIntStats): string {
-  return digestOf([task, basename(path), size, mtimeNs]);
-}
-
-function digestOf(facts: readonly (string | bigint)[]): string {
-  return createHash('sha256').update(facts.join('\0')).digest('hex').slice(0, 32);
+  return hash('sha256', `${task}\0${outNameOf(out)}\0${name}\0${size}\0${mtimeNs}`).slice(0, 32);
 }
 
 async function linesIn(record: string): Promise<string[]> {
