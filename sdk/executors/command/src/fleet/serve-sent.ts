@@ -28,6 +28,9 @@ import { SentContact } from './sent-contact.js';
 import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
 
+/** Larger default inputs are not declared, because the broker refuses a task with 16 KiB of attributes. */
+const MAX_DECLARED_BYTES = 4_096;
+
 const OPTIONS = {
   task: { value: 'NAME', help: 'the name of the task', initial: '', read: anyText },
   gateway: { value: 'URL', help: 'the address of the gateway', initial: '', read: anyText },
@@ -145,7 +148,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     attributes: {
       sentTo: gateway,
       required: task.needsFile && !Object.hasOwn(defaults, 'file') ? ['file'] : [],
-      sentPaths: Object.fromEntries(['file', ...task.inputs].map((key) => [key, defaults[key] ?? null])),
+      sentPaths: sentPathsOf(task),
     },
     handler: (args, job) => trusting(() => runSent(task, args, job)),
   };
@@ -159,6 +162,13 @@ function serve(options: Options, log: Logger): Promise<void> {
     tasks: { [name]: definition },
   });
   return untilStopped(executor, log, { task: name, concurrency }).finally(() => task.shelf.close());
+}
+
+/** Lets `submit` find its own log among the inputs. */
+function sentPathsOf({ inputs, defaults }: SentTask): JsonObject {
+  const paths = ['file', ...inputs].map((name) => [name, defaults[name] ?? null] as const);
+  const fits = Buffer.byteLength(JSON.stringify(paths)) <= MAX_DECLARED_BYTES;
+  return Object.fromEntries(paths.map(([name, value]) => [name, fits ? value : null]));
 }
 
 /** The path is not repeated: it may be the token itself, given by mistake. */
