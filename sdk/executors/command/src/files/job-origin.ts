@@ -1,5 +1,17 @@
 /** Asks the broker where a job comes from, and when it came. */
 import { BrokerClient, type TaskContext } from '@reelhost/sdk';
+import { pathOf } from './path-arguments.js';
+
+interface JobFacts {
+  readonly task?: string;
+  readonly state?: string;
+  /** The broker leaves out large ones. */
+  readonly args?: { readonly out?: unknown } | null;
+  readonly cwd?: string;
+  readonly created_at?: number | null;
+  readonly started_at?: number | null;
+  readonly completed_at?: number | null;
+}
 
 /** Whether a watch has submitted the job, or a job of which it is a step. @throws if the broker cannot say */
 export async function isFromWatch(
@@ -21,28 +33,44 @@ export async function isFromWatch(
   }
 }
 
-/**
- * From when on a job's inputs should stay as they are: its submission, or the end of the last job that it has waited for,
- * which may have made them. @returns Unix milliseconds @throws if the broker cannot say
- */
-export async function inputsDueAt(
+/** From when on a job's inputs should stay as they are. Times are Unix milliseconds. */
+export interface InputsDue {
+  /** The job's submission, or the end of the last job that it has waited for, which may have made them. */
+  readonly all: number;
+  /** The `out` of each such job of the same task. That job ran elsewhere, so it has made nothing else here. */
+  readonly outs: readonly string[];
+  /** For the files that are no outputs of those jobs. It counts their start in place of their end. */
+  readonly others: number;
+}
+
+/** @param defaultOut of the job's task @throws if the broker cannot say */
+export async function inputsDue(
   socketPath: string | undefined,
-  { jobId, after = [] }: Pick<TaskContext, 'jobId' | 'after'>,
-): Promise<number> {
+  { jobId, task, after = [] }: Pick<TaskContext, 'jobId' | 'task' | 'after'>,
+  defaultOut: unknown,
+): Promise<InputsDue> {
   const client = await BrokerClient.connect({ socketPath });
-  const timeOf = async (id: string, field: 'created_at' | 'completed_at'): Promise<number> =>
-    Number(((await client.inspect('job', { id })).data as Record<string, unknown>)[field] ?? 0);
+  const read = async (id: string): Promise<JobFacts> => (await client.inspect('job', { id })).data as JobFacts;
   try {
-    let dueAt = await timeOf(jobId, 'created_at');
-    // An earlier job may have left the history.
-    for (const earlier of after) dueAt = Math.max(dueAt, await timeOf(earlier.jobId, 'completed_at').catch(() => 0));
-    return dueAt;
+    let all = (await read(jobId)).created_at ?? 0;
+    let others = all;
+    const outs: string[] = [];
+    for (const each of after) {
+      // An earlier job may have left the history.
+      const earlier = await read(each.jobId).catch((): JobFacts => ({}));
+      const args = earlier.task === task && earlier.state === 'completed' ? earlier.args : undefined;
+      const out = args && (args.out ?? defaultOut);
+      if (out !== undefined && out !== null) outs.push(pathOf('out', out, earlier.cwd));
+      all = Math.max(all, earlier.completed_at ?? 0);
+      others = Math.max(others, (args && earlier.started_at) ?? earlier.completed_at ?? 0);
+    }
+    return { all, outs, others };
   } finally {
     await client.close();
   }
 }
 
 /** @returns Unix milliseconds @throws if the broker cannot say */
-export function submittedAt(socketPath: string | undefined, jobId: string): Promise<number> {
-  return inputsDueAt(socketPath, { jobId, after: [] });
+export async function submittedAt(socketPath: string | undefined, jobId: string): Promise<number> {
+  return (await inputsDue(socketPath, { jobId, task: '', after: [] }, undefined)).all;
 }

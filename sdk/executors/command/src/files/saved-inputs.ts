@@ -9,7 +9,8 @@ import { isWithin } from '@reelhost/daemon/internal';
 import { OUTPUT_RECORD, withoutDelivered } from './earlier-outputs.js';
 import type { InputHistory } from './input-history.js';
 import type { FoundFile } from './input-scan.js';
-import { outFolderOf } from './out-name.js';
+import type { InputsDue } from './job-origin.js';
+import { outFolderOf, outNameOf } from './out-name.js';
 import { shortList } from './output-rule.js';
 
 const MAX_NAMES_SHOWN = 5;
@@ -29,18 +30,22 @@ export interface SeenInputs {
   readonly at: number;
 }
 
-/** @returns the paths that have changed after `since`, without the task's own outputs */
-export async function savedSince(since: number, seen: SeenInputs, history: InputHistory): Promise<string[]> {
-  const written = seen.out && resolve(outFolderOf(seen.out));
-  const outFolder = written && (await realpath(written).catch(() => written));
+/** @returns the paths that have changed after they were due, without the task's own outputs */
+export async function savedSince(due: InputsDue, seen: SeenInputs, history: InputHistory): Promise<string[]> {
+  const outFolder = seen.out && (await realFolderOf(seen.out));
+  const made = await Promise.all(due.outs.map(async (out) => `${await realFolderOf(out)}/${outNameOf(out)}`));
+  const isNewer = ({ real, stats }: SeenFile): boolean => {
+    const time = pastTime(stats.ctimeMs);
+    return time > due.all || (time > due.others && !made.some((out) => real.startsWith(out)));
+  };
   const records = outFolder ? [...seen.records, `${outFolder}/${OUTPUT_RECORD}`] : seen.records;
   const byPlace = new Map<string, SeenFile[]>(seen.places.map((place) => [place, []]));
   for (const file of await withoutDelivered(seen.task, seen.files, records)) byPlace.get(file.under.place)?.push(file);
   const saved: string[][] = [];
   for (const [place, files] of byPlace) {
     const changedAt = await history.note(place, digestOf(files), seen.at, () => lastMove(place, files, outFolder));
-    const newer = files.filter(({ stats }) => pastTime(stats.ctimeMs) > since).map(({ real }) => real);
-    saved.push(newer.length === 0 && changedAt > since ? [place] : newer);
+    const newer = files.filter(isNewer).map(({ real }) => real);
+    saved.push(newer.length === 0 && changedAt > due.all ? [place] : newer);
   }
   history.save();
   return [...new Set(saved.flat())];
@@ -53,6 +58,10 @@ export function savedWarnings(paths: readonly string[]): string[] {
   const sorted = [...paths].sort((a, b) => a.split('/.').length - b.split('/.').length);
   const names = shortList(sorted, MAX_NAMES_SHOWN).join(', ');
   return [`changed after the job was submitted: ${names}; if a batch must have one version, submit it again`];
+}
+
+function realFolderOf(out: string): Promise<string> {
+  return realpath(outFolderOf(out)).catch(() => resolve(outFolderOf(out)));
 }
 
 /** Without inodes, which some file systems number anew at each mount. */

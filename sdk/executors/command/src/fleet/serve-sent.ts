@@ -127,7 +127,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     needsFile: options.inputs === undefined,
     inputLimits: { maxFiles: options['max-input-files'], maxBytes: options['max-input-bytes'] },
     shelf: new PackShelf(() => task.engine().files),
-    savedCheck: new SavedCheck(options.socket),
+    savedCheck: new SavedCheck(options.socket, defaults['out']),
     socket: options.socket,
     maxOutputBytes: options['max-output-bytes'],
     replace: options.replace,

@@ -17,7 +17,7 @@ import { SentInputs } from './sent-inputs.js';
 
 vi.mock('../../files/job-origin.js', () => ({
   isFromWatch: async (_socket, job) => job.jobId === 'watched',
-  inputsDueAt: async (_socket, job) => job.dueAt ?? Date.now(),
+  inputsDue: async (_socket, { dueAt = Date.now() }) => ({ all: dueAt, outs: [], others: dueAt }),
 }));
 vi.mock('@reelhost/engine/internal', () => ({
   SharedInput: class {

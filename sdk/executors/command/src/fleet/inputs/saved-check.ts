@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { stateDirOf } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import { InputHistory } from '../../files/input-history.js';
-import { inputsDueAt } from '../../files/job-origin.js';
+import { inputsDue } from '../../files/job-origin.js';
 import { type SeenInputs, savedSince, savedWarnings } from '../../files/saved-inputs.js';
 
 const UNCHECKED = 'the broker did not say when the job was submitted, so its inputs may have changed since';
@@ -16,14 +16,17 @@ export class SavedCheck {
   #history: InputHistory | undefined;
 
   /** @param socket of the broker */
-  constructor(private readonly socket: string | undefined) {}
+  constructor(
+    private readonly socket: string | undefined,
+    private readonly defaultOut?: unknown,
+  ) {}
 
   async warningsFor(job: CheckedJob, seen: Omit<SeenInputs, 'task'>): Promise<string[]> {
     if (seen.places.length === 0) return [];
-    const since = await inputsDueAt(this.socket, job).catch(() => undefined);
-    if (since === undefined) return [UNCHECKED];
+    const due = await inputsDue(this.socket, job, this.defaultOut).catch(() => undefined);
+    if (due === undefined) return [UNCHECKED];
     this.#history ??= new InputHistory(historyFileOf(job));
-    return savedWarnings(await savedSince(since, { ...seen, task: job.task }, this.#history));
+    return savedWarnings(await savedSince(due, { ...seen, task: job.task }, this.#history));
   }
 }
 
