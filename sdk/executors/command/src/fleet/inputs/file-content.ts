@@ -56,7 +56,9 @@ export async function* readUntorn(file: SingleFile, onChange: () => void): Async
 /** The size of the upload is fixed before its turn comes, and would cut a longer version. */
 async function fitsItsSize(handle: FileHandle, { stats, end }: SingleFile): Promise<boolean> {
   const { ino, size } = await handle.stat({ bigint: true });
-  return size === stats.size || (ino === stats.ino && end.equals(await bytesBefore(handle, Number(stats.size))));
+  // A replaced file may differ anywhere, so it counts as grown only if `end` holds all of the old one.
+  const mayHaveGrown = ino === stats.ino || stats.size <= end.length;
+  return size === stats.size || (mayHaveGrown && end.equals(await bytesBefore(handle, Number(stats.size))));
 }
 
 async function bytesBefore(handle: FileHandle, position: number): Promise<Buffer> {

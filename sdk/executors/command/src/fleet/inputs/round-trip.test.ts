@@ -418,6 +418,8 @@ test('before its upload, a single file may grow, but a longer version is not cut
   const read = () => files.stage({ stage: ({ content }) => text(content.open()) });
   fs.appendFileSync(at('a'), ' and more');
   expect([await read(), files.warnings]).toEqual(['old', changed(at('a'))]);
+  execFileSync('sh', ['-c', 'cp a b; mv b a'], { cwd: at('.') });
+  expect(await read()).toBe('old');
   fs.writeFileSync(at('a'), 'new and longer');
   await expect(read()).rejects.toMatchObject({ code: 'input_changed' });
 });
