@@ -1,6 +1,7 @@
 /** Requests of connections: which one goes where, and when a connection may send which. */
 
 import type { ErrorCode, Request } from '@reelhost/protocol';
+import { markHeldByStop } from './dispatch/held-waiters.js';
 import { brokerError } from './dispatch/settlement.js';
 import { cancelJob } from './handlers/cancellation.js';
 import { holdForClient, releaseForClient } from './handlers/client-holds.js';
@@ -113,7 +114,10 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   set_priority: setPriority,
   remove: removeJob,
   watch_ends: watchEnds,
-  reload_policy: reloadPolicy,
+  reload_policy: (core, peer, request) => {
+    reloadPolicy(core, peer, request);
+    markHeldByStop(core);
+  },
   executor_exited: executorExited,
   hold: holdForClient,
   release: releaseForClient,

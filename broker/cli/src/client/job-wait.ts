@@ -16,7 +16,7 @@ export interface JobWait {
   readonly cancels?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
   /** Gets the reason why the first unfinished job waits. */
-  readonly line: ProgressLine | undefined;
+  readonly line: Pick<ProgressLine, 'note' | 'clear' | 'around'> | undefined;
   /** Gets the progress of a single job. */
   show(report: ProgressReport): void;
 }

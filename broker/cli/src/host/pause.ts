@@ -83,7 +83,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   print(...(await sessionLines(host, gate)));
   print(...holdLines(host, gate, isPausedNow(earlier)));
   if (waits) await untilNothingRuns(host);
-  const { jobs, first, heldScripts, toStart } = await workLeft(host);
+  const { jobs, first, heldScripts, toStart, outages } = await workLeft(host);
   for (const line of exemptLines(exempt)) print(line);
   const what = cut(first?.what ?? '', TITLE_CHARS) + (jobs > 1 ? ` and ${jobs - 1} more` : '');
   const state = gate.holdsRunning ? 'unfinished' : 'still running';
@@ -91,6 +91,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   else print(`${count(jobs, 'job')} ${state} (${what}). To wait for the end: reelhost pause --wait`);
   if (!gate.holdsRunning) print(...toStartLines(toStart).map((line) => `${line}.`));
   if (heldScripts > 0) print(`${count(heldScripts, 'script')} will wait for queued jobs until the pause ends.`);
+  for (const line of outages) remark(line);
   return code;
 }
 

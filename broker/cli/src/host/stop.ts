@@ -4,6 +4,7 @@ import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import type { HeldJob } from '../client/broker-status.js';
+import type { JobEntry } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
 import { endedNow, runPriceLines, withSuspendLimits } from '../client/owner-endings.js';
 import { awaitedJobs, mayEndWithScript, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
@@ -14,7 +15,8 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { runningUp } from './running-up.js';
-import { askWhatRuns, toStartLines } from './work-left.js';
+import { unfinishedLines } from './stop-outcome.js';
+import { askWhatRuns, outageLines, toStartLines } from './work-left.js';
 
 const LOOK_EVERY_MS = 100;
 /** Longest time until `up` shows that it stops. */
@@ -56,6 +58,7 @@ export async function stop(options: StopOptions): Promise<number> {
     if (continues && patience !== 'none') print(CONTINUES);
     print(...(patience === 'none' ? priceLines(remote) : await deadlineLines(stateDir, until)));
   }
+  for (const line of local?.outages ?? []) remark(line);
   if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);
   if (options.json === true)
     printJson({
@@ -77,6 +80,8 @@ export async function stop(options: StopOptions): Promise<number> {
       ...(patience === 'none' && endedNow(remote)),
     });
   else if (options.wait === true) print(`stopped after ${formatDuration(Date.now() - beganAt)}`);
+  if (options.wait === true)
+    for (const line of await unfinishedLines({ stateDir, socket }, local?.outerIds ?? [])) remark(line);
   return ExitCode.done;
 }
 
@@ -90,6 +95,10 @@ interface LocalJobs {
   readonly stalled?: number;
   /** Those of the awaited jobs that wait for a job which the stop keeps queued. The stop interrupts them. */
   readonly held?: readonly HeldJob[];
+  /** The awaited jobs, without the cancellable ones. */
+  readonly outerIds?: readonly string[];
+  /** What to say of awaited jobs whose gateway is unavailable. */
+  readonly outages?: readonly string[];
   readonly toStart?: number;
   readonly hasSteps?: boolean;
   /** An earlier host does not tell it. */
@@ -107,10 +116,11 @@ async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): P
   if (broker === null) return null;
   const local = broker.activity?.running.filter(({ from }) => from === 'local') ?? [];
   const executors = up.parts.map(({ executor }) => executor);
-  const countOf = (kind: Patience): number => {
+  const jobsOf = (kind: Patience): JobEntry[] => {
     const held = new Set(awaitedJobs(broker, executors, kind)?.map(({ jobId }) => jobId));
-    return local.filter(({ id, runningStepIds = [] }) => [id, ...runningStepIds].some((each) => held.has(each))).length;
+    return local.filter(({ id, runningStepIds = [] }) => [id, ...runningStepIds].some((each) => held.has(each)));
   };
+  const awaited = jobsOf(patience);
   const hasSteps = local.some(({ currentSteps }) => currentSteps !== undefined);
   const limiting = up.parts.filter(({ executor }) =>
     awaitedJobs(broker, [executor], 'all')?.some(({ repeatable }) => repeatable),
@@ -121,12 +131,14 @@ async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): P
   const cancellable = nested.filter(({ id }) => finishing.some(({ jobId }) => jobId === id)).length;
   const outer = finishing.filter(({ jobId }) => local.some((job) => job.id === jobId && !nested.includes(job)));
   return {
-    awaited: countOf(patience),
+    awaited: awaited.length,
+    outerIds: awaited.filter((job) => !nested.includes(job)).map(({ id }) => id),
+    outages: outageLines(awaited),
     cancellable,
     stalled: outer.filter(({ stalled, awaitsQueue }) => stalled && !awaitsQueue).length,
     held: outer.filter(({ awaitsQueue }) => awaitsQueue),
     toStart: broker.stats?.needed_jobs ?? 0,
-    limited: Math.max(0, countOf('all') - countOf(patience) - (nested.length - cancellable)),
+    limited: Math.max(0, jobsOf('all').length - awaited.length - (nested.length - cancellable)),
     hasSteps,
     stopSec,
   };

@@ -3,6 +3,8 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
+import { outagesOf, outageText } from '../client/gateway-outages.js';
+import type { JobEntry } from '../client/history.js';
 import { withoutDashes } from '../client/job-ids.js';
 import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
 import { type RunningHost, runningHost } from '../config/paths.js';
@@ -23,6 +25,8 @@ export interface WorkLeft {
   readonly heldScripts: number;
   /** Queued jobs that start for a running script. */
   readonly toStart: number;
+  /** What to say of jobs whose gateway is unavailable. */
+  readonly outages: readonly string[];
   /** The oldest one, and how far it is. */
   readonly first: { readonly what: string; readonly percent: number | null; readonly detail: string | null } | null;
 }
@@ -89,6 +93,7 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
     jobs: ids.size + unlisted.length + stopping + relayed,
     heldScripts: begun.length - running.length,
     toStart: running.length === 0 ? 0 : (broker.stats?.needed_jobs ?? 0),
+    outages: outageLines(running),
     first: what === undefined ? null : { what, percent, detail },
   };
 }
@@ -96,6 +101,13 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
 /** What `pause` and `stop` say of the queued jobs that they do not hold. */
 export function toStartLines(jobs: number): string[] {
   return jobs === 0 ? [] : [`${count(jobs, 'queued job')} may still start, as part of a running script`];
+}
+
+/** What `pause` and `stop` say of running jobs that cannot end before their gateway is back. */
+export function outageLines(running: readonly JobEntry[]): string[] {
+  const jobs = running.filter((job) => outagesOf([job]).length > 0);
+  if (jobs.length === 0) return [];
+  return [...outagesOf(jobs).map(outageText), `${count(jobs.length, 'job')} will wait for the gateway to return`];
 }
 
 /** Shows how far the rest is, and returns when nothing is left. @throws CommandError if the pause ends first */

@@ -81,7 +81,12 @@ export async function follow(
     interrupt,
     cancels,
     timeoutMs: waitLimit?.leftMs(),
-    line: bar,
+    line: {
+      // The line begins with the number of all jobs, but only the rest waits.
+      note: (sentence, kind) => bar.note(ended === 0 ? sentence : `${tallyText()}; ${sentence}`, kind),
+      clear: () => bar.clear(),
+      around: (write) => bar.around(write),
+    },
     // Without `held`, `paused` is a stage like any other.
     show: ({ stage, percent, detail, held }) =>
       bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage),

@@ -130,21 +130,33 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     const states = [];
     for (const id of [batch, waiter, queued]) states.push((await user.job(id)).state);
     expect([states, read('marks')]).toEqual([['failed', 'failed', 'waiting'], '']);
+    const failures = await user.ok('jobs', '--failed', '--limit', '1');
+    expect(failures).toMatch(/^Latest failure: .* could not start during the stop; .* not run again$/m);
     await user.ok('cancel', queued);
     await user.ok('resume');
   });
 
-  it('a wait for a job without an executor does not hold up a stop, and the script is not done', async () => {
-    const id = await queue('plain', 'set +e; reelhost submit --wait acme.absent.v1 2> absent; true');
+  it('a later wait for a job without an executor does not hold up a stop, which names the script', async () => {
+    const id = await queue(
+      'plain',
+      `set +e; echo > absent; until test -e stopping; do sleep 0.1; done
+       reelhost submit --wait acme.absent.v1; true`,
+    );
     await until(() => read('absent') !== '', PATIENT);
-    await user.ok('stop', '--wait');
-    expect(await user.job(id)).toMatchObject({ state: 'failed' });
+    const { err } = await user.spawn('sh', '-c', 'reelhost stop --drain --wait | { read line; touch stopping; cat; }')
+      .ended;
+    expect(err).toContain(`to resume, run: reelhost retry ${id.slice(0, 8)}`);
+    expect(await user.job(id)).toMatchObject({ state: 'failed', reason: expect.stringContaining('could not start') });
   });
 
   it('a plain run finishes during a stop that waits for the script', async () => {
     const id = await queue('plain', `reelhost run -- ffmpeg -re -f lavfi -i ${sine(8)} whole.wav`);
     await nicenessOfFfmpeg(sine(8));
-    expect(await user.ok('stop', '--wait')).not.toContain('start over');
+    expect(await user.run('stop', '--wait')).toMatchObject({
+      code: 0,
+      out: expect.not.stringContaining('start over'),
+      err: '',
+    });
     expect(await user.job(id)).toMatchObject({ state: 'done' });
     expect(readFileSync(join(user.dir, 'whole.wav')).length).toBeGreaterThan(8 * 44_100 * 2);
   });

@@ -2,7 +2,7 @@
 
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
-import { type HeldWaiters, passiveWaiters, withEnclosingRuns } from '../sharing/nested-waits.js';
+import { type HeldWaiters, passiveWaiters, stalledWaiters, withEnclosingRuns } from '../sharing/nested-waits.js';
 import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
 import { runsBehind } from '../steps/deadlock.js';
@@ -14,4 +14,11 @@ export function heldWaiters(core: Core): HeldWaiters {
   const isPaused = (job: Job): boolean =>
     isPausedFor(core, job, null) && serversOf(core, job).every((peer) => isPausedFor(core, job, peer));
   return { byStop: behind(() => true), byPause: behind(isPaused) };
+}
+
+/** Call it after a change of the policy. By the time that a script is interrupted, its waiting command is gone. */
+export function markHeldByStop(core: Core): void {
+  if (!core.policy.draining) return;
+  for (const run of [...heldWaiters(core).byStop, ...stalledWaiters(core)])
+    if (run.connection?.rules.draining === true) run.isHeldByStop = true;
 }

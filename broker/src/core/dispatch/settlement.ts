@@ -350,7 +350,10 @@ function afterInterruption(core: Core, execution: Execution): Fate {
   if (terms.excused || execution.isGivenUp) {
     // A stop that no supervisor announced may be the job's doing, such as a SIGTERM for lack of memory.
     if (isRepeatable(execution)) return { to: 'available', behind: !terms.excused };
-    const text = `${executor} was stopped while the job ran; it is not idempotent and has no retries, so it does not run again`;
+    const what = execution.isHeldByStop
+      ? 'the host stopped while the job waited for jobs that could not start during the stop'
+      : `${executor} was stopped while the job ran`;
+    const text = `${what}; it is not idempotent and has no retries, so it does not run again`;
     return { to: 'discarded', error: { ...brokerError('executor_lost', text), stderr } };
   }
   const isFree = restartsForFree(execution);

@@ -22,6 +22,8 @@ export class Execution implements StoredExecution {
   isBusy = false;
   /** The detail of its latest progress within its time limit, if that has the stage `waiting`; not durable. */
   waitDetail: string | null = null;
+  /** It was waiting for jobs that could not start when the host's stop reached its executor; not durable. */
+  isHeldByStop = false;
   /** The latest work that one of its programs has cancelled, and when, in UTC ms; not durable. */
   lastCancel: { readonly title: string; readonly at: number } | null = null;
   /**

@@ -1,0 +1,31 @@
+/** What became of the jobs that a stop waited for. A script may reach its wait for queued jobs long after the stop began. */
+import { withBroker } from '../client/broker-access.js';
+import { findEntries, inBatches, type JobEntry } from '../client/history.js';
+import { shortId } from '../client/job-ids.js';
+import type { PathOptions } from '../config/paths.js';
+import { CommandError } from '../exit-codes.js';
+import { cut, TITLE_CHARS } from '../terminal/table.js';
+import { plain } from '../terminal/terminal.js';
+
+/** Names those that did not finish. Call it when the host is gone. */
+export async function unfinishedLines(host: PathOptions, ids: readonly string[]): Promise<string[]> {
+  if (ids.length === 0) return [];
+  let jobs: JobEntry[];
+  try {
+    jobs = (await withBroker(host, (client) => inBatches(ids, (id) => findEntries(client, id)))).flat();
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    return [`warning: cannot tell whether all jobs have finished: ${error.message}`];
+  }
+  const failed = jobs.filter(({ state, ops }) => state === 'failed' && ops[0]?.errorType === 'executor_lost');
+  const queued = jobs.filter(({ endedAt }) => endedAt === null);
+  return [
+    ...queued.map((job) => `${title(job)} did not finish; it runs again at the next start (reelhost up)`),
+    ...failed.map((job) => `warning: ${title(job)} was interrupted, and has failed`),
+    ...(failed.length === 0 ? [] : [`to resume, run: reelhost retry ${failed.map((job) => shortId(job)).join(' ')}`]),
+  ];
+}
+
+function title(job: JobEntry): string {
+  return `${shortId(job)} (${cut(plain(job.name ?? job.what), TITLE_CHARS)})`;
+}
