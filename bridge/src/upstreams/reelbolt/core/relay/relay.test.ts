@@ -67,6 +67,18 @@ test('a gateway that does not read gets one window, the server is paused, and he
   expect([textOf('a').length, orders('resumeCall').length, rig.records]).toEqual([200_013, 1, []]);
 });
 
+test('no ping leaves while a large request arrives, and the answer ends after it', () => {
+  const { rig, ask, respond, pong, count, textOf } = relaying();
+  const call = ask('a');
+  rig.input({ kind: 'linkReceiving', generation: rig.generation, isReceiving: true });
+  respond(call, 'x'.repeat(200_000)).advance(6_000);
+  expect(count('ping')).toBe(0);
+  expect(textOf('a').length).toBeLessThan(7 * 17_000);
+  rig.input({ kind: 'linkReceiving', generation: rig.generation, isReceiving: false });
+  for (let pongs = 0; pongs < 20; pongs += 1) pong();
+  expect(textOf('a')).toHaveLength(200_000);
+});
+
 test("chunks fit a gateway's smaller payload limit", () => {
   const { ask, respond, textOf } = relaying({}, { maxInlineBytes: 2_048 });
   respond(ask('a'), '\u0001'.repeat(2_000));

@@ -112,7 +112,12 @@ function sendCounted(turn: Turn, link: OpenLink, draft: RunnerDraft): boolean {
   return true;
 }
 
+/**
+ * ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. Heartbeats cannot replace these
+ * frequent pings, because each one costs it work in its database.
+ */
 function pingWhenDue({ state, now, orders }: Turn, link: OpenLink): void {
+  if (link.receivingSince !== null) return;
   const mark = link.relayWindow.duePing(now);
   if (mark !== null) orders.push({ kind: 'ping', generation: state.generation, mark });
 }
