@@ -4,7 +4,7 @@
  * A socket's own count leaves out the megabytes in the kernel, the router and proxies. So a ping or a heartbeat follows
  * each large message, and its reply is the receipt. The next large message waits until the unread ones would cross within
  * {@link WINDOW_MS}: a slow line carries one at a time, and a fast line never idles. A small message waits only behind
- * messages of its own job.
+ * messages of its own job, unless it keeps its turn.
  */
 import { HEARTBEAT_SEC, MAX_PAYLOAD_BYTES } from './limits.js';
 
@@ -21,7 +21,13 @@ const MAX_LEAD_MS = HEARTBEAT_SEC * 1_000;
 const FIRST_MARK = 2 ** 52;
 
 /** `job` is compared by identity. */
-export type Queued = { readonly job: unknown; readonly opId: string | undefined; readonly bytes: number };
+export type Queued = {
+  readonly job: unknown;
+  readonly opId: string | undefined;
+  readonly bytes: number;
+  /** It overtakes no waiting message, however small it is. */
+  readonly keepsTurn?: boolean;
+};
 
 type Unread<M> = {
   readonly message: M;
@@ -79,7 +85,8 @@ export class SendQueue<M extends Queued> {
 
   /** Returns false if the message need not wait, and the caller writes it. A repeat of a waiting one is dropped. */
   defer(message: M): boolean {
-    if (message.bytes <= LARGE_MESSAGE_BYTES && !this.hasWaiting(message.job)) return false;
+    const isBehind = message.keepsTurn ? this.#waiting.length > 0 : this.hasWaiting(message.job);
+    if (message.bytes <= LARGE_MESSAGE_BYTES && !isBehind) return false;
     if (!this.#waiting.some(({ job, opId }) => job === message.job && opId === message.opId))
       this.#waiting.push(message);
     return true;
@@ -107,7 +114,8 @@ export class SendQueue<M extends Queued> {
     const heldJobs = new Set<unknown>();
     for (const message of this.#waiting.splice(0)) {
       const isLarge = message.bytes > LARGE_MESSAGE_BYTES;
-      if (isLarge ? heldJobs.size > 0 || !fits(message) || !mayStart(message) : heldJobs.has(message.job)) {
+      const isBehind = isLarge || message.keepsTurn ? heldJobs.size > 0 : heldJobs.has(message.job);
+      if (isBehind || (isLarge && !(fits(message) && mayStart(message)))) {
         heldJobs.add(message.job);
         this.#waiting.push(message);
       } else if (isLarge) {

@@ -22,6 +22,7 @@ export type Answer = {
   readonly messageId: string;
   readonly text: string;
   readonly bytes: number;
+  readonly keepsTurn: boolean;
 };
 
 export type Declared = { readonly capabilities: typeof NO_CAPABILITIES; readonly models: Relay['list'] };
@@ -73,6 +74,8 @@ export class OpenLink {
   pressed = false;
   readonly relayWindow = new SendWindow();
   readonly answers = new SendQueue<Answer>();
+  /** The jobs whose latest request was large and came unpaced. */
+  readonly unpacedJobs = new WeakSet<Assignment>();
   /** Since when a large message of the gateway has been arriving. */
   receivingSince: number | null = null;
   /** See gateway-kind.ts. */

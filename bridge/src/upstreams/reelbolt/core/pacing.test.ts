@@ -13,8 +13,8 @@ function withSessions(): Rig {
 }
 
 /** The gateway asks for an op of this job, and the broker has its result at once. */
-function read(rig: Rig, jobId: string, resultText = LARGE, opId = 'op-1'): Rig {
-  rig.op(opId, 'read', { jobId, sessionId: jobId }).sessionOpened(jobId, 1, jobId);
+function read(rig: Rig, jobId: string, resultText = LARGE, opId = 'op-1', args = {}): Rig {
+  rig.op(opId, 'read', { jobId, sessionId: jobId, args }).sessionOpened(jobId, 1, jobId);
   const ref = { jobId, epoch: 1, localId: jobId, opId };
   return rig.input({ kind: 'opSettled', ref, outcome: { ok: true, resultText }, conflict: false });
 }
@@ -64,6 +64,17 @@ test.each([
   expect(rig.did('ping')).toHaveLength(pings);
   expect(rig.types.slice(rig.types.indexOf('op.response') + 1)).toEqual(Array(heartbeats).fill('heartbeat'));
   expect(answered(arrive(rig))).toEqual(['a', 'b']);
+});
+
+test.each([
+  ['another', 40_000, 'abc'],
+  ['another', 100, 'acb'],
+  ['reelhost-gateway', 40_000, 'acb'],
+])('with the software %s, the small answer c to a request of %d bytes leaves as in %s', (software, bytes, order) => {
+  const rig = new Rig({ slots: JOBS.length }).brokerUp().welcome([], { software });
+  for (const jobId of JOBS) rig.held({ jobId });
+  read(read(read(rig, 'a'), 'b'), 'c', '{}', 'op-1', { content: 'x'.repeat(bytes) });
+  expect(answered(arrive(rig))).toEqual([...order]);
 });
 
 test('answers leave together while their receipts wait behind a slow request', () => {

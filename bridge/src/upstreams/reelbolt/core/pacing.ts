@@ -3,6 +3,7 @@
  * direction. So each one starts with fresh leases, and may use nearly all of their time.
  */
 import { MAX_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol';
+import { LARGE_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol/internal';
 import { writeAnswer } from './answers.js';
 import { isCancelled } from './endings.js';
 import { isOwnGateway } from './gateway-kind.js';
@@ -50,6 +51,17 @@ export function pace(turn: Turn, link: OpenLink): void {
 function askForReceipt(turn: Turn, mark: number): void {
   if (isOwnGateway(turn.state)) turn.orders.push({ kind: 'ping', generation: turn.state.generation, mark });
   else beat(turn);
+}
+
+/**
+ * Each answer to a large request can bring the next one. If those answers overtook the waiting ones, a gateway that does
+ * not pace its requests would hold up every receipt.
+ */
+export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, bytes: number): void {
+  const job = state.jobs.get(jobId);
+  if (job === undefined) return;
+  if (bytes > LARGE_MESSAGE_BYTES && !isOwnGateway(state)) link.unpacedJobs.add(job);
+  else link.unpacedJobs.delete(job);
 }
 
 /** Later than a heartbeat interval into a request, more answers would delay the renewal that must follow it. */

@@ -20,7 +20,7 @@ import * as leases from './leases.js';
 import { noise, sumUpNoise } from './noise.js';
 import * as offers from './offers.js';
 import * as ops from './ops.js';
-import { pace } from './pacing.js';
+import { noteRequest, pace } from './pacing.js';
 import { relayInput, relayOn } from './relay/relay.js';
 import * as requests from './relay/requests.js';
 import * as sessions from './sessions.js';
@@ -184,6 +184,7 @@ function received(turn: Turn, data: Uint8Array): void {
     case 'assign':
       return offers.assigned(turn, message);
     case 'op.request':
+      noteRequest(turn.state, link, message.jobId, data.length);
       return ops.opRequested(turn, message);
     case 'cancel':
       return endings.cancelled(turn, message.jobId, message.payload);
