@@ -74,3 +74,14 @@ export async function inputsDue(
 export async function submittedAt(socketPath: string | undefined, jobId: string): Promise<number> {
   return (await inputsDue(socketPath, { jobId, task: '', after: [] }, undefined)).all;
 }
+
+/** When the broker started. A sleep of the computer makes it later. @returns Unix milliseconds @throws if it cannot say */
+export async function hostStartedAt(socketPath: string | undefined): Promise<number> {
+  const client = await BrokerClient.connect({ socketPath });
+  try {
+    const { data } = await client.inspect('stats');
+    return Date.now() - (data as { uptime_ms: number }).uptime_ms;
+  } finally {
+    await client.close();
+  }
+}

@@ -7,12 +7,18 @@ import { SentContact } from './sent-contact.js';
 it('trusts the record of an answer only once a job from before the restart has come', async () => {
   const stateDir = mkdtempSync(`${tmpdir()}/contact-`);
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
-  new GatewayContact(stateDir, 'http://right.example').answered();
-  const waits = async (gateway) => {
-    const contact = new SentContact(gateway, async (id) => (id === 'old' ? 1 : Date.now()));
+  new GatewayContact(stateDir, 'http://right.example').answered(20_000);
+  const waits = async (gateway, hostStartedAt = 30_000) => {
+    const contact = new SentContact(
+      gateway,
+      async (id) => (id === 'old' ? 1 : 40_000),
+      async () => hostStartedAt,
+    );
     const isKnown = async (jobId) => (await contact.for({ jobId, terms: { sessionsDir: `${stateDir}/s` } })).isKnown;
     return [await isKnown('new'), await isKnown('old'), await isKnown('new')];
   };
   expect(await waits('http://right.example')).toEqual([false, true, true]);
+  // Only the executor has restarted since the answer.
+  expect(await waits('http://right.example', 10_000)).toEqual([true, true, true]);
   expect(await waits('http://wrong.example')).toEqual([false, false, false]);
 });

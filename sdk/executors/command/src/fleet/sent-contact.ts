@@ -8,19 +8,22 @@ import type { TaskContext } from '@reelhost/sdk';
 export class SentContact {
   /** All jobs share it. */
   current: GatewayContact | undefined;
-  readonly #startedAt = Date.now();
 
-  /** @param submittedAt answers in Unix milliseconds */
+  /** Both functions answer in Unix milliseconds */
   constructor(
     private readonly gateway: string,
     private readonly submittedAt: (jobId: string) => Promise<number>,
+    private readonly hostStartedAt: () => Promise<number>,
   ) {}
 
   async for({ jobId, terms }: Pick<TaskContext, 'jobId' | 'terms'>): Promise<GatewayContact> {
     this.current ??= new GatewayContact(stateDirOf(terms), this.gateway, Number.POSITIVE_INFINITY);
     if (this.current.isKnown) return this.current;
     // If the broker cannot say, waiting loses less than failing.
-    if ((await this.submittedAt(jobId).catch(() => 0)) < this.#startedAt) this.current.countsFrom = 0;
+    const submittedAt = await this.submittedAt(jobId).catch(() => 0);
+    // The start of this process would not do, because a job that ends its standby is always older.
+    const startedAt = await this.hostStartedAt().catch(() => 0);
+    this.current.countsFrom = Math.min(this.current.countsFrom, submittedAt < startedAt ? 0 : startedAt);
     return this.current;
   }
 }

@@ -18,7 +18,7 @@ import {
   UsageError,
   wholeNumber,
 } from '@reelhost/session-ops/options';
-import { submittedAt } from '../files/job-origin.js';
+import { hostStartedAt, submittedAt } from '../files/job-origin.js';
 import { REPLACE_OPTION } from '../task/options.js';
 import { eventsTo } from '../task/task-process.js';
 import { PackShelf } from './inputs/pack-shelf.js';
@@ -116,7 +116,11 @@ function read(argv: readonly string[]): Options | 'help' | 'check' {
 function serve(options: Options, log: Logger): Promise<void> {
   const { task: name, gateway, org, defaults, concurrency, 'timeout-sec': timeoutSec } = options;
   let current: { readonly token: string; readonly engine: Engine } | undefined;
-  const contact = new SentContact(gateway, (jobId) => submittedAt(options.socket, jobId));
+  const contact = new SentContact(
+    gateway,
+    (jobId) => submittedAt(options.socket, jobId),
+    () => hostStartedAt(options.socket),
+  );
   const task: SentTask = {
     name,
     gateway,
