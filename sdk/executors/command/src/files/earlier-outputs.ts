@@ -11,6 +11,8 @@ import { outFolderOf, outNameOf } from './out-name.js';
 export const OUTPUT_RECORD = '.reelhost-outputs';
 /** Anything may lie under the record's name. */
 const PLAIN_FILE = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+const MAX_VERDICTS = 50_000;
+const verdicts = new Map<string, boolean>();
 
 /** Only a job with the same task and the same `out` counts as the same work. */
 export interface Work {
@@ -58,10 +60,19 @@ export async function withoutDelivered<Each extends Entry>(
   return files.filter(({ real, stats }) => {
     for (let at = 1; at > 0; at = real.indexOf('/', at) + 1) {
       const lines = byFolder.get(real.slice(0, at));
-      if (lines?.size && hasLine(lines, task, real.slice(at), stats)) return false;
+      if (lines?.size && isDelivered(lines, task, { real, stats }, at)) return false;
     }
     return true;
   });
+}
+
+/** A line is written before its file arrives, so a batch searches once for each version. @param at where the name begins */
+function isDelivered(lines: ReadonlySet<string>, task: string, { real, stats }: Entry, at: number): boolean {
+  const key = `${task}\0${real}\0${at} ${stats.size} ${stats.mtimeNs} ${stats.ctimeNs}`;
+  const verdict = verdicts.get(key) ?? hasLine(lines, task, real.slice(at), stats);
+  if (verdicts.size >= MAX_VERDICTS) verdicts.clear();
+  verdicts.set(key, verdict);
+  return verdict;
 }
 
 /** A line does not show its `out`, but the name of an output begins with it. */
