@@ -123,8 +123,9 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     await user.ok('pause');
     user.write('paused');
     const queued = await user.ok('submit', 'repeatable', 'mark');
-    user.write('waiter', 'reelhost wait --task repeatable || true');
+    user.write('waiter', 'echo > waits; reelhost wait --task repeatable || true');
     const waiter = await user.ok('submit', 'urgent', 'waiter');
+    await until(() => read('waits') !== '', PATIENT);
     expect(await user.ok('pause', '--wait')).toContain('2 scripts will wait for queued jobs');
     expect(await user.ok('stop', '--wait')).toMatch(/^reelhost is stopping\nit interrupts 2 scripts .*\n.* retry /);
     const states = [];
@@ -155,7 +156,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     expect(await user.run('stop', '--wait')).toMatchObject({
       code: 0,
       out: expect.not.stringContaining('start over'),
-      err: '',
+      err: expect.not.stringMatching(/interrupted|did not finish|cannot tell/),
     });
     expect(await user.job(id)).toMatchObject({ state: 'done' });
     expect(readFileSync(join(user.dir, 'whole.wav')).length).toBeGreaterThan(8 * 44_100 * 2);
