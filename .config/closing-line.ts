@@ -64,7 +64,10 @@ export default class ClosingLine implements Reporter {
   #noteError(name: string, error: SerializedError | undefined): void {
     if (error === undefined) return;
     const text = `line ${error.stacks?.[0]?.line ?? '?'}: ${error.message} ${error['diff'] ?? ''}`;
-    const line = stripVTControlCharacters(text).replace(/\s+/g, ' ').slice(0, MAX_ERROR_CHARS);
+    const whole = stripVTControlCharacters(text).replace(/\s+/g, ' ');
+    // A failed command prints its reason last.
+    const half = MAX_ERROR_CHARS / 2;
+    const line = whole.length <= MAX_ERROR_CHARS ? whole : `${whole.slice(0, half)} … ${whole.slice(-half)}`;
     this.#record.errors = { ...this.#record.errors, [name]: line };
   }
 
