@@ -123,9 +123,11 @@ class Work(BrokerCase):
         file = self.folder / self.id()
         return ["sh", "-c", 'echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 600', str(file)], file
 
-    def outlives_success(self, *, gives_up: bool, exclusive: bool, keep_daemons: bool = False) -> bool:
+    def outlives_success(
+        self, *, gives_up: bool, exclusive: bool, keep_daemons: bool = False, grace: float = 600
+    ) -> bool:
         sleep, file = self.sleeper()
-        mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
+        mock.patch("reelhost.command.LEFTOVER_GRACE", grace).start()
         mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
 
         async def handler(args: Any, job: Job) -> None:
@@ -142,8 +144,9 @@ class Work(BrokerCase):
             return False
         return True
 
-    def test_a_success_with_resources_ends_a_program_that_it_has_given_up(self) -> None:
-        self.assertFalse(self.outlives_success(gives_up=True, exclusive=True))
+    def test_a_success_with_resources_leaves_a_program_that_it_has_given_up(self) -> None:
+        self.assertTrue(self.outlives_success(gives_up=True, exclusive=True, grace=0.1))
+        self.assertIn("outlives its job", str(self.logged.call_args_list))
 
     def test_a_success_without_resources_leaves_a_program_that_it_has_given_up(self) -> None:
         self.assertTrue(self.outlives_success(gives_up=True, exclusive=False))
@@ -175,26 +178,27 @@ class Work(BrokerCase):
         self.assertRaisesRegex(TaskError, "sh was ended", calls[0].result, 60)
         self.assertRaisesRegex(TaskError, "sh was not started", calls[1].result, 60)
 
-    def test_a_thread_that_a_success_has_given_up_still_runs_its_cleanup(self) -> None:
-        sleep, file = self.sleeper()
-        mock.patch("reelhost.command.LEFTOVER_GRACE", 30).start()
-        # Less time is left than ending a program may take.
-        mock.patch("reelhost.command.KILL_AFTER", 600).start()
+    def test_a_success_keeps_its_resources_while_a_thread_that_it_has_given_up_finishes_its_programs(self) -> None:
+        file = self.folder / self.id()
+        mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
 
         def work(job: Job) -> None:
-            try:
-                job.run(sleep)
-            finally:
-                job.run(["rm", file])
+            job.run(["sh", "-c", 'touch "$0"; while [ -e "$0" ]; do sleep 0.02; done', file])
+            job.run(["touch", f"{file}.done"])
 
         async def handler(args: Any, job: Job) -> None:
             call = asyncio.create_task(asyncio.to_thread(work, job))
             await asyncio.to_thread(until, file.exists)
             call.cancel()
             await asyncio.wait([call])
+            self.began.set()
 
-        self.assertEqual(self.submit(handler, exclusive=True).outcome(60).state, "completed")
-        self.assertFalse(file.exists())
+        job = self.submit(handler, exclusive=True)
+        until(self.began.is_set)
+        self.assertRaises(TimeoutError, job.outcome, 0.2)
+        file.unlink()
+        self.assertEqual(job.outcome(60).state, "completed")
+        self.assertTrue(Path(f"{file}.done").exists())
 
     def test_a_retry_loop_that_was_given_up_does_not_replace_the_outcome(self) -> None:
         def retry(job: Job) -> None:
@@ -212,7 +216,9 @@ class Work(BrokerCase):
             if state == "discarded":
                 raise TaskError("odd", "too slow")
 
-        for state in ("completed", "discarded"):
+        # A success waits for the loop until this long before the timeout.
+        mock.patch("reelhost.job_work.TIMEOUT_MARGIN", 599).start()
+        for state in ("discarded", "completed"):
             self.began.clear()
             self.logged.reset_mock()
             self.assertEqual(self.submit(handler, exclusive=True).outcome(60).state, state)

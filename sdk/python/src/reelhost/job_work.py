@@ -2,7 +2,6 @@
 
 A report frees the job's slot and resources. So a job that has failed or was stopped first ends its programs, and waits
 for its threads, which cannot be ended. What a success leaves running may be meant to stay, as a server is, and goes on.
-The exception is a program whose `await` was cancelled while it may be using the job's resources.
 """
 
 from __future__ import annotations
@@ -57,8 +56,6 @@ class JobWork:
         self._outliving: set[Future[None]] = set()
         """The calls for which the job has waited in vain."""
         self._refusals = itertools.count(1)
-        self._barred: set[Future[None]] = set()
-        """The calls that may start no more programs, unless those keep daemons."""
         self._last_chance: Future[None] = Future()
         self._has_failed = False
         self._is_closed = False
@@ -71,7 +68,7 @@ class JobWork:
         cut_off: Future[None] = Future()
         call = getattr(_pool_thread, "call", None)
         with self._lock:
-            is_refused = (self._is_closed and self._has_failed) or (call in self._barred and not keeps_daemons)
+            is_refused = self._is_closed and self._has_failed
             if not is_refused:
                 self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
         if is_refused:
@@ -137,9 +134,7 @@ class JobWork:
             if holds_resources:
                 self._await_background(calls, until, warn)
             calls &= self._given_up.copy()
-            calls -= {one.call for one in self._programs.copy().values() if one.keeps_daemons or not holds_resources}
-            if holds_resources:
-                self._end_given_up(calls, until, warn)
+            calls -= {one.call for one in self._programs.copy().values()}
         if how != "succeeded" or is_stopped():
             self._end_programs(calls, until, warn)
         if not _running(calls):
@@ -159,30 +154,12 @@ class JobWork:
 
         def work() -> list[Future[None]]:
             programs, given_up = self._programs.copy(), self._given_up.copy()
-            awaited = [gone for gone, one in programs.items() if not one.keeps_daemons and one.call not in given_up]
+            awaited = [gone for gone, one in programs.items() if not one.keeps_daemons]
             return [*(calls - given_up - {one.call for one in programs.values() if one.keeps_daemons}), *awaited]
 
         self._wait(work, min(time.monotonic() + command.LEFTOVER_GRACE, deadline))
         if _running(work()):
             warn("a program, or a call of to_thread or run_in_executor, outlives its job")
-
-    def _end_given_up(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
-        """Ends the programs of these calls. They then have some time to run a cleanup, but cannot retry for ever."""
-
-        def cut_off() -> None:
-            programs = self._programs.copy()
-            ending = [gone for gone, one in programs.items() if one.call in calls and not one.keeps_daemons]
-            for gone in ending:
-                _cut_off(programs[gone], warn)
-            self._wait(lambda: ending, deadline)
-
-        cut_off()
-        now = time.monotonic()
-        # The other half of the time is for ending what they start meanwhile.
-        self._wait(lambda: calls, now + min(command.LEFTOVER_GRACE, (deadline - now) / 2))
-        with self._lock:
-            self._barred = calls
-        cut_off()
 
     def _end_programs(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
         """During their grace period, one of `calls` may still start a program."""
@@ -192,7 +169,8 @@ class JobWork:
             self._is_closed = True
             programs = self._programs.copy()
         for program in programs.values():
-            _cut_off(program, warn)
+            warn(f"killed {program.name}, still running after the handler had ended")
+            program.cut_off.set_result(None)
         futures.wait(programs)
 
     def _wait(self, work: Callable[[], Iterable[Future[None]]], until: float) -> None:
@@ -200,12 +178,6 @@ class JobWork:
         while (running := _running(work())) and (left := until - time.monotonic()) > 0:
             if self._last_chance in futures.wait([*running, *hurry], left, futures.FIRST_COMPLETED).done:
                 return
-
-
-def _cut_off(program: _Program, warn: Callable[[str], None]) -> None:
-    if not program.cut_off.done():
-        warn(f"killed {program.name}, still running after the handler had ended")
-        program.cut_off.set_result(None)
 
 
 def _running(work: Iterable[Future[None]]) -> list[Future[None]]:
