@@ -253,6 +253,20 @@ class Work(BrokerCase):
             executor.stop(0)
         self.assertEqual(job.outcome(20).result, "started")
 
+    def test_a_stop_keeps_the_cause_of_a_failure_that_waits_for_a_thread(self) -> None:
+        async def handler(args: Any, job: Job) -> None:
+            raise TaskError("odd", await self.leave_thread(args, job))
+
+        executor = Executor(self.socket, keep_output=False)
+        executor.task(self.id())(handler)
+        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
+        self.addCleanup(self.release.set)
+        with executor:
+            job = self.client().enqueue(self.id(), timeout=600)
+            until(lambda: "waits for a call" in str(self.logged.call_args_list))
+            executor.stop(0)
+        self.assertIn("started", str(job.outcome(20).error))
+
     def test_a_handler_that_stops_its_executor_still_delivers_its_result(self) -> None:
         for task, kind in (("renew", "def"), ("renew-async", "async def")):
             with self.subTest(kind):

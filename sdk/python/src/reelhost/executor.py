@@ -341,6 +341,7 @@ class Executor:
             if not isinstance(error, (TaskError, asyncio.CancelledError)):
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)
             report = failure(error, terms.max_error_bytes, terms.extension, job._folder)
+        came_first = job.reason is None
         job._end_work(report.type == "succeeded", order.holds_resources)
         if report.type == "succeeded" and job._leftovers:
             report = replace(report, leftovers=job._leftovers)
@@ -348,7 +349,8 @@ class Executor:
         job_output.current.set(None)
         # The reports of quick jobs leave together.
         self._connection.call(
-            lambda core, now: core.finished(order.execution_id, report, now), may_wait=self._threads.will_look
+            lambda core, now: core.finished(order.execution_id, report, now, came_first),
+            may_wait=self._threads.will_look,
         )
         self._jobs.pop(order.execution_id, None)
 

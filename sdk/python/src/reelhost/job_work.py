@@ -58,6 +58,7 @@ class JobWork:
         self._refusals = itertools.count(1)
         self._last_chance: Future[None] = Future()
         self._has_failed = False
+        self._may_hurry = False
         self._is_closed = False
         self._lock = threading.Lock()
 
@@ -102,7 +103,7 @@ class JobWork:
         call.cancel = give_up  # type: ignore[method-assign]
 
     def hurry(self) -> None:
-        """The executor is about to leave, and a result that still waits then is lost. Call this once."""
+        """The executor is about to leave, and an outcome that still waits then is lost. Call this once."""
         self._last_chance.set_result(None)
 
     def close_if_idle(self) -> bool:
@@ -123,6 +124,7 @@ class JobWork:
     ) -> None:
         """The handler has ended. Blocks until the job may be reported."""
         self._has_failed = how != "succeeded"
+        self._may_hurry = how == "succeeded" or (how == "failed" and not holds_resources)
         if self.close_if_idle():
             return
         # Later calls belong to a task that outlives the job, and they may never stop coming.
@@ -174,7 +176,7 @@ class JobWork:
         futures.wait(programs)
 
     def _wait(self, work: Callable[[], Iterable[Future[None]]], until: float) -> None:
-        hurry = [] if self._has_failed else [self._last_chance]
+        hurry = [self._last_chance] if self._may_hurry else []
         while (running := _running(work())) and (left := until - time.monotonic()) > 0:
             if self._last_chance in futures.wait([*running, *hurry], left, futures.FIRST_COMPLETED).done:
                 return

@@ -194,14 +194,15 @@ class ExecutorCore(Link):
                 self._look(execution)
         self._go_on_stopping(now)
 
-    def finished(self, execution_id: str, report: Report, now: float) -> None:
-        """A handler has ended."""
+    def finished(self, execution_id: str, report: Report, now: float, came_first: bool = False) -> None:
+        """A handler has ended. If that `came_first`, a later stop of this executor does not replace its failure."""
         execution = self._executions.get(execution_id)
         if execution is None or execution.state != "running":
             return
         if execution.progress is not None:
             self._send_progress(execution, now)
-        if execution.reason is not None and report.type == "failed":
+        stands = came_first and execution.reason == "stopping"
+        if execution.reason is not None and report.type == "failed" and not stands:
             report = _cancelled(execution.reason)
         self._settle(execution, report)
         self._fill(now)
