@@ -5,6 +5,7 @@ import { pathOf } from './path-arguments.js';
 interface JobFacts {
   readonly task?: string;
   readonly state?: string;
+  readonly parent?: unknown;
   /** The broker leaves out large ones. */
   readonly args?: { readonly out?: unknown } | null;
   readonly cwd?: string;
@@ -70,9 +71,16 @@ export async function inputsDue(
   }
 }
 
-/** @returns Unix milliseconds @throws if the broker cannot say */
+/** A step is as old as its outermost script. @returns Unix milliseconds @throws if the broker cannot say */
 export async function submittedAt(socketPath: string | undefined, jobId: string): Promise<number> {
-  return (await inputsDue(socketPath, { jobId, task: '', after: [] }, undefined)).all;
+  const client = await BrokerClient.connect({ socketPath });
+  try {
+    let job: JobFacts = { parent: jobId };
+    while (typeof job.parent === 'string') job = (await client.inspect('job', { id: job.parent })).data as JobFacts;
+    return job.created_at ?? 0;
+  } finally {
+    await client.close();
+  }
 }
 
 /** When the broker started. A sleep of the computer makes it later. @returns Unix milliseconds @throws if it cannot say */
