@@ -5,8 +5,8 @@ import { inputChanged, readError } from '../../files/input-scan.js';
 import { CHUNK_BYTES, type PackedFile, versionOf } from './pack-content.js';
 
 export interface SingleFile extends PackedFile {
-  /** Its last bytes, by which a file that has only grown differs from a longer version. */
-  readonly end: Buffer;
+  /** Its first and last bytes, by which a file that has only grown differs from a longer version. */
+  readonly edges: Buffer;
 }
 
 /** A FIFO may have taken the file's place. */
@@ -16,7 +16,7 @@ export async function singleFileAt(real: string): Promise<SingleFile> {
   const handle = await open(real, READING);
   try {
     const stats = await handle.stat({ bigint: true });
-    return { real, stats, end: await bytesBefore(handle, Number(stats.size)) };
+    return { real, stats, edges: await edgesOf(handle, Number(stats.size)) };
   } finally {
     await handle.close();
   }
@@ -54,11 +54,16 @@ export async function* readUntorn(file: SingleFile, onChange: () => void): Async
 }
 
 /** The size of the upload is fixed before its turn comes, and would cut a longer version. */
-async function fitsItsSize(handle: FileHandle, { stats, end }: SingleFile): Promise<boolean> {
+async function fitsItsSize(handle: FileHandle, { stats, edges }: SingleFile): Promise<boolean> {
   const { ino, size } = await handle.stat({ bigint: true });
-  // A replaced file may differ anywhere, so it counts as grown only if `end` holds all of the old one.
-  const mayHaveGrown = ino === stats.ino || stats.size <= end.length;
-  return size === stats.size || (mayHaveGrown && end.equals(await bytesBefore(handle, Number(stats.size))));
+  // A replaced file may differ anywhere, so it counts as grown only if `edges` holds all of the old one.
+  const mayHaveGrown = ino === stats.ino || stats.size <= CHUNK_BYTES;
+  return size === stats.size || (mayHaveGrown && edges.equals(await edgesOf(handle, Number(stats.size))));
+}
+
+/** A format such as WAV or SQLite grows at its end, but keeps its length in its header. */
+async function edgesOf(handle: FileHandle, size: number): Promise<Buffer> {
+  return Buffer.concat([await bytesBefore(handle, Math.min(size, CHUNK_BYTES)), await bytesBefore(handle, size)]);
 }
 
 async function bytesBefore(handle: FileHandle, position: number): Promise<Buffer> {

@@ -423,3 +423,13 @@ test('before its upload, a single file may grow, but a longer version is not cut
   fs.writeFileSync(at('a'), 'new and longer');
   await expect(read()).rejects.toMatchObject({ code: 'input_changed' });
 });
+
+test('a large single file that grows before its upload must keep its header too', async () => {
+  const { at, submit } = laptop({ a: MIB }, []);
+  const files = await (await submit({ file: 'a' }))();
+  const read = () => files.stage({ stage: ({ content }) => text(content.open()) });
+  fs.appendFileSync(at('a'), 'more');
+  expect((await read()) === MIB).toBe(true);
+  fs.writeFileSync(at('a'), 'new length', { flag: 'r+' });
+  await expect(read().then(() => 'sent')).rejects.toMatchObject({ code: 'input_changed' });
+});
