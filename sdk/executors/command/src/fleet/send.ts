@@ -3,13 +3,12 @@ import { once } from 'node:events';
 import { type Engine, type MediaSession, OpFailed, type WorkOptions } from '@reelhost/engine';
 import { TASK_JOB, TaskJob } from '@reelhost/engine/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { FailedRunners, MAX_REMEMBERED } from './failed-runners.js';
 import type { SentOutput } from './sent-output.js';
 import { CANNOT_START, type TaskReply } from './task-op.js';
 
 /** A job waits for a host as it would for a local executor: until its own timeout. */
 const WAIT_FOR_HOST_SEC = 10 * 365 * 86_400;
-/** Failed jobs whose records are kept for a retry. The oldest is forgotten first. */
-const MAX_REMEMBERED = 10_000;
 
 /** What a job does on whichever host has it. */
 export interface RemoteRun {
@@ -36,13 +35,15 @@ class TaskFailed extends OpFailed {
 export class Sender {
   /** By the id of the local job. */
   readonly #failed = new Map<string, TaskJob>();
+  #runners: FailedRunners | undefined;
   /** Ends when the last of the jobs that must run alone has ended. */
   #alone: Promise<unknown> = Promise.resolve();
 
   /** Makes one attempt. */
   async send(remote: RemoteRun, job: TaskContext): Promise<TaskReply> {
     const { op, options, output } = remote;
-    const task = this.#failed.get(job.jobId) ?? new TaskJob(op, CANNOT_START);
+    this.#runners ??= new FailedRunners(job);
+    const task = this.#failed.get(job.jobId) ?? new TaskJob(op, CANNOT_START, this.#runners.of(job.jobId));
     this.#failed.delete(job.jobId);
     const ended = new AbortController();
     task.takeTurn = () => this.#takeTurn(job.signal, ended.signal);
@@ -59,6 +60,7 @@ export class Sender {
     } catch (error) {
       if (!(error instanceof OpFailed)) task.stopped(job.reason === 'timeout' ? runnerId : undefined);
       this.#remember(job.jobId, task);
+      this.#runners.note(job.jobId, task.failedOn);
       if (error instanceof TaskFailed) return error.reply;
       if (!(error instanceof OpFailed && error.op === op && error.reason === 'executor_lost')) throw error;
       const message = `its executor was lost in each of several runs, the last on ${output.host}; its input may crash it`;

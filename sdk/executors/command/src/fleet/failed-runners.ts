@@ -1,0 +1,52 @@
+/** Where a task's latest failed jobs have failed. It outlasts a standby or a restart of the sender, and never fails a job. */
+import { hash } from 'node:crypto';
+import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { stateDirOf } from '@reelhost/daemon/internal';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import type { TaskContext } from '@reelhost/sdk';
+
+/** Failed jobs whose records are kept for a retry. The oldest is forgotten first. */
+export const MAX_REMEMBERED = 10_000;
+
+/** Each line of the file is the JSON of a job's id and its runners. Only the task's own process writes it. */
+export class FailedRunners {
+  readonly #file: string | undefined;
+  readonly #earlier = new Map<string, readonly string[]>();
+
+  constructor({ task, terms }: Pick<TaskContext, 'task' | 'terms'>) {
+    const stateDir = stateDirOf(terms);
+    const file = stateDir && join(stateDir, 'failed-runners', hash('sha256', task).slice(0, 32));
+    this.#file = file;
+    if (!file) return;
+    tolerate(() => {
+      const lines = readFileSync(file, 'utf8').split('\n');
+      const kept = lines.slice(-MAX_REMEMBERED);
+      for (const line of kept) tolerate(() => this.#earlier.set(...(JSON.parse(line) as [string, string[]])));
+      if (kept.length < lines.length) writeWhole(file, kept.join('\n'), { flush: false });
+    });
+  }
+
+  /** What earlier processes have noted. */
+  of(jobId: string): readonly string[] {
+    return this.#earlier.get(jobId) ?? [];
+  }
+
+  note(jobId: string, runnerIds: readonly string[]): void {
+    const file = this.#file;
+    if (!file || runnerIds.length === 0) return;
+    tolerate(() => {
+      mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+      // The line end comes first, so that a torn line does not take the next one with it.
+      appendFileSync(file, `\n${JSON.stringify([jobId, runnerIds])}`, { mode: 0o600 });
+    });
+  }
+}
+
+function tolerate(action: () => unknown): void {
+  try {
+    action();
+  } catch {
+    // Without its line, a retry may go to any runner.
+  }
+}
