@@ -52,7 +52,8 @@ export function answer(
     written = write(tooLarge(op, sizes));
   } else if (!written.ok) written = write(problem('invalid_result', 'the answer cannot be sent', false));
   if (!written.ok) return true;
-  const keepsTurn = link.unpacedJobs.has(job);
+  // An ending job gets no further request, and its `fail` must not overtake the answer.
+  const keepsTurn = job.ending === null && link.unpacedJobs.has(job);
   const message: Answer = { job, opId, messageId: id, text: written.text, bytes: written.payloadBytes, keepsTurn };
   // This answer ends the job, so nobody waits for an earlier one.
   const isLast = op === 'close' && outcome.ok;

@@ -77,6 +77,16 @@ test.each([
   expect(answered(arrive(rig))).toEqual([...order]);
 });
 
+test('the answer to a large request that is cut off leaves before the failure of its job', () => {
+  const rig = new Rig({ slots: JOBS.length }).brokerUp().welcome([], { software: 'another' });
+  for (const jobId of JOBS) rig.held({ jobId });
+  const args = { content: 'x'.repeat(40_000) };
+  read(read(rig, 'a'), 'b').op('op-1', 'writeFile', { jobId: 'c', sessionId: 'c', args }).sessionOpened('c', 1, 'c');
+  rig.mark().input({ kind: 'ownerCancelled', jobId: 'c', epoch: 1 }).sessionGone('c');
+  expect(rig.types.filter((type) => type === 'op.response' || type === 'fail')).toEqual(['op.response', 'fail']);
+  expect(rig.of('op.response').at(-1)).toMatchObject({ jobId: 'c', payload: { error: { code: 'op_expired' } } });
+});
+
 test('answers leave together while their receipts wait behind a slow request', () => {
   const rig = withSessions().input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
   read(read(read(rig, 'a'), 'b'), 'c', JSON.stringify({ content: 'x'.repeat(1_800_000) }));
