@@ -46,15 +46,18 @@ export class JobPrograms {
       return refusal;
     }
     const result = start(signal);
+    // Our own handler would hide a forgotten `await` from Node, so the caller gets another promise.
+    const returned = result.then();
     const gone: Promise<void> = result.then(
       () => void this.#running.delete(gone),
       (error: Error) => {
         this.#running.delete(gone);
+        if (this.#phase !== 'open' || signal.aborted) returned.catch(() => undefined);
         if (this.#phase === 'ending' && !signal.aborted) this.#warn(`after the handler had ended, ${error.message}`);
       },
     );
     this.#running.set(gone, { name, keepDaemons });
-    return result;
+    return returned;
   }
 
   /** The handler has succeeded. Waits up to `waitMs` for the programs without `keepDaemons`, and ends none. */
