@@ -1,6 +1,6 @@
 import { refusingPort } from '@reelhost/fixtures/harness';
 import { expect, it } from 'vitest';
-import { describeFailure } from './errors.js';
+import { describeFailure, TaskError } from './errors.js';
 
 const failure = (thrown: unknown) => JSON.parse(describeFailure(thrown, true, 65_536));
 
@@ -20,6 +20,11 @@ it('keeps each cause once behind a long message, without its secrets', () => {
     'busy (429)',
   ]);
   expect(traceback).not.toContain('secret');
+});
+
+it('keeps a failure final although JSON cannot carry its details', () => {
+  const thrown = new TaskError('declined', 'no funds', { final: true, details: { cents: 10n as never } });
+  expect(failure(thrown)).toEqual({ type: 'declined', message: 'no funds', retryable: false, final: true });
 });
 
 it.each([

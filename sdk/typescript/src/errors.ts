@@ -105,10 +105,15 @@ function clip(text: string, characters: number): string {
   return clean.length <= characters ? clean : `${toWellFormed(clean.slice(0, characters - 1))}…`;
 }
 
-/** Leaves out details that are too large, so that the failure itself arrives. */
+/** Leaves out details that are too large or not JSON, so that the failure itself arrives. */
 function detailsOf(thrown: TaskError): { details?: JsonObject } {
   if (thrown.details === undefined) return {};
-  const text = writeJson(thrown.details);
+  let text: string;
+  try {
+    text = writeJson(thrown.details);
+  } catch {
+    return {};
+  }
   if (text.length > MAX_READ_CHARACTERS) return {};
   // The broker stores details and sends them on, so secrets are removed from them as from the message.
   const clean = redactLine(text);
@@ -123,7 +128,7 @@ export function describeFailure(thrown: unknown, extension: boolean, maxBytes: n
   try {
     return describe(thrown, extension, maxBytes);
   } catch (error) {
-    // A getter that throws, or details with a BigInt. The job must end all the same.
+    // A getter may throw. The job must end all the same.
     return describe(new TypeError(`the failure of the task cannot be described: ${error}`), extension, maxBytes);
   }
 }
