@@ -200,6 +200,29 @@ class Work(BrokerCase):
         self.assertEqual(job.outcome(60).state, "completed")
         self.assertTrue(Path(f"{file}.done").exists())
 
+    def test_a_success_does_not_wait_for_a_server_that_a_thread_starts_after_it_was_given_up(self) -> None:
+        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
+        file = self.folder / self.id()
+        file.touch()
+        self.addCleanup(file.unlink)
+
+        def serve(job: Job) -> None:
+            self.began.set()
+            until(lambda: "waits for a call" in str(self.logged.call_args_list))
+            job.run(["sh", "-c", 'while [ -e "$0" ]; do sleep 0.02; done', file])
+
+        async def handler(args: Any, job: Job) -> str:
+            call = asyncio.create_task(asyncio.to_thread(serve, job))
+            await asyncio.to_thread(self.began.wait)
+            call.cancel()
+            await asyncio.wait([call])
+            return "started"
+
+        for exclusive in (True, False):
+            self.began.clear()
+            self.logged.reset_mock()
+            self.assertEqual(self.submit(handler, exclusive=exclusive).outcome(20).result, "started")
+
     def test_a_retry_loop_that_was_given_up_does_not_replace_the_outcome(self) -> None:
         def retry(job: Job) -> None:
             self.began.set()

@@ -28,6 +28,8 @@ THREAD_GRACE = 30.0
 """How long a job waits for a thread that may never end."""
 TIMEOUT_MARGIN = 1.0
 """An outcome stops waiting this long before the job's timeout, which would replace it and end the programs."""
+LOOK_INTERVAL = 0.1
+"""How often a success looks whether a call for which it waits has started a program."""
 REFUSAL_PAUSE = 0.01
 REFUSALS_PER_PAUSE = 100
 """One in so many refused programs takes a moment. A loop that retries every error would occupy the interpreter."""
@@ -43,6 +45,7 @@ class _Program(NamedTuple):
     cut_off: Future[None]
     call: Future[None] | None
     """The call in the pool that waits for this program."""
+    since: float
 
 
 class JobWork:
@@ -71,7 +74,7 @@ class JobWork:
         with self._lock:
             is_refused = self._is_closed and self._has_failed
             if not is_refused:
-                self._programs[gone] = _Program(name, keeps_daemons, cut_off, call)
+                self._programs[gone] = _Program(name, keeps_daemons, cut_off, call, time.monotonic())
         if is_refused:
             if insists := next(self._refusals) % REFUSALS_PER_PAUSE == 0:
                 time.sleep(REFUSAL_PAUSE)
@@ -142,8 +145,9 @@ class JobWork:
         if not _running(calls):
             return
         warn("the handler has ended, and its job waits for a call of to_thread or run_in_executor")
-        if holds_resources and how == "succeeded":
-            self._wait(lambda: calls, min(deadline - TIMEOUT_MARGIN, threading.TIMEOUT_MAX))
+        if how == "succeeded":
+            limit = deadline - TIMEOUT_MARGIN if holds_resources else until
+            calls = self._await_given_up(calls, limit, holds_resources, warn)
         if how == "stopped" or (holds_resources and (how == "failed" or is_stopped())):
             futures.wait(calls & self._given_up.copy())
         self._wait(lambda: calls, until)
@@ -162,6 +166,21 @@ class JobWork:
         self._wait(work, min(time.monotonic() + command.LEFTOVER_GRACE, deadline))
         if _running(work()):
             warn("a program, or a call of to_thread or run_in_executor, outlives its job")
+
+    def _await_given_up(
+        self, calls: set[Future[None]], until: float, holds_resources: bool, warn: Callable[[str], None]
+    ) -> set[Future[None]]:
+        """A call may yet start a server, and then counts as background work. Returns the other calls."""
+        grace = command.LEFTOVER_GRACE if holds_resources else 0
+        calls = calls.copy()
+        while _running(calls) and not self._last_chance.done() and (now := time.monotonic()) < until:
+            self._wait(lambda: calls, min(now + LOOK_INTERVAL, until))
+            for one in self._programs.copy().values():
+                if one.call in calls and (one.keeps_daemons or one.since + grace <= now):
+                    calls.remove(one.call)
+                    if holds_resources and not one.keeps_daemons:
+                        warn(f"{one.name} outlives its job")
+        return calls
 
     def _end_programs(self, calls: set[Future[None]], deadline: float, warn: Callable[[str], None]) -> None:
         """During their grace period, one of `calls` may still start a program."""
