@@ -276,6 +276,22 @@ class Work(BrokerCase):
             executor.stop(0)
         self.assertEqual(job.outcome(20).result, "started")
 
+    def test_a_stop_does_not_lose_a_result_that_waits_for_a_thread_that_was_given_up(self) -> None:
+        async def handler(args: Any, job: Job) -> str:
+            call = asyncio.get_running_loop().run_in_executor(None, self.infer)
+            self.began.wait()
+            call.cancel()
+            return "fallback"
+
+        executor = Executor(self.socket, keep_output=False)
+        executor.task(self.id())(handler)
+        self.addCleanup(self.release.set)
+        with executor:
+            job = self.client().enqueue(self.id(), timeout=600, exclusive=True)
+            until(lambda: "waits for a call" in str(self.logged.call_args_list))
+            executor.stop(0)
+        self.assertEqual(job.outcome(20).result, "fallback")
+
     def test_a_stop_keeps_the_cause_of_a_failure_that_waits_for_a_thread(self) -> None:
         async def handler(args: Any, job: Job) -> None:
             raise TaskError("odd", await self.leave_thread(args, job))

@@ -148,7 +148,8 @@ class JobWork:
         if how == "succeeded":
             limit = deadline - TIMEOUT_MARGIN if holds_resources else until
             calls = self._await_given_up(calls, limit, holds_resources, warn)
-        if how == "stopped" or (holds_resources and (how == "failed" or is_stopped())):
+        is_cancelled = is_stopped() and not self._last_chance.done()
+        if how == "stopped" or (holds_resources and (how == "failed" or is_cancelled)):
             futures.wait(calls & self._given_up.copy())
         self._wait(lambda: calls, until)
         if _running(calls):
