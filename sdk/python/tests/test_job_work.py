@@ -292,6 +292,26 @@ class Work(BrokerCase):
             executor.stop(0)
         self.assertEqual(job.outcome(20).result, "fallback")
 
+    def test_a_stop_shortens_the_wait_for_a_program_that_ignores_sigterm(self) -> None:
+        mock.patch("reelhost.command.KILL_AFTER", 600).start()
+        mock.patch("reelhost.command.KILL_AFTER_STOPPING", 0).start()
+        file = self.folder / self.id()
+        script = 'trap \'touch "$0.term"\' TERM; touch "$0"; while [ -e "$0" ]; do sleep 0.02; done'
+        self.addCleanup(file.unlink, missing_ok=True)
+
+        async def handler(args: Any, job: Job) -> None:
+            asyncio.get_running_loop().run_in_executor(None, job.run, ["sh", "-c", script, file])
+            await asyncio.to_thread(until, file.exists)
+            raise TaskError("odd", "its own cause")
+
+        executor = Executor(self.socket, keep_output=False)
+        executor.task(self.id())(handler)
+        with executor:
+            job = self.client().enqueue(self.id(), timeout=600)
+            until(Path(f"{file}.term").exists)
+            executor.stop(0)
+        self.assertIn("its own cause", str(job.outcome(20).error))
+
     def test_a_stop_keeps_the_cause_of_a_failure_that_waits_for_a_thread(self) -> None:
         async def handler(args: Any, job: Job) -> None:
             raise TaskError("odd", await self.leave_thread(args, job))

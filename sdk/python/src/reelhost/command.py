@@ -10,6 +10,7 @@ import atexit
 import contextlib
 import errno
 import logging
+import math
 import os
 import signal
 import subprocess
@@ -82,19 +83,25 @@ class _Program:
         self._lock = threading.Lock()
         self._timer: threading.Timer | None = None
         """Set once the processes have got SIGTERM."""
+        self._kill_at = math.inf
         self._is_gone = False
         """From then on, the number of the group may belong to another."""
         self.running.add(self)
 
     def terminate(self, kill_after: float) -> None:
-        """Sends SIGTERM, and SIGKILL later. Only the first call counts."""
+        """Sends SIGTERM once, and SIGKILL at the earliest time that any call asks for."""
         with self._lock:
-            if self._timer is None and not self._is_gone:
+            kill_at = time.monotonic() + kill_after
+            if self._is_gone or kill_at >= self._kill_at:
+                return
+            self._kill_at = kill_at
+            timer = threading.Timer(kill_after, self.kill)
+            timer.daemon = True
+            if self._timer is None:
                 self.signalled = time.time()
                 self._tree.send(signal.SIGTERM)
-                self._timer = threading.Timer(kill_after, self.kill)
-                self._timer.daemon = True
-                self._timer.start()
+                self._timer = timer
+            timer.start()
 
     def kill(self) -> None:
         with self._lock:
