@@ -52,8 +52,10 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     if ('fix' in host) {
       log.warn({ event: 'container.none', reason: sentenceOf(host) }, `no benchmarks: ${sentenceOf(host)}`);
       const fault: ExecutorFault = { code: 'container_unavailable', ...host };
+      // The broker may report only the first change at once, and a bridge claims jobs while it sees this task.
+      executor.removeTask(BENCHMARK_TASK);
       executor.setTask(EXECUTOR_FAULT_TASK, { attributes: fault, handler: () => fault });
-      for (const task of [BENCHMARK_TASK, PREPARE_TASK]) executor.removeTask(task);
+      executor.removeTask(PREPARE_TASK);
     } else {
       const facts = { container: host.container, containerMode: host.containerMode, cpus: host.cpus.length };
       log.info({ event: 'benchmark.available', ...facts }, `benchmarks run in ${host.container}`);
