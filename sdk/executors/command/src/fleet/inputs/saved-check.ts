@@ -30,7 +30,7 @@ export class SavedCheck {
   }
 }
 
-function historyFileOf({ task, terms }: CheckedJob): string | undefined {
+export function historyFileOf({ task, terms }: CheckedJob): string | undefined {
   const stateDir = stateDirOf(terms);
   return stateDir && join(stateDir, 'sent-inputs', createHash('sha256').update(task).digest('hex').slice(0, 32));
 }
