@@ -1,4 +1,4 @@
-/** The gateway's own authority. fixtures/e2e/joining.long.test.ts uses it with real connections. */
+/** The gateway's own authority. fixtures/e2e/fleet/joining.long.test.ts uses it with real connections. */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';

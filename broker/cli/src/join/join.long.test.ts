@@ -1,4 +1,4 @@
-/** Invitations and `join` between real processes on this computer. fixtures/e2e/joining.long.test.ts has the rest, with TLS. */
+/** Invitations and `join` between real processes on this computer. fixtures/e2e/fleet/joining.long.test.ts has the rest, with TLS. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

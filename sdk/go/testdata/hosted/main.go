@@ -1,4 +1,4 @@
-// The Go subject of fixtures/e2e/hosted-sdks.long.test.ts.
+// The Go subject of fixtures/e2e/sdks/hosted-sdks.long.test.ts.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// The Go executor of fixtures/e2e/shell-executors.test-kit.ts.
+// The Go executor of fixtures/e2e/sdks/shell-executors.test-kit.ts.
 package main
 
 import (

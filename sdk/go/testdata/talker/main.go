@@ -1,4 +1,4 @@
-// The Go subject of fixtures/e2e/handler-output.long.test.ts.
+// The Go subject of fixtures/e2e/sdks/handler-output.long.test.ts.
 package main
 
 import (
