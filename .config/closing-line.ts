@@ -9,6 +9,7 @@ import type { SerializedError, UserConsoleLog } from 'vitest';
 import type { Reporter, TestModule, TestSpecification } from 'vitest/node';
 import { SKIP_NOTICE } from '../fixtures/harness/prerequisites.js';
 import { countsLine, type SuiteRecord } from '../fixtures/harness/suite-record.js';
+import { areasOf, LEFT_OUT } from './test-areas.ts';
 
 const MAX_ERROR_CHARS = 900;
 
@@ -20,6 +21,8 @@ export default class ClosingLine implements Reporter {
 
   onTestRunStart(files: readonly TestSpecification[]): void {
     this.#record.notRun = files.map(({ project, moduleId }) => relative(project.config.root, moduleId));
+    const areas = new Set(files.map(({ project }) => project.name));
+    this.#record.leftOut = LEFT_OUT.filter((file) => areasOf(file).some((area) => areas.has(area)));
     this.#save();
   }
 

@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config';
-import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { BaseSequencer, type TestSpecification, type TestUserConfig } from 'vitest/node';
+import { AREAS, LEFT_OUT } from './test-areas.ts';
 import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
 /** Files that take about a minute or more in CI. They start first, so that none is left to run alone at the end. */
@@ -21,17 +22,35 @@ class SlowFirst extends BaseSequencer {
   }
 }
 
-/** The suite of `npm run test:long`: whole programs, crash matrices, real deadlines, fuzzing and soak runs. */
+const { reporters, globalSetup, ...fileSettings } = TEST_SETTINGS;
+
+/** What holds once for a whole run. */
+export const LONG_RUN_SETTINGS = {
+  root: TEST_SETTINGS.root,
+  reporters,
+  globalSetup: [...globalSetup, '.config/long-setup.ts'],
+  // Many files mostly wait. More workers would starve those with real deadlines.
+  maxWorkers: 5,
+  sequence: { sequencer: SlowFirst },
+} satisfies TestUserConfig;
+
+export const LONG_FILE_SETTINGS = {
+  ...fileSettings,
+  testTimeout: 1_500_000,
+  hookTimeout: 600_000,
+} satisfies TestUserConfig;
+
+/** The suite of `npm run test:long`, with one project for each area. */
 export default defineConfig({
   test: {
-    ...TEST_SETTINGS,
-    include: ['**/*.long.test.ts', '.config/*.long.test.ts'],
-    exclude: NOT_TESTS,
-    globalSetup: [...TEST_SETTINGS.globalSetup, '.config/long-setup.ts'],
-    // Many files mostly wait. More workers would starve those with real deadlines.
-    maxWorkers: 5,
-    sequence: { sequencer: SlowFirst },
-    testTimeout: 1_500_000,
-    hookTimeout: 600_000,
+    ...LONG_RUN_SETTINGS,
+    projects: Object.entries(AREAS).map(([name, folders]) => ({
+      test: {
+        ...LONG_FILE_SETTINGS,
+        name,
+        include: folders.map((folder) => `${folder}/**/*.long.test.ts`),
+        exclude: [...NOT_TESTS, ...LEFT_OUT],
+      },
+    })),
   },
 });

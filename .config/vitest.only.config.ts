@@ -1,5 +1,14 @@
 import { defineConfig } from 'vitest/config';
-import long from './vitest.long.config.ts';
+import { NOT_TESTS } from './test-settings.ts';
+import { LONG_FILE_SETTINGS, LONG_RUN_SETTINGS } from './vitest.long.config.ts';
 
 /** For `npm run test:only`, which takes a file of either suite. */
-export default defineConfig({ test: { ...long.test, include: ['**/*.test.ts'], restoreMocks: true } });
+export default defineConfig({
+  test: {
+    ...LONG_RUN_SETTINGS,
+    ...LONG_FILE_SETTINGS,
+    include: ['**/*.test.ts'],
+    exclude: NOT_TESTS,
+    restoreMocks: true,
+  },
+});

@@ -4,12 +4,12 @@ import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { refusingPort } from '@reelhost/fixtures/harness';
-import { embeddedPrograms } from '@reelhost/fixtures/media';
+import { corpusFfmpeg } from '@reelhost/fixtures/media';
 import { describe, expect, it, vi } from 'vitest';
 import { config, dir, reelhost } from '../../tests/host.js';
 
 // Each `doctor` starts ffmpeg many times, and no test here is about it. The static build starts fastest.
-const { ffmpeg, ffprobe } = await embeddedPrograms();
+const { ffmpeg, ffprobe } = await corpusFfmpeg();
 Object.assign(process.env, { REELHOST_FFMPEG: ffmpeg, REELHOST_FFPROBE: ffprobe });
 
 const refusing = await refusingPort();
