@@ -6,7 +6,7 @@ import { checkRunning, type SessionBounds, WATCH_MS } from '@reelhost/session-op
 import type { Block } from './blocked-tasks.js';
 import { CANNOT_START, fieldsOf } from './task-op.js';
 
-/** Long enough for an executor to restart. */
+/** After this time without an executor, the sender gets its job back, which then moves or waits at the gateway. */
 const EXECUTOR_AWAY_MS = 30_000;
 /** The SDK gives a handler 10 s after a cancel, and a program gets SIGKILL after 5 s. */
 const STOP_WITHIN_MS = 8_000;
@@ -55,10 +55,7 @@ export async function awaitStep(
       const now = awakeClock.now();
       if (reason !== 'executor') servedAt = now;
       if (now > servedAt + EXECUTOR_AWAY_MS)
-        throw new TaskError(
-          'executor_unavailable',
-          `no executor has served the task for ${EXECUTOR_AWAY_MS / 1_000} s`,
-        );
+        throw new TaskError('handed_back', `no executor has served the task for ${EXECUTOR_AWAY_MS / 1_000} s`);
       // The gateway's clock runs on while the task stands still.
       if ((reason ?? suspendedSince) !== undefined && now > startedAt + job.timeoutMs / 2)
         throw new TaskError('handed_back', 'the task is waiting or suspended, and half of its time has passed');
