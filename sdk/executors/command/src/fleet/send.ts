@@ -9,6 +9,7 @@ import { CANNOT_START, type TaskReply } from './task-op.js';
 
 /** A job waits for a host as it would for a local executor: until its own timeout. */
 const WAIT_FOR_HOST_SEC = 10 * 365 * 86_400;
+const NO_TURN: TaskJob['takeTurn'] = async () => undefined;
 
 /** What a job does on whichever host has it. */
 export interface RemoteRun {
@@ -67,6 +68,8 @@ export class Sender {
       throw new TaskError('interrupted_too_often', message, { final: true, cause: error });
     } finally {
       ended.abort();
+      // A failed job's record is kept. A closure of this call would keep the list of its inputs too.
+      task.takeTurn = NO_TURN;
     }
   }
 
