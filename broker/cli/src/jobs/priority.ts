@@ -59,6 +59,9 @@ function readOperands(words: readonly string[]): { priority: number; ids: readon
 
 /** @returns why the job keeps its priority */
 async function change(client: BrokerClient, job: JobEntry, priority: number): Promise<string | undefined> {
+  // The priority that its sender gave it orders only the gateway's queue.
+  if (job.from === 'gateway')
+    return "it is a gateway's job; to start it sooner, lower the local jobs: reelhost priority -1 ID";
   if (!isLocal(job)) return 'the server or program that sent it decides';
   if (job.root !== undefined) return stepRefusal(job, `priority ${priority}`);
   try {
