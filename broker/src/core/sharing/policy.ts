@@ -6,6 +6,7 @@ import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
 import { allowedSilenceMs, type Peer } from '../model/peer.js';
 import { type Asking, type Core, refuse, reply } from '../state.js';
+import { executorNeeds } from './file-ops.js';
 import { reviewKeptOps } from './kept-ops.js';
 import { registryChanged } from './registry.js';
 import { reviewStandby, timeIdleness } from './standby.js';
@@ -53,7 +54,7 @@ export function isDraining(core: Core, peer: Peer): boolean {
 export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
   if (endsSession(job)) return null;
   const { task, needs } = job.definition;
-  return mergeNeeds(mergeNeeds(needs, (core.policy.tasks.get(task) ?? NO_RULES).needs), peer?.rules.needs ?? null);
+  return mergeNeeds(mergeNeeds(needs, (core.policy.tasks.get(task) ?? NO_RULES).needs), executorNeeds(core, job, peer));
 }
 
 export function termsOf(

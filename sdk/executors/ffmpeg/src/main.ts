@@ -32,6 +32,7 @@ export const FFMPEG_EXECUTOR: SessionExecutor<MediaOwnServices, typeof OPTIONS> 
     list,
   },
   idempotentOps: ['ffprobe', 'list'],
+  fileOps: ['list'],
   options: OPTIONS,
   local: {
     task: LOCAL_RUN_TASK,

@@ -70,6 +70,7 @@ export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<Workspace
     tasks: [TASK],
     ops: OPS,
     idempotentOps: ['readFile', 'writeFile', 'listFiles', 'status', 'hydrate'],
+    fileOps: ['stage', 'publish', 'readFile', 'writeFile', 'listFiles', 'deletePath'],
     options: OPTIONS,
     async open({ options, log, offer }) {
       let containment: Containment = { container: 'none', containerReason: 'the engine is being looked for' };

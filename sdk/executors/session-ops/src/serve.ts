@@ -46,6 +46,8 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
   readonly ops: OpTable<Services & Own>;
   /** The ops of its own that may run again after an interruption. */
   readonly idempotentOps?: readonly string[];
+  /** The ops of its own that only move or read files, and so do not take the executor's resources. */
+  readonly fileOps?: readonly string[];
   readonly options?: Table;
   /** A task without a session, for the person at this computer. It may run again after an interruption. */
   readonly local?: {
@@ -186,10 +188,12 @@ async function serve<Own extends object, Table extends OptionTable>(
     const ops = Object.entries({ ...SESSION_OPS, ...definition.ops }).flatMap(([name, op]) =>
       op === undefined ? [] : [name],
     );
+    const inherited = Object.keys(SESSION_OPS).filter((name) => !Object.hasOwn(definition.ops, name));
+    const fileOps = [...inherited, ...(definition.fileOps ?? [])];
     const define = (attributes: JsonObject): TaskDefinition => {
       const facts = { maxOutputBytes: options['max-output-bytes'], container: 'none', ops, ...attributes };
       const sourceCache = options['source-cache-bytes'] ?? 'default';
-      return taskDefinition(definition, services, { ...facts, sourceCache }, log);
+      return taskDefinition(definition, services, { ...facts, sourceCache, fileOps }, log);
     };
     const { local } = definition;
     defineAll = (attributes) => ({

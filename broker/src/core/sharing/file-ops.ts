@@ -1,0 +1,15 @@
+/** An op that only moves or reads a session's files does not queue for its executor's resources. */
+import { opOf } from '../jobs/job-contents.js';
+import type { Job } from '../model/job.js';
+import { type Needs, needsOf } from '../model/needs.js';
+import type { Peer } from '../model/peer.js';
+import type { Core } from '../state.js';
+
+/** What the rules of an executor add to the needs of a job. The executor lists such ops in the attribute `fileOps`. */
+export function executorNeeds(core: Core, job: Job, peer: Peer | null): Needs | null {
+  const needs = peer?.rules.needs ?? null;
+  const { task, sessionId } = job.definition;
+  if (needs === null || sessionId === null) return needs;
+  const { fileOps } = JSON.parse(peer?.tasks.get(task)?.attributes.text ?? '{}') as { fileOps?: unknown };
+  return Array.isArray(fileOps) && fileOps.includes(opOf(core, job)) ? needsOf({ exclusive: needs.exclusive }) : needs;
+}
