@@ -7,6 +7,7 @@
  */
 import type { Logger } from '@reelhost/daemon';
 import { type Envelope, type ErrorCode, parseRequest, readEnvelope, reportIds } from '@reelhost/protocol';
+import { readWorking } from '@reelhost/protocol/internal';
 import { type Engine, type Moment, type PeerView, readingContexts, type Settings } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
@@ -79,7 +80,8 @@ export class Intake {
       const { code, message, fatal } = parsed.refusal;
       if (fatal) return this.fault(connection, code, message, now);
       const { type, requestId } = envelope;
-      const report = type === 'succeeded' || type === 'failed' ? reportIds(envelope) : undefined;
+      const ids = type === 'succeeded' || type === 'failed' ? reportIds(envelope) : undefined;
+      const report = ids && { ...ids, ...readWorking(envelope, peer.extension) };
       return this.engine.take({ kind: 'unusable', from: connection.id, type, requestId, code, message, report }, now);
     }
     const { request } = parsed;

@@ -18,7 +18,7 @@ import {
 } from './dispatch/settlement.js';
 import { link } from './jobs/dependencies.js';
 import { beginExecution, hasEnded } from './jobs/executions.js';
-import { awaitEnd, markSession } from './jobs/holds.js';
+import { awaitEnd, keepTurn, markSession } from './jobs/holds.js';
 import { findJob } from './lookup.js';
 import { Execution } from './model/execution.js';
 import { Hold } from './model/hold.js';
@@ -57,7 +57,7 @@ export function restore(core: Core, stored: StoredState): void {
     const hold = new Hold(currentRun(core, run), jobId, task, timeoutMs);
     hold.isLeftover = true;
     core.holds.set(hold.run.executionId, hold);
-    tieToSession(core, hold);
+    tieToJob(core, hold);
   }
   // All come back before any ends, because a parent's hold waits for those of its steps.
   for (const hold of core.holds.values()) awaitEnd(core, hold);
@@ -92,9 +92,11 @@ function hasOutlivedAttempt(core: Core, job: Job): boolean {
   return job.step !== null && findStep(core, job.step.root, job.step.path)?.askedIn !== parentExecutionOf(core, job);
 }
 
-function tieToSession(core: Core, hold: Hold): void {
+function tieToJob(core: Core, hold: Hold): void {
   const job = findJob(core, hold.jobId);
-  hold.sessionId = job === null || job === 'expired' ? null : job.definition.sessionId;
+  if (job === null || job === 'expired') return;
+  if (hold.run.terms.hasOutcome) return keepTurn(core, hold, job.definition.queue);
+  hold.sessionId = job.definition.sessionId;
   markSession(core, hold, false);
 }
 

@@ -205,9 +205,9 @@ function executionOf(text: string): StoredExecution {
 export function executionText(execution: StoredExecution | null): string | null {
   if (execution === null) return null;
   const { executionId, runtimeId, pid, extension, idempotent, startedAt, clock, terms } = execution;
-  const { name, silenceMs, excused, needs, identity, mark, outlives, parent, hasCoordinated } = terms;
+  const { name, silenceMs, excused, needs, identity, mark, outlives, parent, hasCoordinated, hasOutcome } = terms;
   const isPlain = name === null && silenceMs === 0 && !excused && needs === null && !outlives;
-  const more = JSON.stringify(isPlain ? { identity, mark, parent, hasCoordinated } : terms);
+  const more = JSON.stringify(isPlain ? { identity, mark, parent, hasCoordinated, hasOutcome } : terms);
   const times = clock === null ? '' : `,${clock.since},${clock.heldAt}`;
   // Built by hand for speed, because every job needs it once. The broker makes execution ids, so they need no escaping.
   return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt},${more}${times}]`;

@@ -168,6 +168,8 @@ export interface HelloOk extends Base<'hello_ok'> {
   readonly broker?: { readonly version: string; readonly generation: number; readonly instance: string };
   /** Absolute path of the folder in which all session directories are. */
   readonly sessions_dir?: string;
+  /** The broker understands `working` in a report. */
+  readonly accepts_working?: boolean;
   readonly limits?: {
     readonly max_frame_bytes: number;
     readonly max_result_bytes: number;

@@ -24,5 +24,6 @@ export {
   scheduleOrderId,
   withOrderMark,
 } from './order-ids.js';
+export { readWorking } from './report-reader.js';
 export type { LeftoverPeriod } from './request-messages.js';
 export { isZoneName } from './schedule-reader.js';

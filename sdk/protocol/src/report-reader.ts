@@ -1,6 +1,6 @@
 /**
  * Reads the error object of `failed` and checks the size of its fields. The broker checks the size of the whole object,
- * because that limit is a setting. Also reads `leftovers` of `succeeded`.
+ * because that limit is a setting. Also reads `working`, and `leftovers` of `succeeded`.
  */
 import type { Envelope } from './envelope.js';
 import { isBoundedText } from './envelope.js';
@@ -58,6 +58,11 @@ function readDetails(value: JsonObject): RawJson | OversizedFailure | undefined 
   return Buffer.byteLength(text) > MAX_ERROR_DETAILS_BYTES
     ? { tooLarge: `error.details has more than ${MAX_ERROR_DETAILS_BYTES} bytes` }
     : RawJson.trusted(text);
+}
+
+/** Any value but `true` counts as absent, because a refusal would lose the outcome. */
+export function readWorking(envelope: Envelope, extension: boolean): { readonly working: true } | undefined {
+  return extension && envelope.value('working') === true ? { working: true } : undefined;
 }
 
 /** Malformed entries are ignored, because a refusal would lose the result. */

@@ -168,11 +168,16 @@ interface ExecutionRef {
   readonly execution_id: string;
 }
 
+interface OutcomeRef extends ExecutionRef {
+  /** Extension: work of the job still runs, and keeps its slot and resources until the report is repeated without this. */
+  readonly working?: boolean;
+}
+
 /** Reports that a job is running. */
 export type Started = Base<'started'> & ExecutionRef;
 /** Reports a job's result. */
 export type Succeeded = Base<'succeeded'> &
-  ExecutionRef & {
+  OutcomeRef & {
     readonly result: RawJson;
     /** Extension: when processes outlived a program of the job. The broker compares that with the job's steps. */
     readonly leftovers?: readonly LeftoverPeriod[];
@@ -189,7 +194,7 @@ export interface LeftoverPeriod {
 }
 
 /** Reports that a job failed. */
-export type Failed = Base<'failed'> & ExecutionRef & { readonly error: FailureReport };
+export type Failed = Base<'failed'> & OutcomeRef & { readonly error: FailureReport };
 
 /** The `error` of `failed`. At least one of `type`, `message`, `traceback` is present. */
 export interface FailureReport {

@@ -19,7 +19,7 @@ import {
   REQUEST_LIMITS_EXTENSION,
   type RequestLimits,
 } from './limits.js';
-import { readFailure, readLeftovers } from './report-reader.js';
+import { readFailure, readLeftovers, readWorking } from './report-reader.js';
 import { type Enqueue, type RequestType, SESSION_ID } from './request-messages.js';
 import { accept, type RequestResult, refuse, reportIds } from './request-result.js';
 import { readSchedule, readSchedulesPage } from './schedule-reader.js';
@@ -85,6 +85,7 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
           execution_id,
           result,
           ...(leftovers && { leftovers }),
+          ...readWorking(envelope, context.extension),
         });
       });
     case 'failed':
@@ -92,7 +93,14 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
         const error = readFailure(envelope, context.extension);
         if (typeof error === 'string') return refuse('invalid_failure', error);
         if ('tooLarge' in error) return refuse('error_too_large', error.tooLarge);
-        return accept({ type: 'failed', request_id, reservation_id, execution_id, error });
+        return accept({
+          type: 'failed',
+          request_id,
+          reservation_id,
+          execution_id,
+          error,
+          ...readWorking(envelope, context.extension),
+        });
       });
     case 'status':
     case 'result':

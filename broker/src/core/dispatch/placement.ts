@@ -7,6 +7,7 @@
 
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
 import { cleansUpAfter } from '../jobs/dependencies.js';
+import { hasStoppingSteps } from '../jobs/holds.js';
 import { mayServe } from '../jobs/ownership.js';
 import { isBehind } from '../jobs/pacing.js';
 import type { Execution } from '../model/execution.js';
@@ -161,12 +162,13 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
 
 /**
  * The id of a cancelled or lost job whose work must stop before this one starts. A cleanup waits for its dependencies. A
- * step, and a job with steps, wait for their own last attempt.
+ * step, and a job with steps, wait for their own last attempt. For work that outlasts its outcome, see `keepTurn`.
  */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
   let cleaned: Set<string> | undefined;
-  for (const { jobId, isLeftover } of core.holds.values()) {
-    if (!isLeftover) continue;
+  for (const { jobId, isLeftover, run, turnIn } of core.holds.values()) {
+    if (jobId === job.id && turnIn !== null) return jobId;
+    if (!isLeftover || (run.terms.hasOutcome && turnIn === null && !hasStoppingSteps(core, run.executionId))) continue;
     cleaned ??= cleansUpAfter(core, job);
     if (jobId === job.id ? job.step !== null || countSteps(core, job) > 0 : cleaned.has(jobId)) return jobId;
   }

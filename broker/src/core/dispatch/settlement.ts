@@ -8,7 +8,14 @@
 import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { isNeedless, unlink } from '../jobs/dependencies.js';
-import { detachExecution, executionOf, freeExecution, hasEnded, stopExecution } from '../jobs/executions.js';
+import {
+  detachExecution,
+  executionOf,
+  freeExecution,
+  hasEnded,
+  outlastJob,
+  stopExecution,
+} from '../jobs/executions.js';
 import { oneLine, opOf, programFailure } from '../jobs/job-contents.js';
 import { isLarge } from '../jobs/job-view.js';
 import { inheritForeign } from '../jobs/ownership.js';
@@ -56,7 +63,8 @@ export function brokerError(type: BrokerFailure, message?: string): JobError {
 export function endExecution(core: Core, execution: Execution, fate: Fate, stopped = true): void {
   // The steps come first, so that the execution keeps its resources for those that are still stopping.
   endSteps(core, execution.job, fate);
-  freeExecution(core, execution, stopped);
+  if (execution.terms.hasOutcome) outlastJob(core, execution);
+  else freeExecution(core, execution, stopped);
   conclude(core, execution.job, fate);
 }
 

@@ -2,9 +2,11 @@
  * Handles `remove`: drops the arguments, result and output of a finished job. Its id stays as a tombstone until retention
  * forgets it, so a repeated `enqueue` never runs the job a second time.
  */
+
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isRemoteWork } from '@reelhost/protocol/internal';
 import { dependentsFinder } from '../jobs/dependencies.js';
+import { isUnreported } from '../jobs/holds.js';
 import { canFlushOutcomes } from '../jobs/pacing.js';
 import { bury } from '../jobs/tombstones.js';
 import { findDurableJob } from '../lookup.js';
@@ -36,7 +38,7 @@ function removalFault(core: Core, peer: Peer, job: Job | 'expired'): Fault | nul
     return ['remote', 'it belongs to a session or a remote server, which may still ask for its result'];
   if (wholeOfQueue(queue) !== undefined) return ['part', 'it is a part of another job'];
   if (!isFinal(job.state)) return ['unfinished', 'it has not finished; cancel it first'];
-  if ([...core.holds.values()].some(({ jobId }) => jobId === job.id))
+  if ([...core.holds.values()].some((hold) => isUnreported(hold, job.id)))
     return ['still_running', 'its last run has not stopped yet; try again when it has'];
   const withSteps = [job, ...recordedSteps(core, job.id)];
   if (!canFlushOutcomes(core, withSteps))

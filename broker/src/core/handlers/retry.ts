@@ -6,6 +6,7 @@
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { conclude, SKIPPED } from '../dispatch/settlement.js';
 import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
+import { isUnreported } from '../jobs/holds.js';
 import { jobText } from '../jobs/job-view.js';
 import { foreignAfterRetry } from '../jobs/ownership.js';
 import { flushOutcome } from '../jobs/pacing.js';
@@ -64,7 +65,7 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   if (job.step !== null) return { reason: 'step', text: `it is a step; retry its job ${job.step.root}` };
   if (!hasFailed(job)) return { reason: 'not_failed', text: `the job has not failed: it is ${job.state}` };
   if (job.hasSecrets) return { reason: 'secrets', text: 'the secrets of the job are not kept; enqueue a new job' };
-  const isStopping = [...core.holds.values()].some(({ jobId, awaitsSteps }) => jobId === job.id && !awaitsSteps);
+  const isStopping = [...core.holds.values()].some((hold) => isUnreported(hold, job.id) && !hold.awaitsSteps);
   if (isStopping) {
     return { reason: 'still_running', text: 'the last run of the job has not stopped yet; try again when it has' };
   }

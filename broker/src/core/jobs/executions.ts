@@ -4,7 +4,7 @@ import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
 import { type Core, isDead, push } from '../state.js';
-import { awaitEnd, hasStoppingSteps, keepLeftover, releaseHold, takeHold } from './holds.js';
+import { awaitEnd, hasStoppingSteps, keepLeftover, keepTurn, releaseHold, takeHold } from './holds.js';
 
 /** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
 export function beginExecution(core: Core, execution: Execution): void {
@@ -28,6 +28,13 @@ export function detachExecution(core: Core, job: Job): void {
   execution.timeLimit?.cancel();
   if (execution.connection === null) freeExecution(core, execution, hasEnded(core, execution));
   else keepLeftover(core, execution);
+}
+
+/** An execution has its outcome, but its work goes on. It leaves its session, which may take the next job. */
+export function outlastJob(core: Core, execution: Execution): void {
+  if (execution.session !== null) execution.session.runningExecution = null;
+  execution.session = null;
+  keepTurn(core, keepLeftover(core, execution), execution.job.definition.queue);
 }
 
 export function executionOf(core: Core, job: Job): Execution | null {

@@ -16,6 +16,7 @@ import { usedMs } from '../model/run-clock.js';
 import { after, type Core, hostTime, isDead, log } from '../state.js';
 
 const LOOK_MS = 200;
+const KEPT_TURN_MS = 30_000;
 
 export function takeHold(core: Core, execution: Execution): Hold {
   const { executionId, job } = execution;
@@ -31,6 +32,23 @@ export function keepLeftover(core: Core, execution: Execution): Hold {
   hold.isLeftover = true;
   core.records.holds.set(execution.executionId, hold);
   return hold;
+}
+
+/**
+ * Work that outlasts its outcome may still write the job's files. So the job's next attempt, its cleanups and the next
+ * job of a full queue wait for it. That wait has a limit, because the work may hang.
+ */
+export function keepTurn(core: Core, hold: Hold, queue: string): void {
+  hold.turnIn = queue;
+  after(core, KEPT_TURN_MS, () => {
+    hold.turnIn = null;
+    core.dispatchWanted = true;
+  });
+}
+
+/** Whether a hold is that of a job's run which has yet to report. */
+export function isUnreported({ jobId, run }: Hold, id: string): boolean {
+  return jobId === id && !run.terms.hasOutcome;
 }
 
 export function releaseHold(core: Core, executionId: string): void {
@@ -54,9 +72,9 @@ export function hasStoppingSteps(core: Core, executionId: string): boolean {
   return false;
 }
 
-/** Whether other work must know when this execution has stopped: the next user of its resources, or its parent. */
-export function isAwaited({ needs, parent }: ExecutionTerms): boolean {
-  return needs !== null || parent !== undefined;
+/** Whether other work must know when this execution has stopped: the next user of its resources or slot, or its parent. */
+export function isAwaited({ needs, parent, hasOutcome }: ExecutionTerms): boolean {
+  return needs !== null || parent !== undefined || hasOutcome === true;
 }
 
 /** Records in the session of a leftover whether its work has stopped. */
@@ -76,7 +94,8 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
   hold.connection = null;
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
   const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
-  const leftMs = isAwaited(terms) ? Math.max(0, hold.timeoutMs - elapsedMs) : 0;
+  // An absent executor has no slot to keep.
+  const leftMs = isAwaited({ ...terms, hasOutcome: undefined }) ? Math.max(0, hold.timeoutMs - elapsedMs) : 0;
   const until = (pid === null ? awaySince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
   const look = (): void => {
     if (hasStopped(core, hold)) return releaseHold(core, executionId);

@@ -52,7 +52,7 @@ export class Execution implements StoredExecution {
     readonly startedAt: number,
     public clock: RunClock,
     readonly job: Job,
-    readonly session: Session | null,
+    public session: Session | null,
     public connection: Peer | null,
   ) {}
 }

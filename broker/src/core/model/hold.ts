@@ -31,6 +31,8 @@ export class Hold {
   awaitsSteps = false;
   /** For a leftover whose executor is away: its session, which has not stopped while the work may run. */
   sessionId: string | null = null;
+  /** For work that outlasts its outcome: its job's queue, while it keeps its turn. See `keepTurn`. */
+  turnIn: string | null = null;
   /** The executor that came back with this work after the broker had given it up, and owes its report. */
   connection: { inFlight: number } | null = null;
   timer: Timer | null = null;

@@ -67,6 +67,8 @@ export interface ExecutionTerms {
   readonly parent?: string | undefined;
   /** It has given up its resources. See sharing/coordinators.ts. */
   readonly hasCoordinated?: true | undefined;
+  /** Its executor has reported the outcome with `working`, and will report again when the work has ended. */
+  readonly hasOutcome?: true | undefined;
 }
 
 export const NO_TERMS: ExecutionTerms = {

@@ -57,8 +57,9 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   // The executor was away when it was asked to stop. Ask again.
   for (const { execution_id: id } of request.resume ?? []) {
     const execution = core.executions.get(id);
+    const hold = core.holds.get(id);
     if (execution?.connection === peer && execution.phase === 'stopping') stopExecution(core, execution, 'timeout');
-    else if (core.holds.get(id)?.isLeftover === true && isOwed(core, peer, id))
+    else if (hold?.isLeftover === true && !hold.run.terms.hasOutcome && isOwed(core, peer, id))
       stopExecution(core, { connection: peer, executionId: id }, 'cancel');
   }
   const { id: connection, mode, runtimeId, extension, software } = peer;
@@ -115,7 +116,7 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
     max_output_bytes: settings.maxOutputBytes,
   };
   const broker = { version, generation, instance };
-  const fields = { extensions: [EXTENSION], broker, sessions_dir: sessionsDir, limits, resume };
+  const fields = { extensions: [EXTENSION], broker, sessions_dir: sessionsDir, accepts_working: true, limits, resume };
   return `,${JSON.stringify(fields).slice(1, -1)}`;
 }
 

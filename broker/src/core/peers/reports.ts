@@ -26,6 +26,7 @@ export interface ReportIds {
   readonly request_id: string;
   readonly reservation_id: string;
   readonly execution_id: string;
+  readonly working?: boolean;
 }
 
 /** A job that is over so soon after its order was quick. Others of its task may wait at the executor. */
@@ -53,15 +54,29 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
 /** The same for a report that ends its execution. Null also if the job no longer waits for it. */
 function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false): Execution | null {
   const execution = findExecution(core, peer, ids);
+  if (ids.working === true) return execution && keepWorking(core, peer, ids, execution);
   if (execution !== null && !isHandedBack && peer.name !== null && !peer.hasExited)
     core.finishedJobs.set(peer.name, (core.finishedJobs.get(peer.name) ?? 0) + 1);
   if (execution !== null) learnPace(core, peer, execution);
   else if (endsLeftover(core, peer, ids.execution_id)) releaseHold(core, ids.execution_id);
   if (execution?.phase !== 'detached') return execution;
-  core.counters.late++;
+  if (!execution.terms.hasOutcome) core.counters.late++;
   freeExecution(core, execution, true);
   reply(core, peer, 'accepted', ids.request_id, '');
   return null;
+}
+
+/** A report with `working` decides the job's fate, unless that is decided already. It never frees the execution. */
+function keepWorking(core: Core, peer: Peer, ids: ReportIds, execution: Execution): Execution | null {
+  if (execution.phase === 'detached') {
+    reply(core, peer, 'accepted', ids.request_id, '');
+    return null;
+  }
+  execution.terms = { ...execution.terms, hasOutcome: true };
+  // This is the handler's own outcome, so a timeout that has crossed it does not replace it.
+  execution.phase = 'running';
+  peer.quickTasks.delete(execution.job.definition.task);
+  return execution;
 }
 
 /** Tay's Python client goes on with its work after a reconnect, and reports it on the new connection. */

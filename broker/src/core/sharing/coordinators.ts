@@ -41,6 +41,7 @@ export function freeSlots(core: Core, peer: Peer): number {
 export function takenPlaces(core: Core, queue: string): number {
   let taken = core.executing.get(queue) ?? 0;
   for (const { job, phase } of core.coordinators) if (phase !== 'detached' && job.definition.queue === queue) taken--;
+  for (const { turnIn } of core.holds.values()) if (turnIn === queue) taken++;
   return taken;
 }
 

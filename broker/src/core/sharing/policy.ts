@@ -87,6 +87,7 @@ export function renewTerms(core: Core, execution: Execution): void {
     units: before.units,
     lenders: before.lenders,
     hasCoordinated: before.hasCoordinated,
+    hasOutcome: before.hasOutcome,
   };
   if (JSON.stringify(terms) === JSON.stringify(before)) return;
   execution.terms = terms;
