@@ -10,9 +10,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
-import { outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
+import { LOGIN_SOCKET_VARIABLE, outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
+import { processMark } from '@reelhost/daemon/processes';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/work-gate';
 import type { SocketPlace } from '@reelhost/protocol';
@@ -30,6 +31,7 @@ import { Maintenance } from './journal/maintenance.js';
 import { closeJournal, isDamage, markDamaged, type OpenedJournal, openJournal } from './journal/opening.js';
 import type { BrokerOptions } from './options.js';
 import { ExecutorSockets, firstPolicy, type Privacy, readPolicyFile } from './policy-file.js';
+import { LoginSockets } from './socket/login-sockets.js';
 import { canLookUpPeers, PeerLookups } from './socket/peer-lookups.js';
 import { connectionLimit, PRIVATE_MODE, SocketServer } from './socket/server.js';
 import { CommandOrders } from './state/command-orders.js';
@@ -136,13 +138,13 @@ export async function serveLocked(
     onBroken,
   });
   const lookups = new PeerLookups(settings, log);
-  const serverAt = (path?: string, privacy?: Privacy): SocketServer =>
+  const serverAt = (path: string, executorSocket?: string, privacy?: Privacy): SocketServer =>
     new SocketServer(
-      path ?? place.path,
+      path,
       privacy === true || (privacy === 'auto' && lacksLookup) ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
       (socket, foreignTest) => {
-        const serve = (isForeign: boolean): void => driver.accept(socket.resume(), path, isForeign);
+        const serve = (isForeign: boolean): void => driver.accept(socket.resume(), executorSocket, isForeign);
         if (foreignTest === undefined) serve(false);
         else lookups.identify(socket, foreignTest, serve);
       },
@@ -150,9 +152,11 @@ export async function serveLocked(
       // An executor's wrapper may add `.me` to its path, whatever the mode is.
       privacy !== undefined || options.socketMode !== PRIVATE_MODE,
     );
-  const server = serverAt();
+  const server = serverAt(place.path);
+  const loginSocket = process.env[LOGIN_SOCKET_VARIABLE];
+  const loginSockets = loginSocket ? new LoginSockets(loginSocket, place.path, serverAt, log) : undefined;
   const isLocked = (): boolean => locks[0]?.inPlace === true;
-  const executorSockets = new ExecutorSockets(serverAt, isLocked, log);
+  const executorSockets = new ExecutorSockets((path, privacy) => serverAt(path, path, privacy), isLocked, log);
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
   const { retainHours, retainJobs, retainMib } = settings;
   const kept = { maxAgeMs: retainHours * 3_600_000, maxJobs: retainJobs, maxBytes: retainMib * 1_048_576 };
@@ -185,6 +189,7 @@ export async function serveLocked(
     evictions,
     lockGuard(locks, log),
     socketGuard(server, isLocked, log),
+    ...(loginSockets ? [loginSockets] : []),
     executorSockets,
     orders,
     // A borrowed journal comes without the host's limits.
@@ -210,7 +215,8 @@ export async function serveLocked(
     orders.sweep();
     await executorSockets.follow(policy);
     await server.listen();
-    if (!options.borrow) noteAddress(stateDirectory, place.path, log);
+    if (!options.borrow) noteAddress(stateDirectory, place.path, loginSocket, log);
+    await loginSockets?.listen();
     journal.onGrown = () => void walWatch.run();
     journalGuard.noteUse();
     housekeeping.start(chores);
@@ -225,7 +231,7 @@ export async function serveLocked(
     );
     log.info({
       event: 'broker.ready',
-      socket: place.path,
+      socket: loginSocket || place.path,
       stateDir: stateDirectory,
       durability: options.durability,
       ...{ instance: opened.instance, generation: opened.generation },
@@ -240,6 +246,7 @@ export async function serveLocked(
     if (typeof ended === 'number') return ended;
     log.info({ event: 'broker.stopping', signal: ended });
     server.close();
+    loginSockets?.close();
     executorSockets.close();
     lookups.close();
     await driver.stop();
@@ -250,6 +257,7 @@ export async function serveLocked(
     endGateWatch();
     output.close();
     server.close();
+    loginSockets?.close();
     executorSockets.close();
     lookups.close();
     driver.abandon();
@@ -268,9 +276,11 @@ async function outlastExecutors({ view }: Engine, take: (input: Input) => void, 
 }
 
 /** Ignores errors, because the broker also serves with a full disk. */
-function noteAddress(stateDirectory: string, socket: string, log: Logger): void {
+function noteAddress(stateDirectory: string, socket: string, loginSocket: string | undefined, log: Logger): void {
+  const { pid } = process;
+  const address = loginSocket ? { socket: loginSocket, lasting: { socket, pid, mark: processMark(pid) } } : { socket };
   try {
-    writeHostFile(stateDirectory, 'brokerAddress', { schema: 'reelhost.broker-address/1', socket });
+    writeHostFile(stateDirectory, 'brokerAddress', { schema: 'reelhost.broker-address/1', ...address });
   } catch (error) {
     log.warn({ event: 'address.not_written', reason: (error as Error).message });
   }

@@ -9,7 +9,7 @@ import { dirname, join, sep } from 'node:path';
 import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
 import { boundedLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
-import { LifeLock, LockedError } from '@reelhost/daemon/life-lock';
+import { type LifeLock, LockedError } from '@reelhost/daemon/life-lock';
 import { tryNativeModule } from '@reelhost/daemon/native-module';
 import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
 import { Refusal } from '@reelhost/daemon/refusal';
@@ -20,6 +20,7 @@ import { serveLocked } from './compose.js';
 import { type BrokerOptions, parseOptions } from './options.js';
 import { prepareSocketDirectory } from './socket/server.js';
 import { lockOverBorrowers, registerBorrower } from './state/borrowers.js';
+import { takeLock } from './state/locks.js';
 
 /**
  * Runs the broker; resolves with the exit code when it has stopped. After `parentGone` it stops once the executors of
@@ -114,10 +115,9 @@ function refuseSocketInState(place: SocketPlace, stateDirectory: string): void {
 }
 
 function takeLocks(stateDirectory: string, socketPath: string): LifeLock[] {
-  const open = (path: string) => new SQLite(path, { timeout: 0, fileMustExist: true });
-  const socketLock = LifeLock.take(`${socketPath}.lock`, open);
+  const socketLock = takeLock(`${socketPath}.lock`);
   try {
-    return [socketLock, LifeLock.take(join(stateDirectory, 'broker.lock'), open)];
+    return [socketLock, takeLock(join(stateDirectory, 'broker.lock'))];
   } catch (error) {
     socketLock.release();
     throw error;

@@ -75,7 +75,8 @@ export class SocketServer {
 
   /** Takes no more connections and removes the socket file, if it is still its own. */
   close(): void {
-    if (inodeOf(this.path) === this.#inode) this.#server?.close();
+    // Closing removes whatever is at the path.
+    if ((inodeOf(this.path) ?? this.#inode) === this.#inode) this.#server?.close();
     else this.#server?.unref();
     this.#server = null;
     this.#twin?.close();
@@ -144,7 +145,12 @@ function probe(path: string): Promise<string> {
 }
 
 function inodeOf(path: string): number | null {
-  return lstatSync(path, { throwIfNoEntry: false })?.ino ?? null;
+  try {
+    return lstatSync(path).ino;
+  } catch {
+    // During a login or logout, the folder of a socket can be root's for a moment.
+    return null;
+  }
 }
 
 /** Descriptors kept for the journal, locks, logs and the event loop. */

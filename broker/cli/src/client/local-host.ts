@@ -13,7 +13,7 @@ import { readGate } from '@reelhost/daemon/work-gate';
 import type { BrokerClient } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
-import { type HostPaths, type PathOptions, runningHost } from '../config/paths.js';
+import { type HostPaths, type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { type FfmpegAbsence, type OwnHost, withoutBroker, withoutFfmpeg } from '../core/host-reach.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -81,7 +81,7 @@ export async function openHost(options: HostChoice, note: (text: string) => void
 interface Attempt {
   readonly options: HostChoice;
   readonly note: (text: string) => void;
-  readonly host: HostPaths;
+  host: RunningHost;
   readonly askedAt: number;
   ownHost: OwnHost;
 }
@@ -109,9 +109,12 @@ function isOwnWorkOfJob(options: HostChoice): boolean {
 }
 
 async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
-  const { options, host, askedAt } = attempt;
+  const { options, askedAt } = attempt;
   const wants = options.attached === true ? 'wait' : 'start';
   for (;;) {
+    // A broker notes its lasting socket when it starts.
+    const host = runningHost(options);
+    attempt.host = host;
     const connection = await tryConnect(host.socket, options);
     if (connection !== undefined) return connection;
     const isLate = Date.now() - askedAt > START_WITHIN_MS;
@@ -121,7 +124,7 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
       case 'broker away':
         throw brokerAway();
       case 'no host':
-        throw new CommandError(ExitCode.notRunning, `no host is running at ${host.socket}`);
+        throw new CommandError(ExitCode.notRunning, `no host is running at ${host.publicSocket}`);
       case 'start failed':
         throw await notStarted(host.stateDir);
       case 'start host':
@@ -286,7 +289,7 @@ async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not 
 
 async function startHost(attempt: Attempt): Promise<void> {
   const { host, note, options } = attempt;
-  const { stateDir, socket, config } = host;
+  const { stateDir, publicSocket, config } = host;
   // Here the user sees the whole error.
   if (existsSync(config)) await (await import('../config/local-config.js')).readLocalConfig(host);
   else if (process.env['REELHOST_CONFIG']) note(`warning: REELHOST_CONFIG names a missing file: ${config}`);
@@ -298,7 +301,7 @@ async function startHost(attempt: Attempt): Promise<void> {
   const output = log.open();
   // A host that npm seems to have started would end with npm.
   const { npm_command: _, ...env } = outsideJob(process.env);
-  const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: socket, REELHOST_CONFIG: config };
+  const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: publicSocket, REELHOST_CONFIG: config };
   const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local', ...(isLazy ? ['--lazy'] : [])], {
     cwd: '/',
     detached: true,

@@ -7,11 +7,11 @@ import { ANSWER_WITHIN_MS, askBroker } from './broker-status.js';
 /** Without `--state-dir`, adds the state directory of the broker on the socket, if one answers. */
 export async function locateHost<Options extends PathOptions>(options: Options): Promise<Options> {
   if (options.stateDir !== undefined) return options;
-  const { socket } = runningHost(options);
+  const { socket, publicSocket } = runningHost(options);
   const stateDir = await askBroker(socket, ANSWER_WITHIN_MS, async ({ terms }) => stateDirOf(terms)).catch(
     () => undefined,
   );
-  return stateDir === undefined ? options : { ...options, socket, stateDir };
+  return stateDir === undefined ? options : { ...options, socket: publicSocket, stateDir };
 }
 
 /**
@@ -23,7 +23,7 @@ export async function locateNamedHost<Options extends PathOptions>(options: Opti
   if (options.socket === undefined) return TAY_SOCKET_PATH && !REELHOST_STATE_DIR ? locateHost(options) : options;
   const located = await locateHost(options);
   if (located.stateDir !== undefined || REELHOST_STATE_DIR) return located;
-  const { socket, stateDir } = runningHost(options);
+  const { publicSocket: socket, stateDir } = runningHost(options);
   if ((notedSocket(stateDir) ?? socket) === socket) return located;
   const advice = 'name its state directory with --state-dir';
   throw new CommandError(ExitCode.notRunning, `no host answers on ${socket}; ${advice}`);

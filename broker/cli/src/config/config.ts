@@ -30,6 +30,8 @@ export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
   readonly source?: ConfigSource;
   readonly stateDir: string;
   readonly socket: string;
+  /** In a running host whose `socket` is the lasting one: the configured socket, which a logout removes. */
+  readonly loginSocket?: string;
 };
 
 /**

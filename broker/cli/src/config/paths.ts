@@ -6,6 +6,7 @@ import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host-files';
+import { processMark } from '@reelhost/daemon/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
@@ -33,7 +34,7 @@ export function hostPaths(options: PathOptions = {}, env: NodeJS.ProcessEnv = pr
   return {
     mode: isSystem() ? 'system' : 'user',
     config: configPath(options.config, env),
-    stateDir: options.stateDir === undefined ? defaultStateDir(env) : expandHome(options.stateDir),
+    stateDir: stateDirPath(options.stateDir, env),
     socket: socketPath(options.socket, env),
   };
 }
@@ -54,6 +55,8 @@ export function socketInHome(env: NodeJS.ProcessEnv = process.env): string | und
 
 /** The places of a host that may be running. */
 export interface RunningHost extends HostPaths {
+  /** The path that users and other programs know. `socket` is another one if a logout would remove this one. */
+  readonly publicSocket: string;
   /** A likely mistake, for the case that nothing runs there. */
   readonly hint: string | null;
 }
@@ -63,13 +66,26 @@ export interface RunningHost extends HostPaths {
  * the socket is read from the state directory, where the broker notes it, unless it is named explicitly.
  */
 export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = process.env): RunningHost {
-  const places = hostPaths(options, env);
   const isNamed = options.socket !== undefined || (env['TAY_SOCKET_PATH'] ?? '') !== '';
-  const socket = isNamed ? places.socket : (notedSocket(places.stateDir) ?? places.socket);
+  const noted = notedAddress(stateDirPath(options.stateDir, env));
+  const places = hostPaths(isNamed ? options : { ...options, socket: noted?.socket }, env);
+  const wanted = places.socket;
+  const socket = wanted === noted?.socket ? bestSocket(noted) : wanted;
+  const publicSocket = wanted === noted?.lasting?.socket ? noted.socket : wanted;
   const user = env['SUDO_USER'];
   const isElsewhere = user !== undefined && isSystem() && !existsSync(places.stateDir);
   const hint = isElsewhere ? `root has no host; to reach that of ${user}, run this without sudo` : null;
-  return { ...places, socket, hint };
+  return { ...places, socket, publicSocket, hint };
+}
+
+/** Another broker may have followed the one that wrote the note, and this process may have a `/tmp` of its own. */
+function bestSocket({ socket, lasting }: BrokerAddressFile): string {
+  return lasting && existsSync(lasting.socket) && processMark(lasting.pid) === lasting.mark ? lasting.socket : socket;
+}
+
+/** The usual folder of the sockets that outlast a login. Tay's discovery ends there. */
+export function lastingSocketFolder(): string {
+  return `/tmp/tay-${process.getuid?.()}`;
 }
 
 /** Whether a broker has ever run on this state directory. */
@@ -97,9 +113,14 @@ export function startCommand(options: PathOptions): string {
 
 /** Where the broker of a state directory listens, or listened last. */
 export function notedSocket(stateDir: string): string | null {
+  return notedAddress(stateDir)?.socket ?? null;
+}
+
+/** The whole note of that broker. */
+export function notedAddress(stateDir: string): BrokerAddressFile | null {
   try {
-    const { socket } = JSON.parse(readHostFile(stateDir, 'brokerAddress')) as BrokerAddressFile;
-    return typeof socket === 'string' ? socket : null;
+    const address = JSON.parse(readHostFile(stateDir, 'brokerAddress')) as BrokerAddressFile;
+    return typeof address.socket === 'string' ? address : null;
   } catch {
     return null;
   }
@@ -110,6 +131,10 @@ export function defaultStateDir(env: NodeJS.ProcessEnv = process.env): string {
   return expandHome(
     env['REELHOST_STATE_DIR'] ?? baseFolder(env, 'state', env['XDG_STATE_HOME'], '.local/state', '/var/lib/reelhost'),
   );
+}
+
+function stateDirPath(option: string | undefined, env: NodeJS.ProcessEnv): string {
+  return option === undefined ? defaultStateDir(env) : expandHome(option);
 }
 
 function isSystem(): boolean {

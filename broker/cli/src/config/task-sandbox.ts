@@ -2,8 +2,8 @@
 import { realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/internal';
-import { expandHome } from './paths.js';
+import { grantProblem, type HostPlaces, scratchFolder, type TaskSandbox } from '@reelhost/daemon/internal';
+import { expandHome, lastingSocketFolder } from './paths.js';
 import type { TaskConfig } from './work-tables.js';
 
 /** It is below `/etc`, which every sandbox shows. */
@@ -15,6 +15,7 @@ interface SandboxHost {
   readonly source?: { readonly file: string };
   readonly stateDir: string;
   readonly socket: string;
+  readonly loginSocket?: string;
   readonly task: readonly TaskConfig[];
   readonly watch: readonly { readonly token_file?: string | undefined }[];
   readonly bridge?: Files<'device_key' | 'pool_credential_file'> | undefined;
@@ -35,6 +36,9 @@ export function sandboxOf(block: TaskConfig, host: SandboxHost): TaskSandbox | u
     join(folder, 'senders'),
     // The executors' own sockets lie beside the main one.
     dirname(host.socket),
+    host.loginSocket && dirname(host.loginSocket),
+    lastingSocketFolder(),
+    scratchFolder(),
     bridge?.device_key,
     bridge?.pool_credential_file,
     bencher?.key_file,
@@ -69,7 +73,12 @@ function readPaths({ sandbox }: TaskConfig, host: SandboxHost): string[] {
 }
 
 function placesOf(host: SandboxHost): Record<keyof HostPlaces, string> {
-  return { home: homedir(), configuration: fileOf(host), state: host.stateDir, socket: host.socket };
+  return {
+    home: homedir(),
+    configuration: fileOf(host),
+    state: host.stateDir,
+    socket: host.loginSocket ?? host.socket,
+  };
 }
 
 function fileOf(host: SandboxHost): string {

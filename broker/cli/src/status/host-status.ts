@@ -65,7 +65,7 @@ const WAL_WARNING_SHARE = 1 / 4;
 
 /** Asks all sources. Missing parts do not throw. */
 export async function readHostStatus(options: PathOptions): Promise<HostStatus> {
-  const { socket } = runningHost(options);
+  const { socket, publicSocket } = runningHost(options);
   const [broker, sharing, located] = await Promise.all([
     readBrokerStatus(socket),
     readSharing(socket),
@@ -110,7 +110,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     state,
     troubles,
     warnings,
-    socket,
+    socket: publicSocket,
     stateDir,
     work,
     guest,

@@ -7,7 +7,7 @@ import { listOf } from '../client/json-fields.js';
 import { describeGate } from '../client/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { COMMAND_PARTS, OFFER_PARTS } from '../config/part.js';
-import type { PathOptions } from '../config/paths.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';
@@ -31,7 +31,7 @@ export async function status(
   if (options.watch !== true) {
     const found = await readHostStatus(options);
     if (options.json === true) printJson(found);
-    else print(...describe(found, await readEncodeNames(found.socket, found), colors));
+    else print(...describe(found, await readEncodeNames(runningHost(found).socket, found), colors));
     return exitCodeOf(found);
   }
   const interrupted = new AbortController();
@@ -46,7 +46,7 @@ export async function status(
     if (options.json === true) printJson(found, true);
     else if (screen === null) print(summary(found));
     else {
-      const names = await readEncodeNames(found.socket, found);
+      const names = await readEncodeNames(runningHost(found).socket, found);
       if (!interrupted.signal.aborted) screen.draw(describe(found, names, colors));
     }
     await wait(WATCH_EVERY_MS, undefined, { signal: interrupted.signal }).catch(() => undefined);

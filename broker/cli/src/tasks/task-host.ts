@@ -13,7 +13,7 @@ import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../cl
 import { openJobHost, reportIfUnstored, stepOf } from '../client/step-request.js';
 import { hasChanged } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
-import { hostPaths } from '../config/paths.js';
+import { configPath, hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { readDemands } from './job-demands.js';
@@ -57,7 +57,7 @@ export interface TaskFacts {
 /** Connects to the host that runs, or starts one. @throws CommandError */
 export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
   const client = await openHost({ ...options, needsFfmpeg: false }, remark);
-  if (options.attached !== true) warnOfOtherConfig(requireStateDir(client), hostPaths(options).config);
+  if (options.attached !== true) warnOfOtherConfig(requireStateDir(client), configPath(options.config));
   return client;
 }
 

@@ -98,7 +98,7 @@ export class SnapshotReader {
       if (host.stateDir !== runningHost(this.places).stateDir)
         this.#located = { socket: host.socket, stateDir: host.stateDir };
       const read = (client: BrokerClient): Promise<Lists> => this.#readLists(client, host, query);
-      this.#lists = await askBroker(host.socket, ANSWER_WITHIN_MS, read).catch((error: unknown) => {
+      this.#lists = await askBroker(runningHost(host).socket, ANSWER_WITHIN_MS, read).catch((error: unknown) => {
         if (error instanceof BrokerError) return this.#lists;
         throw error;
       });

@@ -179,7 +179,7 @@ export async function runHost(
   try {
     // A command reads the status as soon as it has its reply.
     serveRequests(stateDir, log, (request) => handle(request).finally(publish));
-    log('info', 'up.starts', { version, config: file, stateDir, socket });
+    log('info', 'up.starts', { version, config: file, stateDir, socket: first.config.loginSocket ?? socket });
     notifier.configure(first.config.notify);
     host.start(isLazy);
     publish();

@@ -5,7 +5,7 @@
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
-import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { LOGIN_SOCKET_VARIABLE, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { COMMAND_FILE } from '../command-file.js';
 import { bencherBridgeFlags } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
@@ -34,6 +34,7 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       ...daemon,
       name: 'broker',
       kind: 'broker',
+      env: { ...inherited, ...(config.loginSocket !== undefined && { [LOGIN_SOCKET_VARIABLE]: config.loginSocket }) },
       args: [
         COMMAND_FILE,
         'broker',

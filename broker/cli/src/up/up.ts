@@ -16,6 +16,7 @@ import { print, remark } from '../terminal/terminal.js';
 import { runHost } from './host-life.js';
 import type { HostPlan } from './host-parts.js';
 import { dropInheritance } from './inheritance.js';
+import { lastingSocket } from './lasting-socket.js';
 import { upOutput } from './log.js';
 import { requireStartable } from './part-check.js';
 import { planParts } from './plan.js';
@@ -71,11 +72,15 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
   const lock = await takeOver(config, output.log);
   try {
     if (config.broker.enabled) await refuseUsedSocket(config.socket);
+    const lasting = lastingSocket(config, env);
     // The broker makes only the folder of its default socket.
-    makeFolder('socket', dirname(config.socket), makePrivateFolder);
+    if (lasting === undefined) makeFolder('socket', dirname(config.socket), makePrivateFolder);
+    else await refuseUsedSocket(lasting);
+    const placedPlanOf = (next: UpConfig): HostPlan =>
+      planOf(lasting && next.socket === config.socket ? { ...next, socket: lasting, loginSocket: next.socket } : next);
     watchParentPipe();
     // The predecessor may have taken the first queued command meanwhile, which needs more parts.
-    return await runHost(planOf(config), output, planOf, reread, options.lazy);
+    return await runHost(placedPlanOf(config), output, placedPlanOf, reread, options.lazy);
   } finally {
     lock.release();
   }

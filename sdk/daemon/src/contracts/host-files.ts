@@ -14,6 +14,8 @@ import { bootId } from '../platform/boot.js';
 export interface BrokerAddressFile {
   readonly schema: 'reelhost.broker-address/1';
   readonly socket: string;
+  /** If a logout removes `socket`: the one that stays, and the process that listens there. */
+  readonly lasting?: { readonly socket: string; readonly pid: number; readonly mark: string | null };
 }
 
 /** An older status file means a stuck bridge; three of its write intervals, in milliseconds. */

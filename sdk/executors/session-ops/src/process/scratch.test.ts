@@ -54,6 +54,16 @@ describe('the private folder of an executor', () => {
     expect([existsSync(alive), existsSync(withoutStartTime)]).toEqual([true, true]);
   });
 
+  it('outlasts a logout, and is in the runtime directory only if there is no temporary folder', () => {
+    const runtime = join(shared, 'runtime');
+    mkdirSync(runtime);
+    chmodSync(runtime, 0o777);
+    expect(openAsVictim({ XDG_RUNTIME_DIR: runtime, TMPDIR: join(shared, 'missing') })).toContain(runtime);
+    const opened = openAsVictim({ XDG_RUNTIME_DIR: runtime });
+    rmSync(runtime, { recursive: true });
+    expect(existsSync(opened)).toBe(true);
+  });
+
   it.runIf(requires('linux')).each([
     ['is in another PID namespace', '-ns1-'],
     ['has no /proc', '-ns-'],

@@ -3,12 +3,12 @@
  * enter, so no other user can put anything there. A killed executor leaves its folder behind; the next one
  * in the same PID namespace removes it.
  */
-import { lstatSync, mkdirSync } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { isOtherPidNamespace, pidNamespace } from '@reelhost/daemon/internal';
+import { claimPrivateFolder, isOtherPidNamespace, pidNamespace, scratchFolder } from '@reelhost/daemon/internal';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
 
@@ -28,24 +28,20 @@ export async function openScratch(
   );
 }
 
-/**
- * `$XDG_RUNTIME_DIR/reelhost`, else `<temporary folder>/reelhost-<uid>`. Undefined when another user has taken the
- * name.
- */
+/** A logout removes `XDG_RUNTIME_DIR`, so that is only for a host whose temporary folder cannot be written. */
 function privateBase(variables: Readonly<Record<string, string | undefined>>): string | undefined {
-  const own = process.getuid?.() ?? 0;
   const runtime = variables['XDG_RUNTIME_DIR'] ?? '';
-  const places = runtime.startsWith('/') ? [join(runtime, 'reelhost')] : [];
-  for (const place of [...places, join(tmpdir(), `reelhost-${own}`)]) {
-    try {
-      mkdirSync(place, { mode: 0o700 });
-    } catch {
-      // It is there already, or cannot be made. The look decides.
-    }
-    const seen = lstatSync(place, { throwIfNoEntry: false });
-    if (seen?.isDirectory() && seen.uid === own && (seen.mode & 0o777) === 0o700) return place;
+  const needsRuntime = runtime.startsWith('/') && !isWritable(tmpdir());
+  return claimPrivateFolder([needsRuntime ? join(runtime, 'reelhost') : scratchFolder()]);
+}
+
+function isWritable(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK | constants.X_OK);
+    return true;
+  } catch {
+    return false;
   }
-  return undefined;
 }
 
 async function sweepScratch(base: string, executor: string): Promise<void> {

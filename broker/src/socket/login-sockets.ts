@@ -1,0 +1,125 @@
+/**
+ * The places where Tay's discovery looks for a broker whose main socket is a lasting one. That is the socket in
+ * `XDG_RUNTIME_DIR` while its owner is logged in, and from the first logout also `tay.sock` beside the main socket.
+ * Neither is ever taken from another broker.
+ */
+import { type FSWatcher, watch } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import type { Logger } from '@reelhost/daemon';
+import type { LifeLock } from '@reelhost/daemon/life-lock';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import type { Chore } from '../guards/housekeeping.js';
+import { takeLock } from '../state/locks.js';
+import { prepareSocketDirectory, type SocketServer } from './server.js';
+
+/** logind makes the folder and then mounts it, which causes no second event. */
+const CHECKS_AFTER_CHANGE_MS = [0, 50, 250, 1000];
+
+export class LoginSockets implements Chore {
+  readonly everyMs = 5000;
+  readonly #runtimeDir: string;
+  readonly #inLogin: ExtraSocket;
+  readonly #afterLogout: ExtraSocket;
+  #hasLoggedOut = false;
+  #isClosed = false;
+  #watcher: FSWatcher | undefined;
+  #checks = Promise.resolve();
+
+  constructor(loginSocket: string, mainSocket: string, serverAt: (path: string) => SocketServer, log: Logger) {
+    this.#runtimeDir = dirname(dirname(loginSocket));
+    this.#inLogin = new ExtraSocket(loginSocket, serverAt, log);
+    this.#afterLogout = new ExtraSocket(join(dirname(mainSocket), basename(loginSocket)), serverAt, log);
+  }
+
+  /** @throws LockedError, Refusal if the owner is logged in, and the socket there is taken or unsafe */
+  async listen(): Promise<void> {
+    if (this.#hasRuntimeDir()) await this.#inLogin.bind();
+    await this.#check();
+    try {
+      // A program that ssh starts connects right after the login, and cannot wait for the next round.
+      this.#watcher = watch(dirname(this.#runtimeDir), { persistent: false }, (_event, name) => {
+        if (name !== basename(this.#runtimeDir)) return;
+        for (const ms of CHECKS_AFTER_CHANGE_MS) setTimeout(() => this.run(), ms).unref();
+      }).on('error', () => undefined);
+    } catch {
+      // The regular rounds notice a login too.
+    }
+  }
+
+  run(): void {
+    this.#checks = this.#checks.then(() => this.#check());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#watcher?.close();
+    this.#inLogin.close();
+    this.#afterLogout.close();
+  }
+
+  /** Root can make it again, but no other user. */
+  #hasRuntimeDir(): boolean {
+    try {
+      makePrivateFolder(this.#runtimeDir, { flush: false });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  async #check(): Promise<void> {
+    if (this.#isClosed) return;
+    if (this.#hasRuntimeDir()) await this.#inLogin.keep();
+    else {
+      this.#inLogin.close();
+      this.#hasLoggedOut = true;
+    }
+    // It stays after the next login, because a Tay client looks its path up only once.
+    if (this.#hasLoggedOut) await this.#afterLogout.keep();
+    if (this.#isClosed) this.close();
+  }
+}
+
+/** A socket with its lock, without which the broker can work. Open connections outlast its file. */
+class ExtraSocket {
+  #lock: LifeLock | undefined;
+  #server: SocketServer | undefined;
+  #problem: string | undefined;
+
+  constructor(
+    private readonly path: string,
+    private readonly serverAt: (path: string) => SocketServer,
+    private readonly log: Logger,
+  ) {}
+
+  async bind(): Promise<void> {
+    const { path } = this;
+    makePrivateFolder(dirname(path), { flush: false });
+    prepareSocketDirectory({ path, automatic: false });
+    this.#lock = takeLock(`${path}.lock`);
+    this.#server = this.serverAt(path);
+    await this.#server.listen();
+  }
+
+  /** Binds unless it is in place. Logs each problem once. */
+  async keep(): Promise<void> {
+    try {
+      if (this.#lock?.inPlace && this.#server?.inPlace) return await this.#server.followMode();
+      this.close();
+      await this.bind();
+      this.#problem = undefined;
+      this.log.info({ event: 'socket.bound', path: this.path });
+    } catch (error) {
+      const { message } = error as Error;
+      if (message !== this.#problem) this.log.warn({ event: 'socket.not_bound', path: this.path, reason: message });
+      this.#problem = message;
+    }
+  }
+
+  close(): void {
+    this.#server?.close();
+    this.#lock?.release();
+    this.#server = undefined;
+    this.#lock = undefined;
+  }
+}

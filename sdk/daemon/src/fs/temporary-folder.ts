@@ -1,0 +1,33 @@
+/** Private folders below a shared one such as `/tmp`, where another user can take a name first. */
+import { accessSync, constants, lstatSync, mkdirSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ownUser } from '@reelhost/protocol';
+
+/** Where executors keep their small files. */
+export function scratchFolder(): string {
+  return join(tmpdir(), `reelhost-${ownUser()}`);
+}
+
+/** The first of these folders that only this user can enter, or that can be made so. It follows no link. */
+export function claimPrivateFolder(paths: readonly string[]): string | undefined {
+  for (const path of paths) {
+    try {
+      mkdirSync(path, { mode: 0o700 });
+    } catch {
+      // It is there already, or cannot be made. The check decides.
+    }
+    if (isPrivate(path)) return path;
+  }
+  return undefined;
+}
+
+function isPrivate(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    const entry = lstatSync(path);
+    return entry.isDirectory() && entry.uid === ownUser() && (entry.mode & 0o777) === 0o700;
+  } catch {
+    return false;
+  }
+}
