@@ -36,6 +36,8 @@ const STILL_MS = 5_000;
 const STILL_REMOTE_MS = 60_000;
 /** The next try of a file that has failed repeatedly for outside causes. */
 const REST_MS = 3_600_000;
+/** A task is taken to edit a file that changes during so many successive jobs. One with `{out}` has another place to write. */
+const SUSPICIOUS_CHANGES = { withOut: 10, withoutOut: 2 } as const;
 const OWN_EDIT =
   'it changed during its job and gets no further one, as the task seems to edit its files; if you saved it meanwhile, save it again';
 
@@ -123,13 +125,16 @@ export class Backlog {
     return true;
   }
 
-  /** One change may be a person's. If the job for that change brings another, the task is taken to make them. */
+  /** A change may be a person's. If the job for each change keeps bringing another, the task is taken to make them. */
   #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
     const film = lookAt(this.setup.folder, name);
     const identity = film && this.#identityOf(film);
     if (identity === undefined || identity === before) return undefined;
-    const isOwn = this.#memory.editsInPlace || this.#memory.of(name)?.edit?.identity === before;
-    return { job, identity, isOwn, isUnusual: this.#memory.hasLeftAlone };
+    const last = this.#memory.of(name)?.edit;
+    const count = last?.identity === before ? (last.count ?? 1) + 1 : 1;
+    const limit = SUSPICIOUS_CHANGES[this.setup.feed.overwrites ? 'withOut' : 'withoutOut'];
+    const isOwn = this.#memory.editsInPlace || count >= limit;
+    return { job, identity, count, isOwn, isUnusual: this.#memory.hasLeftAlone };
   }
 
   #putBack({ name }: Film): void {

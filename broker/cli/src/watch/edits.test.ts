@@ -25,7 +25,7 @@ afterEach(() => vi.useRealTimers());
 async function watch(
   during: (name: string) => unknown,
   outcome: object = DONE,
-  { retry = false, mayEdit = true } = {},
+  { retry = false, mayEdit = true, overwrites = false } = {},
 ) {
   const seen = { jobs: '', warned: '' };
   const tell = ({ event, file }): void => {
@@ -33,8 +33,11 @@ async function watch(
   };
   const options = { task: 't', settle: 0, retry, stateDir: join(dir, 'state') };
   const voice = { isNews: () => false, tell };
-  const backlog = new Backlog({ folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, voice }, read);
-  while (seen.jobs.length < 10) {
+  const backlog = new Backlog(
+    { folder: join(dir, 'in'), out: '', feed: { key: 't', overwrites }, options, voice },
+    read,
+  );
+  while (seen.jobs.length < 20) {
     vi.advanceTimersByTime(2_000);
     const { ready, waiting, growing } = await backlog.next(new Set(), 1);
     if (ready.length + waiting + growing === 0) break;
@@ -53,6 +56,13 @@ describe("a person's save gets a job", () => {
     expect(await watch(saveTimes(1))).toEqual({ jobs: 'aa', warned: '' });
     save('a');
     expect(await watch(saveTimes(1))).toEqual({ jobs: 'aa', warned: '' });
+  });
+
+  it('during nine jobs in a row, time after time, if the task gets {out}', async () => {
+    for (const name of 'aab') {
+      save(name);
+      expect(await watch(saveTimes(9), DONE, { overwrites: true })).toEqual({ jobs: name.repeat(10), warned: '' });
+    }
   });
 
   it('during the jobs of two files in a row', async () => {
@@ -92,6 +102,12 @@ describe('a task that edits its files', () => {
     save('a');
     save('d');
     expect(await watch(save)).toEqual({ jobs: 'ad', warned: 'ad' });
+  });
+
+  it('runs ten times on the first if it gets {out}, and once on a later file', async () => {
+    expect(await watch(save, DONE, { overwrites: true })).toEqual({ jobs: 'a'.repeat(10), warned: 'a' });
+    save('b');
+    expect(await watch(save, DONE, { overwrites: true })).toEqual({ jobs: 'b', warned: 'b' });
   });
 
   it('also ends if it fails, and runs once more with --retry', async () => {

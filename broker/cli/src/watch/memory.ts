@@ -34,6 +34,8 @@ export interface Edit {
   readonly job: string;
   /** Of the file as it was at the job's end. */
   readonly identity: string;
+  /** During how many successive jobs the file has changed. Release 0.8.0 did not count. */
+  readonly count?: number;
   /** It counts as the task's own work, and so gets no job. */
   readonly isOwn: boolean;
   /** An earlier job has left its file unchanged. It is repeated here, because only a file's last line is kept. */
@@ -71,7 +73,7 @@ export class WatchMemory {
     writeWhole(file, `${HEADER}\n${text}`);
   }
 
-  /** Every successful job has changed its file, and one file has changed twice in a row. */
+  /** Every successful job has changed its file, and one file has changed too often in a row for a person's saves. */
   get editsInPlace(): boolean {
     return this.#hasOwnEdit && !this.#hasLeftAlone;
   }
