@@ -12,6 +12,7 @@ import { type Film, isAsListed, isFat, isRemote, look, lookAt, Stillness, writte
 import { commandKey, digest, identityOf } from './identity.js';
 import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, WatchMemory } from './memory.js';
+import { OldResults } from './old-results.js';
 import { OutNames, stemOf } from './out-names.js';
 import type { Setup } from './setup.js';
 
@@ -43,6 +44,7 @@ const OWN_EDIT =
 
 export class Backlog {
   readonly tally = { done: 0, failed: 0, skipped: 0 };
+  readonly oldResults: OldResults;
   readonly #isRemote: boolean;
   readonly #isFat: boolean;
   readonly #stillness: Stillness;
@@ -76,11 +78,18 @@ export class Backlog {
     this.#memory = new WatchMemory(join(state, `${digest(this.#command)}.jsonl`), options.retry === true);
     this.#outNames = feed.overwrites ? new OutNames(join(state, `${digest(out)}.names`)) : undefined;
     this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
+    this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (film) => this.#identityOf(film));
   }
 
   /** How long a scan would still exceed its share of the time. */
   get msUntilScan(): number {
     return this.#nextScanAt - performance.now();
+  }
+
+  /** Call it instead of `next` while the folder or that of the results is away. */
+  noteMissingFolder(running: Iterable<string>): void {
+    this.#isOutdated = undefined;
+    this.oldResults.noteListing([], running);
   }
 
   /** Chooses up to `slots` files besides those that are `running`. It lists the folder only if that may find news. */
@@ -149,6 +158,7 @@ export class Backlog {
     const listedAt = Date.now();
     const found = look(folder, out, options.subfolders === true, extensions);
     const { films, links, unnamed, skipped } = found;
+    this.oldResults.noteListing(films, running);
     const earlier = films
       .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
       .map(({ name }) => ({ file: name, reason: 'it failed in an earlier run; add --retry' }));
@@ -205,6 +215,7 @@ export class Backlog {
   record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
     this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo) : undefined }, job, outcome);
     setAwaited(this.#stateDir, job, false);
+    this.oldResults.noteOutcome(memo.name);
     this.#dropIfSettled(memo.name);
   }
 

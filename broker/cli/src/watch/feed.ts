@@ -37,6 +37,8 @@ export interface Arrival {
   readonly outName: string;
   /** Marks of its older results. */
   readonly results: readonly string[];
+  /** They are those of another file that had its name. */
+  readonly needsBackup: boolean;
 }
 
 export interface Feed {
@@ -76,9 +78,9 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     overwrites: false,
     mayEdit: async () => false,
     open: () => openHost({ ...flags, isWatch: true }, remark),
-    async submit(client, { id, film: { path, mark, name }, out, outName, results }) {
+    async submit(client, { id, film: { path, mark, name }, out, outName, results, needsBackup }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
-      const command = { argv, cwd: out, found: { path, mark, results }, preset, ...distribution };
+      const command = { argv, cwd: out, found: { path, mark, results, needsBackup }, preset, ...distribution };
       return submit(client, command, id, await jobOptions(client, { ...flags, name: nameIfSupported(client, name) }));
     },
   };

@@ -1,5 +1,6 @@
 /** Decides by name what a watch encodes and what it ignores. Everything else is reported as skipped. */
 import { parse } from 'node:path';
+import { isBackup } from '@reelhost/daemon/internal';
 
 const setOf = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 
@@ -35,7 +36,7 @@ export function isMedia(name: string): boolean {
 /** Whether a file or folder belongs to an operating system, a NAS, a sync program or reelhost. */
 export function isHousekeeping(name: string, isFolder: boolean): boolean {
   if (name.startsWith('.')) return isFolder || !isMedia(name) || /^\.(?:_|reelhost-|trashed-|pending-)/.test(name);
-  return HOUSEKEEPING.has(name.toLowerCase()) || /^found\.\d{3}$/i.test(name);
+  return isBackup(name) || HOUSEKEEPING.has(name.toLowerCase()) || /^found\.\d{3}$/i.test(name);
 }
 
 /** `mediaStems`: {@link stemOf} each media file in the same folder. */

@@ -39,3 +39,12 @@ it('a line that a crash cut short does not take the next one with it', () => {
   new WatchMemory(file, false).add(done('b'));
   expect(new WatchMemory(file, false).names()).toEqual(['b', 'a']);
 });
+
+it('knows which files have gone, also after it has dropped old lines', () => {
+  const file = join(dir, 'state.jsonl');
+  const memory = new WatchMemory(file, false);
+  memory.move({ gone: ['a', 'b'] });
+  memory.move({ back: ['b'] });
+  expect(['a', 'b', 'a'].map((name) => new WatchMemory(file, false).hasGone(name))).toEqual([true, false, true]);
+  expect(readFileSync(file, 'utf8')).not.toContain('back');
+});

@@ -42,10 +42,17 @@ export interface Edit {
   readonly isUnusual: boolean;
 }
 
+/** A line about files that have left the folder, or whose results need no backup any more. See old-results.ts. */
+interface Movement {
+  readonly gone?: readonly string[];
+  readonly back?: readonly string[];
+}
+
 /** The memory of one watched folder with one command. */
 export class WatchMemory {
   readonly #memos = new Map<string, Memo>();
   readonly #added = new Set<string>();
+  readonly #gone = new Set<string>();
   #hasOwnEdit = false;
   #hasLeftAlone = false;
 
@@ -63,13 +70,15 @@ export class WatchMemory {
         throw new CommandError(ExitCode.unhealthy, `${cause}; upgrade reelhost`);
       }
       if (memo?.name !== undefined) this.#take(memo);
+      else this.#takeMovement(memo ?? {});
     }
     // Appended, because a rewrite could lose a line that another watch is adding.
     if (!lines.includes(HEADER)) appendDurably(file, `${lines.length === 0 ? '' : '\n'}${HEADER}`);
     const failed = retries ? [...this.#memos.values()].filter(({ state }) => state === 'failed') : [];
     for (const memo of failed) this.#memos.set(memo.name, { ...memo, state: 'again', attempt: memo.attempt + 1 });
     if (failed.length === 0 && lines.length <= 2 * this.#memos.size + 2) return;
-    const text = [...this.#memos.values()].map((memo) => `${JSON.stringify(memo)}\n`).join('');
+    const gone: Movement[] = this.#gone.size === 0 ? [] : [{ gone: [...this.#gone] }];
+    const text = [...this.#memos.values(), ...gone].map((line) => `${JSON.stringify(line)}\n`).join('');
     writeWhole(file, `${HEADER}\n${text}`);
   }
 
@@ -97,6 +106,14 @@ export class WatchMemory {
       .map(({ name }) => name);
   }
 
+  unsortedNames(): Iterable<string> {
+    return this.#memos.keys();
+  }
+
+  hasGone(name: string): boolean {
+    return this.#gone.has(name);
+  }
+
   /** Whether the last outcome is a failure from before this watch began. */
   failedEarlier(name: string): boolean {
     return this.of(name)?.state === 'failed' && !this.#added.has(name);
@@ -110,6 +127,16 @@ export class WatchMemory {
     appendDurably(this.file, `\n${JSON.stringify(memo)}`);
   }
 
+  move(movement: Movement): void {
+    this.#takeMovement(movement);
+    appendDurably(this.file, `\n${JSON.stringify(movement)}`);
+  }
+
+  #takeMovement({ gone = [], back = [] }: Movement): void {
+    for (const name of gone) this.#gone.add(name);
+    for (const name of back) this.#gone.delete(name);
+  }
+
   #take(memo: Memo): void {
     // Keeps them in the order of their last outcomes.
     this.#memos.delete(memo.name);
@@ -119,7 +146,7 @@ export class WatchMemory {
   }
 }
 
-function parse(line: string): (Memo & { readonly version?: number }) | undefined {
+function parse(line: string): (Memo & Movement & { readonly version?: number }) | undefined {
   try {
     return line === '' ? undefined : (JSON.parse(line) as Memo);
   } catch {

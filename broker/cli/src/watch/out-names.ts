@@ -5,7 +5,7 @@
  * for good: the result may outlast its source. It is durable before the job is submitted.
  */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
-import { extname } from 'node:path';
+import { extname, join } from 'node:path';
 import { appendDurably } from '@reelhost/daemon/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
@@ -42,6 +42,12 @@ export class OutNames {
     this.#readNewClaims();
     const claims = files.map(({ file, name }) => ({ file, out: stemOf(name) })).filter((claim) => this.#isFree(claim));
     if (claims.length > 0) this.#append(claims);
+  }
+
+  /** The files within a folder that have a claim, relative to that folder. */
+  namesIn(folder: string): string[] {
+    const start = join(folder, '/');
+    return [...this.#byFile.keys()].filter((file) => file.startsWith(start)).map((file) => file.slice(start.length));
   }
 
   #isFree({ file, out }: Claim): boolean {

@@ -13,6 +13,7 @@ import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { EndlessWait } from '../client/endless-wait.js';
+import { findEntries } from '../client/history.js';
 import { followProgress, INTERRUPTED } from '../client/job-progress.js';
 import { untilLost } from '../client/local-host.js';
 import { skippedStepsText } from '../client/step-replays.js';
@@ -24,7 +25,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog, type Work } from './backlog.js';
-import { feedOf } from './feed.js';
+import { type Arrival, feedOf } from './feed.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
 import type { Film } from './folder.js';
 import { jobIdOf } from './identity.js';
@@ -120,8 +121,9 @@ class Watcher {
     const { folder, out, options } = this.setup;
     try {
       const gone = [folder, out || folder].find((path) => !isFolder(path));
-      if (gone !== undefined) throw new CommandError(ExitCode.unhealthy, `${gone} no longer exists`);
-      return await this.#backlog.next(new Set(this.#running.keys()), slots);
+      if (gone === undefined) return await this.#backlog.next(new Set(this.#running.keys()), slots);
+      this.#backlog.noteMissingFolder(this.#running.keys());
+      throw new CommandError(ExitCode.unhealthy, `${gone} no longer exists`);
     } catch (error) {
       if (options.once === true) throw error;
       this.#hold((error as Error).message, SOON_MS);
@@ -144,8 +146,12 @@ class Watcher {
         this.#backlog.returnTo(memo);
         retried = client.attach(jobIdOf(memo.identity, memo.attempt));
       }
+      const needsBackup = this.#backlog.oldResults.needBackup(name);
+      const arrival = { id, film, out, outName, results: memo.results, needsBackup };
+      if (needsBackup && feed.overwrites && retried === undefined && !(await this.#backUp(client, memo, arrival)))
+        return;
       this.#backlog.expect(retried?.jobId ?? id);
-      const job = retried ?? (await submitOnce(client, feed, { id, film, out, outName, results: memo.results }));
+      const job = retried ?? (await submitOnce(client, feed, arrival));
       voice.forget(HELD);
       const confinement = await this.#tellConfinement(client);
       const skips = continued && skippedStepsText(job.jobId, continued.skipped);
@@ -178,6 +184,21 @@ class Watcher {
       }
       // A broker that has just gone is back soon, or the next look starts another one.
       this.#hold(error.message, error instanceof BrokerError ? SOON_MS : HELD_MS);
+    }
+  }
+
+  /** @returns false if a task's old results cannot be kept. The file has then failed, so that the others go on */
+  async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
+    // Another watch of the folder has been faster, and the results may already be the new ones.
+    if ((await findEntries(client, id)).length > 0) return true;
+    try {
+      await this.#backlog.oldResults.backUpForTask(memo.name, id, outName);
+      return true;
+    } catch (cause) {
+      const problem = `the result of an earlier file of this name cannot be kept as a backup: ${(cause as Error).message}`;
+      const error = { type: 'file_error', message: `${problem}; move that result away`, retryable: false };
+      this.#backlog.record(memo, id, { state: 'discarded', error });
+      return false;
     }
   }
 

@@ -106,6 +106,8 @@ export interface FoundFile {
   readonly mark: string;
   /** Marks of its older results, which may be replaced. Beside any other file the result gets another name. */
   readonly results: readonly string[];
+  /** Those results are of another file that had this name, so what the job replaces is kept as a backup. */
+  readonly needsBackup?: boolean;
 }
 
 /** Size and time of a regular file; undefined for anything else. A changed file has another mark. */

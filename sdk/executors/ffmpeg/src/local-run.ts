@@ -15,7 +15,14 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushFileSystems, runScript, stateDirOf, watchChanges } from '@reelhost/daemon/internal';
+import {
+  flushFileSystems,
+  keepBackups,
+  keptResultsText,
+  runScript,
+  stateDirOf,
+  watchChanges,
+} from '@reelhost/daemon/internal';
 import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
   type FinishedFile,
@@ -235,6 +242,10 @@ async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObje
       finished.push(await bringBeside(join(run.sessionDir, name), target, terms));
     }
     await flushAll(finished);
+    if (found?.needsBackup === true) {
+      const old = finished.filter(({ replaces, to }) => replaces && existsSync(to)).map(({ to }) => to);
+      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old, 'replaced')));
+    }
     const whole = { ...report, notices };
     if (finished.length > 0) {
       writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));

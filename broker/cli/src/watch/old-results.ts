@@ -1,0 +1,73 @@
+/**
+ * Protects the results of a file that has left the watched folder, because they may be all that remains of it, and
+ * another file may come under its name. docs/reference/schedules-and-watches.md, A file name that returns.
+ *
+ * Order of events: the file is seen to be gone → that is remembered → another file has the name → backups → forgotten.
+ * The ffmpeg executor makes an encode's backups, because it knows what it replaces. A task's are made here, before its job.
+ */
+import { existsSync, readdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { isBackup, keepBackups, keptResultsText } from '@reelhost/daemon/internal';
+import { type Film, lookAt } from './folder.js';
+import type { WatchMemory } from './memory.js';
+import type { OutNames } from './out-names.js';
+import type { Setup } from './setup.js';
+
+export class OldResults {
+  constructor(
+    private readonly setup: Setup,
+    private readonly memory: WatchMemory,
+    private readonly outNames: OutNames | undefined,
+    private readonly identityOf: (film: Film) => string,
+  ) {}
+
+  /** Whether the results under this name may be those of another file. */
+  needBackup(name: string): boolean {
+    return this.memory.hasGone(name);
+  }
+
+  /** Call it with each listing, and with an empty one while the folder itself is away. */
+  noteListing(films: readonly Film[], running: Iterable<string>): void {
+    // A job that has outlived its watch has a claim, but no outcome.
+    const claimed = this.outNames?.namesIn(this.setup.folder) ?? [];
+    this.#note(films, [...this.memory.unsortedNames(), ...running, ...claimed]);
+  }
+
+  /** Call it when the outcome of the file's job is remembered. */
+  noteOutcome(name: string): void {
+    const film = lookAt(this.setup.folder, name);
+    this.#note(film === undefined ? [] : [film], [name]);
+  }
+
+  /**
+   * Copies the entries `{out}` and `{out}.*`. They also stay in place, because the task may add to them, or fail.
+   * @throws the error of the file system
+   */
+  async backUpForTask(file: string, job: string, outName: string): Promise<void> {
+    const [folder, stem] = [dirname(join(this.setup.out, outName)), basename(outName)];
+    const results = (existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : [])
+      .filter((entry) => entry.isFile() || entry.isDirectory())
+      .filter(({ name }) => `${name}.`.startsWith(`${stem}.`) && !isBackup(name))
+      .map(({ name }) => join(folder, name));
+    const backups = await keepBackups(results, 'rewritten');
+    if (backups.length > 0) this.setup.voice.tell({ event: 'warning', file, job, message: keptResultsText(backups) });
+    this.memory.move({ back: [file] });
+  }
+
+  #note(films: readonly Film[], known: readonly string[]): void {
+    const { folder, feed, options } = this.setup;
+    if (options.task !== undefined && !feed.overwrites) return;
+    const listed = new Set(films.map(({ name }) => name));
+    // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
+    const gone = known.filter((name) => !listed.has(name) && !this.needBackup(name) && !lookAt(folder, name));
+    const back = films.filter((film) => this.needBackup(film.name) && this.#ownsResults(film));
+    if (gone.length > 0) this.memory.move({ gone: [...new Set(gone)] });
+    if (back.length > 0) this.memory.move({ back: back.map(({ name }) => name) });
+  }
+
+  /** Its job has made them, or it was only away, as on a disk that is mounted late. */
+  #ownsResults(film: Film): boolean {
+    const memo = this.memory.of(film.name);
+    return memo?.state === 'done' && memo.identity === this.identityOf(film);
+  }
+}

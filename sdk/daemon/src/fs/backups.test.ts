@@ -1,0 +1,44 @@
+import * as fs from 'node:fs';
+import { link } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { isBackup, keepBackups } from './backups.js';
+
+vi.mock('node:fs/promises', async (real) => ({ ...(await real()), link: vi.fn() }));
+
+let dir: string;
+const at = (name: string) => join(dir, name);
+const read = (path: string) => fs.readFileSync(path, 'utf8');
+
+describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
+  beforeEach(() => {
+    vi.mocked(link).mockImplementation(links === 'with' ? fs.promises.link : () => Promise.reject({ code: 'EPERM' }));
+    dir = fs.mkdtempSync(join(tmpdir(), 'backups-'));
+    return () => fs.rmSync(dir, { recursive: true });
+  });
+
+  test.each(['replaced', 'rewritten'] as const)('a file to be %s gets the number after the highest', async (cause) => {
+    for (const name of ['a', 'a.~2~', 'a.~10~', 'ab.~30~']) fs.writeFileSync(at(name), name, { mode: 0o400 });
+    fs.utimesSync(at('a'), 1, 1);
+    expect(await keepBackups([at('a')], cause)).toEqual([at('a.~11~')]);
+    const { mode, mtimeMs } = fs.statSync(at('a.~11~'));
+    expect([read(at('a.~11~')), mode & 0o777, mtimeMs]).toEqual(['a', 0o400, 1_000]);
+  });
+
+  test('the longest names get backups, which do not replace each other', async () => {
+    const paths = ['1', '2'].map((end) => at('ä'.repeat(127) + end));
+    for (const path of paths) fs.writeFileSync(path, path);
+    expect((await keepBackups(paths, 'replaced')).filter(isBackup).map(read)).toEqual(paths);
+  });
+
+  test('two copies of a folder at once both outlast a write into it', async () => {
+    fs.mkdirSync(at('a'));
+    fs.writeFileSync(at('a/page'), 'old');
+    fs.symlinkSync('page', at('a/latest'));
+    const backups = await Promise.all([1, 2].map(() => keepBackups([at('a')], 'rewritten')));
+    fs.writeFileSync(at('a/page'), 'new');
+    expect(backups.map(([path]) => read(`${path}/latest`))).toEqual(['old', 'old']);
+    expect(fs.readdirSync(dir).sort()).toEqual(['a', 'a.~1~', 'a.~2~']);
+  });
+});

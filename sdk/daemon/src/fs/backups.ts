@@ -1,0 +1,110 @@
+/**
+ * Keeps files and folders under the names that `cp --backup=numbered` would give them, such as `a.txt.~1~`.
+ * A backup replaces nothing, and is on the disk before the caller may destroy the original.
+ */
+import { randomUUID } from 'node:crypto';
+import * as fs from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { flushFile, flushFolder } from '../platform/flush.js';
+import { removeTree } from './folder-tree.js';
+
+/**
+ * What will happen to the originals.
+ * - `replaced`: the caller renames other files over them at once, so no byte needs to be copied.
+ * - `rewritten`: a program may read them or write into them, so they stay, and the backups are copies.
+ */
+export type BackupCause = 'replaced' | 'rewritten';
+
+const SUFFIX = /\.~([1-9]\d{0,14})~$/;
+/** Leaves room for the suffix within the 255 bytes of a name. */
+const MAX_STEM_BYTES = 246;
+const MAX_NAMES_SHOWN = 5;
+
+export function isBackup(name: string): boolean {
+  return SUFFIX.test(name);
+}
+
+/** The name that a backup had before. Any other name is returned as it is. */
+export function nameBeforeBackup(name: string): string {
+  return name.replace(SUFFIX, '');
+}
+
+/** @returns the path of each backup @throws the error of the file system */
+export async function keepBackups(paths: readonly string[], cause: BackupCause): Promise<string[]> {
+  const folders = new Map<string, ReadonlyMap<string, number>>();
+  const backups: string[] = [];
+  for (const path of paths) {
+    const [folder, stem] = [dirname(path), shortened(basename(path))];
+    const highest = folders.get(folder) ?? (await highestNumbers(folder));
+    folders.set(folder, highest);
+    const copy = cause === 'rewritten' ? join(folder, `.reelhost-${randomUUID()}.partial`) : undefined;
+    try {
+      if (copy !== undefined) await copyDurably(path, copy);
+      let number = (highest.get(stem) ?? 0) + 1;
+      const backup = (): string => join(folder, `${stem}.~${number}~`);
+      while (!(await tryName(copy ?? path, backup()))) number += 1;
+      backups.push(backup());
+    } finally {
+      if (copy !== undefined) await removeTree(copy);
+    }
+  }
+  for (const folder of folders.keys()) await flushFolder(folder);
+  return backups;
+}
+
+/** What a watch says of the backups of an encode or a task. */
+export function keptResultsText(backups: readonly string[]): string {
+  const more = backups.length > MAX_NAMES_SHOWN ? ` and ${backups.length - MAX_NAMES_SHOWN} more` : '';
+  return `the result of an earlier file of this name is kept as ${backups.slice(0, MAX_NAMES_SHOWN).join(', ')}${more}`;
+}
+
+function shortened(name: string): string {
+  const { read } = new TextEncoder().encodeInto(name, new Uint8Array(MAX_STEM_BYTES));
+  return name.slice(0, read);
+}
+
+/** The number of each name's latest backup. In a folder that cannot be listed, the first free number has to do. */
+async function highestNumbers(folder: string): Promise<Map<string, number>> {
+  const highest = new Map<string, number>();
+  for (const name of (await fs.readdir(folder).catch(() => [])).filter(isBackup)) {
+    const stem = nameBeforeBackup(name);
+    highest.set(stem, Math.max(highest.get(stem) ?? 0, Number(SUFFIX.exec(name)?.[1])));
+  }
+  return highest;
+}
+
+/** It copies a link as a link, and leaves out sockets and pipes, which hold no data. */
+async function copyDurably(from: string, to: string): Promise<void> {
+  const stats = await fs.lstat(from);
+  if (stats.isSymbolicLink()) return fs.symlink(await fs.readlink(from), to);
+  if (stats.isFile()) {
+    await fs.copyFile(from, to, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE);
+    await flushFile(to);
+  } else if (stats.isDirectory()) {
+    await fs.mkdir(to, 0o700);
+    for (const name of await fs.readdir(from)) await copyDurably(join(from, name), join(to, name));
+    await flushFolder(to);
+  } else return;
+  // Another group must not gain the rights of the original's group.
+  const rights = await fs.lchown(to, -1, stats.gid).then(
+    () => 0o777,
+    () => 0o707,
+  );
+  // Some file systems let nobody set these.
+  await Promise.allSettled([fs.chmod(to, stats.mode & rights), fs.lutimes(to, stats.atime, stats.mtime)]);
+}
+
+/** Gives an entry a second name, or moves it there if it can have no hard link. @returns false if the name is taken */
+async function tryName(from: string, to: string): Promise<boolean> {
+  try {
+    await fs.link(from, to).catch(async () => {
+      // The name is reserved first, because a rename would replace whatever has it.
+      await ((await fs.lstat(from)).isDirectory() ? fs.mkdir(to) : fs.writeFile(to, '', { flag: 'wx' }));
+      await fs.rename(from, to);
+    });
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
+    throw error;
+  }
+}
