@@ -115,7 +115,10 @@ export class Delivery {
     const done = await inTurn(this.#folder, () => this.#moveAll(places));
     // Also the folders above, because the job that has made one may not have flushed it yet.
     for (const inner of new Set(done.flatMap(({ name }) => foldersAbove(name)))) await flushFolder(places.to + inner);
-    const replaced = done.filter(({ action }) => action === 'replaceAndWarn').map(({ name }) => name.slice(1));
+    const replaced = [
+      ...done.flatMap(({ name, backup }) => (backup === undefined ? [] : `${name.slice(1)} (backup: ${backup})`)),
+      ...done.filter(({ action }) => action === 'replaceAndWarn').map(({ name }) => name.slice(1)),
+    ];
     if (replaced.length === 0) return [];
     const advice = 'set replace = true or replace = false in the [[task]]';
     return [`replaced ${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`];

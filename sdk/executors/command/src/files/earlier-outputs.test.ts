@@ -19,8 +19,11 @@ test.each([
   const real = join(folder, 'frame-1.png');
   fs.writeFileSync(real, 'pixels');
   fs.utimesSync(real, seconds, seconds);
-  const entries = [{ real, stats: fs.statSync(real, { bigint: true }) }];
+  const stats = fs.statSync(real, { bigint: true });
   const earlier = new EarlierOutputs({ task, out: join(folder, out) });
-  expect(await earlier.without(entries, new Set([folder]))).toHaveLength(inputs);
-  expect(await withoutDelivered(task, entries, [join(folder, '.reelhost-outputs')])).toHaveLength(undelivered);
+  // A backup counts as the file that it was.
+  for (const entries of [[{ real, stats }], [{ real: `${real}.~1~`, stats }]]) {
+    expect(await earlier.without(entries, new Set([folder]))).toHaveLength(inputs);
+    expect(await withoutDelivered(task, entries, [join(folder, '.reelhost-outputs')])).toHaveLength(undelivered);
+  }
 });

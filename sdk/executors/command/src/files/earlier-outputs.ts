@@ -6,6 +6,7 @@ import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { constants, lstat, open, readdir, readFile, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { isBackup, nameBeforeBackup } from '@reelhost/daemon/internal';
 import { outFolderOf, outNameOf } from './out-name.js';
 
 export const OUTPUT_RECORD = '.reelhost-outputs';
@@ -78,7 +79,7 @@ function isDelivered(lines: ReadonlySet<string>, task: string, { real, stats }: 
 /** A line does not show its `out`, but the name of an output begins with it. */
 function hasLine(lines: ReadonlySet<string>, task: string, name: string, stats: BigIntStats): boolean {
   for (let length = `${name}/`.indexOf('/'); length >= 0; length -= 1)
-    if (lines.has(lineOf({ task, out: name.slice(0, length) }, name, stats))) return true;
+    if (isRecorded(lines, { task, out: name.slice(0, length) }, name, stats)) return true;
   return false;
 }
 
@@ -110,7 +111,7 @@ export class EarlierOutputs {
     for (let at = dirname(first.real); at.length > out.length; at = dirname(at)) if (named.has(at)) return entries;
     await this.#read(folder + OUTPUT_RECORD).catch(() => undefined);
     const kept = entries.filter(
-      (each) => !(mayBeOutput(each) && this.#lines.has(lineOf(this.work, each.real.slice(folder.length), each.stats))),
+      (each) => !(mayBeOutput(each) && isRecorded(this.#lines, this.work, each.real.slice(folder.length), each.stats)),
     );
     this.#hasLeftOut ||= kept.length < entries.length;
     return kept;
@@ -132,6 +133,12 @@ export class EarlierOutputs {
     this.#lines = new Set(await linesIn(record));
     this.#recordBytes = size;
   }
+}
+
+/** The backup of an output has that output's size and time, and is no more of an input than it was. */
+function isRecorded(lines: ReadonlySet<string>, work: Work, name: string, stats: BigIntStats): boolean {
+  const names = isBackup(name) ? [name, nameBeforeBackup(name)] : [name];
+  return names.some((each) => lines.has(lineOf(work, each, stats)));
 }
 
 function lineOf({ task, out }: Work, name: string, { size, mtimeNs }: BigIntStats): string {

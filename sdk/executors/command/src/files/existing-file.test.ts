@@ -26,7 +26,10 @@ function folderWith(files: Files) {
 
 const PROTECTED = [
   ['shop.db-wal', 'shop', 0o644, true, 'declare it as an input'],
-  ['shop.db.enc', 'shop.db', 0o644, true, 'remove it if it is an earlier output'],
+  ['shop.db-shm', 'shop', 0o644, true, 'declare it as an input'],
+  ['shop.db-journal', 'shop', 0o644, undefined, 'declare it as an input'],
+  ['shop.db.wal', 'shop.db', 0o644, true, 'remove it if it is an earlier output'],
+  ['shop.db.enc', 'shop.db', 0o644, false, 'replace = false'],
   ['shop.db-wal', 'shop.db', 0o644, undefined, 'declare it as an input'],
   ['shop.txt', 'shop', 0o444, true, 'read-only'],
   ['shop.txt', 'shop', 0o644, false, 'replace = false'],
@@ -55,6 +58,27 @@ test.each(['shop', 'link'])('an input that is a link protects %s.db-wal', async 
   const { at, deliver } = folderWith({ 'shop.db': 'db', [`${out}.db-wal`]: 'row' });
   fs.symlinkSync('shop.db', at('link.db'));
   await expect(deliver(out, { [`${out}.db-wal`]: '' }, true, 'link.db')).rejects.toThrow('may belong to the input');
+});
+
+test.each([true, undefined])('an equal file that is named after the input stays (replace %s)', async (replace) => {
+  const before = { 'shop.db': 'db', 'shop.db.enc': 'same' };
+  const { at, deliver, read } = folderWith(before);
+  const { ino } = fs.statSync(at('shop.db.enc'));
+  expect(await deliver('shop.db', { 'shop.db.enc': 'same' }, replace)).toEqual([]);
+  expect([fs.statSync(at('shop.db.enc')).ino, read()]).toEqual([ino, before]);
+});
+
+test('replace = true needs no backup of a file that is named after the input', async () => {
+  const { deliver, read } = folderWith({ 'shop.db': 'db', 'shop.db.gz': 'old' });
+  expect(await deliver('shop.db', { 'shop.db.gz': 'new' }, true)).toEqual([]);
+  expect(read()).toEqual({ 'shop.db': 'db', 'shop.db.gz': 'new' });
+});
+
+test('an output that has the name of a new backup does not destroy it', async () => {
+  const { deliver, read } = folderWith({ 'shop.db': 'db', 'shop.db.gz': 'old' });
+  const outputs = { 'shop.db.gz': 'new', 'shop.db.gz.~1~': 'other' };
+  await deliver('shop.db', outputs);
+  expect(read()).toEqual({ 'shop.db': 'db', ...outputs, 'shop.db.gz.~1~.~1~': 'old' });
 });
 
 test('an out that is longer than the input replaces its file, which stays private', async () => {

@@ -9,6 +9,11 @@ export interface ExistingFile {
   readonly hasSameBytes: boolean;
 }
 
+export interface NewOutput {
+  readonly kind: 'file' | 'folder';
+  readonly mode: number;
+}
+
 export interface ReplaceRules {
   /** Its folder has no link. */
   readonly out: string;
@@ -18,20 +23,33 @@ export interface ReplaceRules {
 }
 
 export type Fate =
-  | { readonly action: 'merge' | 'keep' | 'replace' | 'replaceAndWarn' }
+  | { readonly action: 'merge' | 'keep' | 'replace' | 'replaceAndWarn' | 'backUp' }
   | { readonly action: 'block'; readonly reason: string };
 
-export function fateOf(existing: ExistingFile, output: 'file' | 'folder', rules: ReplaceRules): Fate {
+/** What SQLite and DuckDB add to a database's path. A backup would not do: a database loses rows when its log moves. */
+const COMPANION_ENDINGS = ['-wal', '-shm', '-journal', '.wal'];
+
+export function fateOf(existing: ExistingFile, output: NewOutput, rules: ReplaceRules): Fate {
   if (existing.kind === 'link') return block('it is a link');
   // After a crash the job would run again, on its own output.
   if (existing.isInput) return block("it is the job's input; choose an out outside the inputs");
-  if (output === 'folder') return existing.kind === 'folder' ? { action: 'merge' } : block('it is not a folder');
+  if (output.kind === 'folder') return existing.kind === 'folder' ? { action: 'merge' } : block('it is not a folder');
   if (existing.kind !== 'file') return block('it is not a regular file');
-  const protection = protectionOf(existing, rules);
+  const inputs = inputsExtendedBy(existing.path, rules);
+  // It may be the owner's own file as well as an earlier output.
+  const isProtected = inputs.length > 0 || isReadOnly(existing);
   // A database may have its empty log open, so a protected file keeps its inode. Others get the new time, for `make`.
-  if (existing.hasSameBytes) return { action: protection === undefined ? 'replace' : 'keep' };
-  if (protection !== undefined) return block(protection);
-  return { action: rules.replace === true ? 'replace' : 'replaceAndWarn' };
+  if (existing.hasSameBytes) return { action: isProtected || rules.replace === false ? 'keep' : 'replace' };
+  const database = inputs.find((input) => COMPANION_ENDINGS.includes(existing.path.slice(input.length)));
+  if (database !== undefined)
+    return block(
+      `it may belong to the input ${database}; declare it as an input too, remove it if it is an earlier output, or choose another out`,
+    );
+  if (isReadOnly(existing) && !isReadOnly(output))
+    return block('it is read-only; make it writable, remove it, or choose another out');
+  if (rules.replace === false) return block('the task has replace = false; remove the file, or choose another out');
+  if (rules.replace === true) return { action: 'replace' };
+  return { action: isProtected ? 'backUp' : 'replaceAndWarn' };
 }
 
 /** The mode of an output, without the rights that the replaced file denied to its group and to others. */
@@ -42,14 +60,14 @@ export function narrowedMode(mode: number, replaced: number, isSameGroup: boolea
   return mode & (0o700 | rights | executeForReaders);
 }
 
-function protectionOf({ path, mode }: ExistingFile, { out, inputPaths, replace }: ReplaceRules): string | undefined {
-  for (let length = out.length; length < path.length; length += 1) {
-    const input = path.slice(0, length);
-    if (inputPaths.has(input))
-      return `it may belong to the input ${input}; declare it as an input too, remove it if it is an earlier output, or choose another out`;
-  }
-  if ((mode & 0o222) === 0) return 'it is read-only; make it writable, remove it, or choose another out';
-  return replace === false ? 'the task has replace = false; remove the file, or choose another out' : undefined;
+/** An `out` that is longer than an input's path names the file on purpose, so that input does not count. */
+function inputsExtendedBy(path: string, { out, inputPaths }: ReplaceRules): string[] {
+  const starts = Array.from({ length: path.length - out.length }, (_, more) => path.slice(0, out.length + more));
+  return starts.filter((start) => inputPaths.has(start));
+}
+
+function isReadOnly({ mode }: { readonly mode: number }): boolean {
+  return (mode & 0o222) === 0;
 }
 
 function block(reason: string): Fate {

@@ -1,9 +1,11 @@
 /**
- * Moves finished outputs into the real folder, as `fateOf` decides. It never lists that folder, so the cost does not
- * grow with the files that are there. Order of events: `plan`, which changes nothing → `apply`.
+ * Moves finished outputs into the real folder, as `fateOf` decides. Only a backup lists that folder, so the usual
+ * cost does not grow with the files that are there. Order of events: `plan`, which changes nothing → `apply`.
  */
 import type { Stats } from 'node:fs';
 import { chmod, constants, type FileHandle, lchown, lstat, open, readdir, rename } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { keepBackups } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
@@ -20,8 +22,10 @@ export interface Places {
 export interface Move {
   /** Its path below both places, with a leading slash. */
   readonly name: string;
-  readonly action: 'create' | 'keep' | 'replace' | 'replaceAndWarn';
+  readonly action: 'create' | 'keep' | 'replace' | 'replaceAndWarn' | 'backUp';
   readonly existing: Stats | undefined;
+  /** The last name of the existing file's backup, once that is made. */
+  readonly backup?: string | undefined;
 }
 
 export class OutputMoves {
@@ -44,11 +48,18 @@ export class OutputMoves {
   /** Decides again where another process has taken a name since the plan. @returns what has happened */
   async apply(moves: readonly Move[]): Promise<Move[]> {
     const done: Move[] = [];
-    for (const move of moves) {
+    for (const move of await this.#withBackups(moves)) {
       if (await this.#tryMove(move)) done.push(move);
       else done.push(...(await this.apply(await this.#planEntry(move.name))));
     }
     return done;
+  }
+
+  /** All backups come first, so that no output moves if one of them fails. */
+  async #withBackups(moves: readonly Move[]): Promise<Move[]> {
+    const paths = moves.filter(({ action }) => action === 'backUp').map(({ name }) => this.places.to + name);
+    const backups = (await keepBackups(paths, 'replaced')).map((path) => basename(path));
+    return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
   }
 
   async #planEntry(name: string): Promise<Move[]> {
@@ -57,9 +68,9 @@ export class OutputMoves {
     if (existing === undefined) return [{ name, action: 'create', existing }];
     const output = await lstat(from);
     const facts = { path, kind: kindOf(existing), mode: existing.mode, isInput: this.inputs.has(path, existing) };
-    const kind = output.isDirectory() ? 'folder' : 'file';
-    const ifSame = fateOf({ ...facts, hasSameBytes: true }, kind, this.rules);
-    const otherwise = fateOf({ ...facts, hasSameBytes: false }, kind, this.rules);
+    const made = { kind: output.isDirectory() ? 'folder' : 'file', mode: output.mode } as const;
+    const ifSame = fateOf({ ...facts, hasSameBytes: true }, made, this.rules);
+    const otherwise = fateOf({ ...facts, hasSameBytes: false }, made, this.rules);
     const mustCompare = ifSame.action !== otherwise.action && existing.size === output.size;
     const fate = mustCompare && (await haveSameBytes(from, to)) ? ifSame : otherwise;
     if (fate.action === 'block')
