@@ -240,6 +240,7 @@ const job = object(
     passed: flag,
     stale_after: list(text),
     refused: text,
+    changed: flag,
   },
 );
 

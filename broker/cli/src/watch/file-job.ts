@@ -5,7 +5,7 @@ import { inspect, requireStateDir } from '../client/connection.js';
 import { findEntries } from '../client/history.js';
 import { timeoutOf } from '../client/job-options.js';
 import { readSkippedSteps, type SkippedSteps } from '../client/step-replays.js';
-import { readSteps } from '../client/steps.js';
+import { readSteps, readStepViews } from '../client/steps.js';
 import { readJobLog } from '../logs/job-log.js';
 import { retryAsOwner } from '../tasks/retry-orders.js';
 import type { Attempt } from './backlog.js';
@@ -53,6 +53,9 @@ export async function continueSteps(
 
 /** Whether the job's script has asked for a finished step with other arguments, which only a new job can run. */
 export async function hasChangedStep(client: BrokerClient, id: string): Promise<boolean> {
+  const steps = await readStepViews(client, id);
+  if (steps.some(({ changed }) => changed !== undefined)) return steps.some(({ changed }) => changed);
+  // A running broker of 0.6.0 to 0.8.0 lacks that field, and states the fact only in its log.
   return (await readJobLog(requireStateDir(client), id, ['step.changed'])).length > 0;
 }
 

@@ -292,6 +292,7 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     h.step('c');
     expect([h.begin('a').id, h.begin('b', { other: true }).id]).toEqual([undefined, undefined]);
     expect(h.job(b).refused).toBeUndefined();
+    expect([a, b, c].map((id) => h.job(id).changed)).toEqual([false, true, false]);
     h.end(h.id);
     expect([h.job(h.id).state, ...[a, b, c].map((id) => h.job(id).refused)]).toEqual([
       'completed',

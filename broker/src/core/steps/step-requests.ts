@@ -62,7 +62,7 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
     sameArgs(core, old, request.args.text);
   if (!isSame) {
     if (hasFailed(old)) return { ...anew, old };
-    // `watch --retry` reads this event, so it must pass every `log_level`.
+    // Up to 0.8.0, `watch --retry` reads this event, so it must pass every `log_level`.
     log(core, 'error', 'step.changed', { jobId: root, step: record.path });
     recordRefusal(core, earlier, 'changed');
     return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);

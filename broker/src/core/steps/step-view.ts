@@ -28,7 +28,10 @@ export function stepMembers(core: Core, job: Job, waitOf: (step: Job) => Waiting
 }
 
 /** What the record of a finished step says about its replays. */
-function replayMembers(core: Core, { id, state, step }: Job): Pick<JobView, 'passed' | 'stale_after' | 'refused'> {
+function replayMembers(
+  core: Core,
+  { id, state, step }: Job,
+): Pick<JobView, 'passed' | 'stale_after' | 'refused' | 'changed'> {
   const record = step !== null && isFinal(state) ? findStep(core, step.root, step.path) : null;
   if (record?.job !== id) return {};
   const { isPassed, staleAfter, refused } = record.course;
@@ -36,6 +39,7 @@ function replayMembers(core: Core, { id, state, step }: Job): Pick<JobView, 'pas
     ...(isPassed && { passed: true }),
     ...(staleAfter !== undefined && { stale_after: pathOfKey(staleAfter) }),
     ...(refused !== undefined && isDone(core, step?.parent ?? '') && { refused }),
+    changed: refused === 'changed',
   };
 }
 
