@@ -35,6 +35,7 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
   test('two copies of a folder at once both outlast a write into it', async () => {
     fs.mkdirSync(at('a'));
     fs.writeFileSync(at('a/page'), 'old');
+    if (process.platform === 'linux') fs.writeFileSync(Buffer.from(at('a/caf\xe9'), 'latin1'), '');
     fs.symlinkSync('page', at('a/latest'));
     const backups = await Promise.all([1, 2].map(() => keepBackups([at('a')], 'rewritten')));
     fs.writeFileSync(at('a/page'), 'new');

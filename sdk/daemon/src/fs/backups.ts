@@ -19,6 +19,7 @@ const SUFFIX = /\.~([1-9]\d{0,14})~$/;
 /** Leaves room for the suffix within the 255 bytes of a name. */
 const MAX_STEM_BYTES = 246;
 const MAX_NAMES_SHOWN = 5;
+const SLASH = Buffer.from('/');
 
 export function isBackup(name: string): boolean {
   return SUFFIX.test(name);
@@ -39,7 +40,7 @@ export async function keepBackups(paths: readonly string[], cause: BackupCause):
     folders.set(folder, highest);
     const copy = cause === 'rewritten' ? join(folder, `.reelhost-${randomUUID()}.partial`) : undefined;
     try {
-      if (copy !== undefined) await copyDurably(path, copy);
+      if (copy !== undefined) await copyDurably(Buffer.from(path), Buffer.from(copy));
       let number = (highest.get(stem) ?? 0) + 1;
       const backup = (): string => join(folder, `${stem}.~${number}~`);
       while (!(await tryName(copy ?? path, backup()))) number += 1;
@@ -73,16 +74,17 @@ async function highestNumbers(folder: string): Promise<Map<string, number>> {
   return highest;
 }
 
-/** It copies a link as a link, and leaves out sockets and pipes, which hold no data. */
-async function copyDurably(from: string, to: string): Promise<void> {
+/** It copies a link as a link, and leaves out sockets and pipes, which hold no data. A name need not be UTF-8. */
+async function copyDurably(from: Buffer, to: Buffer): Promise<void> {
   const stats = await fs.lstat(from);
-  if (stats.isSymbolicLink()) return fs.symlink(await fs.readlink(from), to);
+  if (stats.isSymbolicLink()) return fs.symlink(await fs.readlink(from, 'buffer'), to);
   if (stats.isFile()) {
     await fs.copyFile(from, to, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE);
     await flushFile(to);
   } else if (stats.isDirectory()) {
     await fs.mkdir(to, 0o700);
-    for (const name of await fs.readdir(from)) await copyDurably(join(from, name), join(to, name));
+    for (const name of await fs.readdir(from, 'buffer'))
+      await copyDurably(Buffer.concat([from, SLASH, name]), Buffer.concat([to, SLASH, name]));
     await flushFolder(to);
   } else return;
   // Another group must not gain the rights of the original's group.

@@ -8,13 +8,13 @@ import { closeSync, fsyncSync, openSync, promises } from 'node:fs';
 const FOLDER_NOT_FLUSHABLE = new Set(['EACCES', 'EPERM', 'EINVAL', 'EISDIR', 'ENOTSUP', 'ENOSYS', 'EBADF']);
 
 /** Flushes a file's content and attributes, but not its name. @throws the error of the file system */
-export async function flushFile(path: string): Promise<void> {
+export async function flushFile(path: string | Buffer): Promise<void> {
   const file = await promises.open(path, 'r');
   await file.sync().finally(() => file.close());
 }
 
 /** Flushes the names in a folder, where its file system can. @throws other errors, such as EIO */
-export function flushFolder(path: string): Promise<void> {
+export function flushFolder(path: string | Buffer): Promise<void> {
   return flushFile(path).catch(ignoreNotFlushable);
 }
 
