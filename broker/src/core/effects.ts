@@ -7,6 +7,7 @@
 import type { Hold } from './model/hold.js';
 import type { Job, Secrets } from './model/job.js';
 import type { ConnectionId, OpLists } from './model/peer.js';
+import type { ResidentRecord } from './model/resident.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
@@ -76,6 +77,8 @@ export interface Records {
   readonly taskNames: string[];
   /** By the executor's name. Null: it was removed. */
   readonly keptOps: Map<string, OpLists | null>;
+  /** The same. */
+  readonly residents: Map<string, ResidentRecord | null>;
 }
 
 export function noRecords(): Records {
@@ -90,6 +93,7 @@ export function noRecords(): Records {
     forgottenSchedules: [],
     taskNames: [],
     keptOps: new Map(),
+    residents: new Map(),
   };
 }
 

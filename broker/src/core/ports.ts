@@ -4,6 +4,7 @@ import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { HostProcess } from './model/identity.js';
 import type { Job, JsonText } from './model/job.js';
 import type { OpLists } from './model/peer.js';
+import type { ResidentRecord } from './model/resident.js';
 import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
 
@@ -32,6 +33,8 @@ export interface Archive {
   taskNames(): string[];
   /** By the executor's name. */
   keptOps(): Map<string, OpLists>;
+  /** The same. */
+  residents(): Map<string, ResidentRecord>;
 }
 
 /** A cursor is opaque. */

@@ -30,6 +30,7 @@ import { listSchedules, scheduleStatus } from './schedules/views.js';
 import { closeSession, openSession } from './sessions/sessions.js';
 import { reloadPolicy } from './sharing/policy.js';
 import { registerTasks, unregisterTasks, watchRegistry } from './sharing/registry.js';
+import { residentRegistered } from './sharing/residents.js';
 import { startForSubscriber } from './sharing/standby.js';
 import { type Asking, type Core, type RequestOf, refuse, reply } from './state.js';
 
@@ -82,7 +83,10 @@ type Handler<T extends Request['type']> = (core: Core, peer: Peer, request: Requ
 
 const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   hello,
-  register_tasks: registerTasks,
+  register_tasks: (core, peer, request) => {
+    registerTasks(core, peer, request);
+    residentRegistered(core, peer);
+  },
   unregister_tasks: unregisterTasks,
   heartbeat: (core, peer, request) => reply(core, peer, 'heartbeat_ok', request.request_id, ''),
   pong: (core, peer, request) => reply(core, peer, 'accepted', request.request_id, ''),

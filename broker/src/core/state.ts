@@ -13,6 +13,7 @@ import { Outages } from './model/outages.js';
 import type { ConnectionId, EndTally, OpLists, Peer, Servers, Standby } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
+import type { Resident } from './model/resident.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
 import { type Moment, type Timer, Timers } from './model/timers.js';
@@ -61,6 +62,8 @@ export class Core {
   readonly servers = new Map<string, Servers>();
   /** By the executor's name. */
   readonly standby = new Map<string, Standby>();
+  /** By the executor's name. */
+  readonly residents = new Map<string, Resident>();
   /** By the executor's name. See sharing/kept-ops.ts. */
   readonly keptOps: Map<string, OpLists>;
   /** Until this monotonic ms an executor that lists its ops may come back. */

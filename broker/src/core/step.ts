@@ -28,6 +28,7 @@ import { clockSetBack } from './schedules/schedules.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
 import { readGate, renewTerms } from './sharing/policy.js';
 import { spaceMeasured } from './sharing/registry.js';
+import { restoreResidents } from './sharing/residents.js';
 import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, hangUp } from './state.js';
 
@@ -104,6 +105,8 @@ export class Engine {
   restore(stored: StoredState, isBorrowed = false): void {
     this.#core.isBorrowed = isBorrowed;
     registerUnstarted(this.#core);
+    // A borrower has no policy, and would take every process for gone.
+    if (!isBorrowed) restoreResidents(this.#core);
     restore(this.#core, stored);
   }
 

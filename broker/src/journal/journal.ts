@@ -49,6 +49,8 @@ const GROWN_BYTES = 1_048_576;
 const WAL_LIMIT_BYTES = 16_777_216;
 /** Begins the key in `meta` that records an executor's ops. */
 const OPS_KEY = 'ops:';
+/** The same for the hold and the tasks of a resident executor. */
+const RESIDENT_KEY = 'resident:';
 /** Begins the key in `meta` that records a task's name. */
 const TASK_KEY = 'task:';
 
@@ -132,10 +134,8 @@ export class Journal implements Archive {
       for (const schedule of records.schedules) this.#writeSchedule(schedule);
       for (const id of records.tombstones) this.#writeTombstone(id, buried);
       for (const task of records.taskNames) this.#sql(`INSERT OR IGNORE INTO meta VALUES (?, '')`).run(TASK_KEY + task);
-      for (const [name, lists] of records.keptOps) {
-        if (lists === null) this.#sql('DELETE FROM meta WHERE key = ?').run(OPS_KEY + name);
-        else this.#sql('INSERT OR REPLACE INTO meta VALUES (?, ?)').run(OPS_KEY + name, JSON.stringify(lists));
-      }
+      for (const [name, lists] of records.keptOps) this.#writeMeta(OPS_KEY + name, lists);
+      for (const [name, record] of records.residents) this.#writeMeta(RESIDENT_KEY + name, record);
       this.#frontier.advance();
       this.#sql('COMMIT').run();
     } catch (error) {
@@ -160,6 +160,11 @@ export class Journal implements Archive {
     const state = deleteJob(this.#sql, row.seq);
     if (state === undefined) this.#frontier.settled(row.seq);
     else states.push(state);
+  }
+
+  #writeMeta(key: string, value: object | null): void {
+    if (value === null) this.#sql('DELETE FROM meta WHERE key = ?').run(key);
+    else this.#sql('INSERT OR REPLACE INTO meta VALUES (?, ?)').run(key, JSON.stringify(value));
   }
 
   #writeHold(id: string, hold: Hold | null): void {
@@ -317,11 +322,19 @@ export class Journal implements Archive {
   }
 
   keptOps(): ReturnType<Archive['keptOps']> {
-    const rows = this.#sql('SELECT key, value FROM meta WHERE key GLOB ?').all(`${OPS_KEY}*`) as Record<
+    return this.#readMeta(OPS_KEY);
+  }
+
+  residents(): ReturnType<Archive['residents']> {
+    return this.#readMeta(RESIDENT_KEY);
+  }
+
+  #readMeta<Value>(prefix: string): Map<string, Value> {
+    const rows = this.#sql('SELECT key, value FROM meta WHERE key GLOB ?').all(`${prefix}*`) as Record<
       'key' | 'value',
       string
     >[];
-    return new Map(rows.map(({ key, value }) => [key.slice(OPS_KEY.length), JSON.parse(value)]));
+    return new Map(rows.map(({ key, value }) => [key.slice(prefix.length), JSON.parse(value)]));
   }
 
   /** Loads everything unfinished. @throws DamagedJournalError when arguments are missing: such a job must never run */

@@ -63,7 +63,14 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly flushes_steps?: boolean | undefined;
   /** Its supervisor brings it back, so the ops that it has listed last wait for it while it is away. */
   readonly keeps_ops?: boolean | undefined;
+  /** Its process holds `uses` for its whole life. With a new id the broker forgets its tasks, and starts it once. */
+  readonly resident_id?: string | undefined;
+  /** Names the process of a resident executor that runs or could start now. Its hold ends when this changes. */
+  readonly start_id?: string | undefined;
 }
+
+/** How long an executor may take from its start to its first task. It may be loading a model. */
+export const LOAD_WITHIN_MS = 300_000;
 
 /** The runtime id with which the supervisor watches the registry. By default any other subscriber keeps executors running. */
 export const SUPERVISOR_RUNTIME_ID = 'reelhost-up';
@@ -164,6 +171,8 @@ const KEYS = {
     'standby_when_watched',
     'flushes_steps',
     'keeps_ops',
+    'resident_id',
+    'start_id',
   ],
 };
 
@@ -195,7 +204,9 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
   const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...rest } = rules;
   const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], private_socket: privacy = false, ...more } = rest;
-  const { cpu_priority: priority = 'normal', ...flags } = more;
+  const { cpu_priority: priority = 'normal', resident_id: residentId, start_id: startId, ...flags } = more;
+  if ([residentId, startId].some((id) => id !== undefined && !isBoundedText(id, MAX_KEY_BYTES)))
+    return `resident_id and start_id must be strings of 1 to ${MAX_KEY_BYTES} bytes`;
   if (readCpuPriority(priority) === undefined) return 'cpu_priority must be "normal", "low" or "lowest"';
   if (typeof privacy !== 'boolean' && privacy !== 'auto') return 'private_socket must be true, false or "auto"';
   if (!isCount(idleMs, Number.MAX_SAFE_INTEGER)) return 'idle_stop_ms must be a whole number above 0';

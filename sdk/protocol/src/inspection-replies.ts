@@ -94,6 +94,8 @@ const holder = object(
   {
     /** The names of the units that it holds. */
     units: list(text),
+    /** Set if the holder is a resident executor: `loading`, `loaded` or `unloading`. Its `job_id` is empty. */
+    resident: text,
   },
 );
 const demand = {
@@ -117,7 +119,8 @@ const resource = object(
     units: list(text),
   },
 );
-const resources = object({ resources: list(resource), host: object(demand) });
+const load = object({ executor: text, start_id: text, state: text, units: record(list(text)) });
+const resources = object({ resources: list(resource), host: object(demand) }, { loads: list(load) });
 
 const stats = object(
   {

@@ -23,6 +23,8 @@ import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
 import { activeWaitersOf, dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
+import { beginLoad, mayLoad, reviewResidents, unloadUnused } from '../sharing/residents.js';
+import { makeRoom, type Wish } from '../sharing/room.js';
 import { hasOwners } from '../sharing/servers.js';
 import { requestStart } from '../sharing/standby.js';
 import { countedNeeds } from '../sharing/units.js';
@@ -31,8 +33,9 @@ import { findDeadlock } from '../steps/deadlock.js';
 import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../steps/lending.js';
 import { parentExecutionOf } from '../steps/step-records.js';
 import { stepRulesOf } from '../steps/step-rules.js';
+import { beginFirstStarts, queueFirstStarts } from './first-starts.js';
 import { awaitCopies, mayPin } from './pinned-sources.js';
-import { type Placement, place, stoppingDependency } from './placement.js';
+import { lackOfRoom, type Placement, place, stoppingDependency } from './placement.js';
 import { awaitSecrets, brokerError, conclude, jobDue } from './settlement.js';
 import { limitTime } from './time-limits.js';
 import { WithheldJobs } from './withheld-jobs.js';
@@ -52,7 +55,16 @@ const isEarlier = (a: Head, b: Head): boolean => runsBefore(a.job, b.job);
 export function dispatch(core: Core): void {
   while (core.dispatchWanted) {
     core.dispatchWanted = false;
-    keepReserved(core, !core.draining && core.degraded === null ? runRound(core) : []);
+    reviewResidents(core);
+    queueFirstStarts(core);
+    const isOpen = !core.draining && core.degraded === null;
+    const wishes: Wish[] = [];
+    keepReserved(core, isOpen ? runRound(core, wishes) : []);
+    // Only a whole round shows which resident executors are left without a job.
+    if (!isOpen || core.dispatchWanted) continue;
+    if (beginFirstStarts(core)) checkDeadlockSoon(core);
+    for (const wish of wishes) makeRoom(core, wish);
+    unloadUnused(core);
   }
 }
 
@@ -70,7 +82,8 @@ function keepReserved(core: Core, reserved: readonly Reserved[]): void {
   }
 }
 
-function runRound(core: Core): Reserved[] {
+/** Adds to `wishes` the needs of the jobs that wait only for resident executors to give way. */
+function runRound(core: Core, wishes: Wish[]): Reserved[] {
   core.claims = [];
   separateAwaitedJobs(core);
   const heads = servedHeads(core);
@@ -93,7 +106,7 @@ function runRound(core: Core): Reserved[] {
     }
     const placement = place(core, job, lane.route, budget);
     if (placement.obstacle === 'loan') {
-      failStep(core, job, loanFault(ancestorsOf(core, job), placement.needs) as string);
+      failStep(core, job, loanFault(core, ancestorsOf(core, job), placement.needs) as string);
       // Its end may have changed the heads of other lanes, and asks for another round.
       break;
     }
@@ -103,12 +116,20 @@ function runRound(core: Core): Reserved[] {
       continue;
     }
     const { peer, needs } = placement;
+    const wish = lackOfRoom(core, job, needs);
+    if (wish !== null) {
+      wishes.push(wish);
+      claim(core, job, { ...placement, obstacle: 'resource' }, budget);
+      continue;
+    }
     if (peer.isPlaceholder) {
       if (reserved.filter((other) => other.peer === peer).length >= peer.maxConcurrency) {
         claim(core, job, { ...placement, obstacle: 'slot' }, budget);
         continue;
       }
-      requestStart(core, peer);
+      const resident = core.residents.get(needs?.shared?.executor ?? '');
+      if (resident === undefined) requestStart(core, peer);
+      else if (mayLoad(core, resident)) beginLoad(core, resident);
       budget.reserve(job.definition.queue, needs);
       if (needs !== null) core.claims.push({ job, needs, peer });
       reserved.push({ lane, job, peer });
@@ -168,11 +189,11 @@ function holdBack(core: Core, job: Job): void {
  * Otherwise later jobs could take the slot and the resources in turns for ever.
  */
 function claim(core: Core, job: Job, { obstacle, needs, peer }: Placement, budget: Budget): void {
-  if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job)).length > 0) return;
+  if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
   if (obstacle === 'resource' || obstacle === 'host') job.isClaiming = true;
   else if (obstacle !== 'slot' && obstacle !== 'queue') return;
   if (!job.isClaiming && !needs.exclusive) return;
-  budget.take(needs);
+  budget.take(needs, job);
   core.claims.push({ job, needs, peer });
 }
 

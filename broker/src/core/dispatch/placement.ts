@@ -19,9 +19,10 @@ import type { Budget } from '../sharing/budget.js';
 import { freeSlots, takenPlaces } from '../sharing/coordinators.js';
 import { activeWaitersOf, waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
 import { isDraining, needsOn, queueLimit } from '../sharing/policy.js';
+import { residentsInWay, type Wish } from '../sharing/room.js';
 import { candidates } from '../sharing/servers.js';
 import type { Core } from '../state.js';
-import { type Ancestors, ancestorsOf, loanFault, stepLack } from '../steps/lending.js';
+import { type Ancestors, ancestorsOf, lendersAmong, loanFault, stepLack } from '../steps/lending.js';
 import { lackInQueue } from '../steps/step-queue.js';
 import { belongsTo, countSteps } from '../steps/step-records.js';
 import { stepRulesOf } from '../steps/step-rules.js';
@@ -67,7 +68,7 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
     let obstacle = ruleAgainst(core, job, peer, needs, budget, ancestors);
     obstacle ??= hasRoom(core, job, peer, mayPrefetch) ? null : 'slot';
     if (isStep) obstacle ??= stepLack(core, ancestors, needs) ?? lackInQueue(core, job, needs, budget);
-    else if (!endsSession(job)) obstacle ??= budget.lack(needs);
+    else if (needs !== null || !endsSession(job)) obstacle ??= budget.lack(needs, job);
     if (obstacle === 'slot') budget.awaited.add(peer);
     if (obstacle === null) {
       if (best.obstacle !== null || comesBefore(core, peer, best.peer)) best = { obstacle, peer, needs };
@@ -76,6 +77,16 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
     }
   }
   return best;
+}
+
+/** What a job with a placement wants of resident executors. Null if none is in its way. */
+export function lackOfRoom(core: Core, job: Job, needs: Needs | null): Wish | null {
+  if (needs === null || core.residents.size === 0) return null;
+  const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
+  const wish = { needs: borrows ? { ...needs, uses: {} } : needs };
+  const own = core.residents.get(needs.shared?.executor ?? '');
+  const isLeaving = own !== undefined && own.load !== null && !own.isActive;
+  return isLeaving || residentsInWay(core, wish).length > 0 ? wish : null;
 }
 
 /** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */
@@ -89,11 +100,14 @@ function ruleAgainst(
 ): Obstacle | null {
   const { queue, sessionId } = job.definition;
   if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
+  // A resident executor that drains is not loaded again, not even for a session.
+  if (peer.rules.draining === true && core.residents.get(needs?.shared?.executor ?? '')?.isActive === false)
+    return 'stopping';
   if (sessionId !== null) return null;
   // A reserved job has begun too, on the executor that starts for it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
-  if (ancestors.length > 0 && loanFault(ancestors, needs) !== undefined) return 'loan';
+  if (ancestors.length > 0 && loanFault(core, ancestors, needs) !== undefined) return 'loan';
   const hold = hasBegun ? null : holdAgainst(core, job, peer, ancestors);
   if (hold !== null) return hold;
   return takenPlaces(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;

@@ -5,16 +5,17 @@ import { opOf } from '../jobs/job-contents.js';
 import { isBehind } from '../jobs/pacing.js';
 import { isAhead, NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
-import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { countOf, type Needs } from '../model/needs.js';
 import { expectedEnd } from '../model/timers.js';
 import { Budget } from '../sharing/budget.js';
 import { keeperOf } from '../sharing/kept-ops.js';
 import { needsOn, queueLimit } from '../sharing/policy.js';
 import { hasOwners } from '../sharing/servers.js';
-import { countedNeeds, lenderOf } from '../sharing/units.js';
+import { countedNeeds, lenderOf, ownUnits } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from '../steps/lending.js';
-import { holdAgainst, place, stoppingDependency } from './placement.js';
+import { holdAgainst, lackOfRoom, place, stoppingDependency } from './placement.js';
+import { firstStartsText, idleHolders, loadsView, residentHolders, roomView } from './resident-views.js';
 import { routeOf } from './settlement.js';
 
 const SHOWN_JOBS = 10;
@@ -61,7 +62,9 @@ function obstacleView(core: Core, job: Job): WaitingView {
   const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
-  const lack = ancestors.length > 0 ? stepLack(core, ancestors, needs) : budget.lack(needs);
+  const lack = ancestors.length > 0 ? stepLack(core, ancestors, needs) : budget.lack(needs, job);
+  const wish = obstacle === null ? lackOfRoom(core, job, needs) : null;
+  if (wish !== null) return roomView(core, wish);
   // If slot and resource are both taken, the resource says more.
   switch (obstacle === 'slot' ? (lack ?? obstacle) : obstacle) {
     case 'executor': {
@@ -69,7 +72,7 @@ function obstacleView(core: Core, job: Job): WaitingView {
       if (ancestors.length === 0 && holdAgainst(core, job, null, ancestors) === 'paused') return PAUSED;
       const keeper = op === null ? undefined : keeperOf(core, task, op);
       if (keeper !== undefined) return { reason: 'executor', message: `executor ${keeper}, which serves the op ${op}` };
-      return { reason: 'executor', message: `an executor that serves ${task}` };
+      return { reason: 'executor', message: `an executor that serves ${task}${firstStartsText(core)}` };
     }
     case 'parent':
       return {
@@ -96,8 +99,8 @@ function obstacleView(core: Core, job: Job): WaitingView {
         ...rivals(core, job, needs, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
       };
     case 'resource': {
-      const borrows = lendersAmong(ancestors).length > 0;
-      const resources = borrows ? scarceForStep(core, ancestors, needs as Needs) : budget.scarce(needs as Needs);
+      const borrows = lendersAmong(ancestors, needs).length > 0;
+      const resources = borrows ? scarceForStep(core, ancestors, needs as Needs) : budget.scarce(needs as Needs, job);
       if (borrows)
         return {
           reason: 'resource',
@@ -113,6 +116,8 @@ function obstacleView(core: Core, job: Job): WaitingView {
     }
     case 'slot':
     case null:
+      if (core.residents.get(peer?.name ?? '')?.load?.state === 'loading')
+        return { reason: 'slot', message: `executor ${executor}, which is loading` };
       if (peer?.isPlaceholder === true) return { reason: 'slot', message: `executor ${executor} to start` };
       if (obstacle === null && isBehind(core, peer))
         return { reason: 'slot', message: `executor ${executor} to read its earlier jobs` };
@@ -123,7 +128,7 @@ function obstacleView(core: Core, job: Job): WaitingView {
 /** What running work and earlier jobs leave. It does not count clients that wait for a hold. */
 function budgetBefore(core: Core, job: Job): Budget {
   const budget = new Budget(core);
-  for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.take(claim.needs);
+  for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.take(claim.needs, claim.job);
   return budget;
 }
 
@@ -144,7 +149,7 @@ function rivals(
   for (const other of core.executions.values())
     if (isRival(countedNeeds(core, other.terms)) && (other.isBusy || !core.coordinators.has(other)))
       holders.add(other.job.id);
-  const clients: string[] = [];
+  const clients = idleHolders(core, isRival);
   for (const { run, jobId, task } of core.holds.values()) {
     if (!isRival(countedNeeds(core, run.terms))) continue;
     if (jobId === NO_JOB) clients.push(`the ${task}`);
@@ -183,15 +188,16 @@ export function resourcesView(core: Core): ResourcesView {
     const used = demand.holders.reduce((sum, { count }) => sum + count, 0);
     return { name, capacity, units: core.policy.units.get(name), used, ...demand };
   });
-  return { resources, host: demandView(core, lanes, ({ exclusive }) => Number(exclusive)) };
+  return { resources, host: demandView(core, lanes, ({ exclusive }) => Number(exclusive)), ...loadsView(core) };
 }
 
 function demandView(core: Core, lanes: readonly Waiters[], amountOf: (needs: Needs) => number, name = ''): DemandView {
   const holders = [...core.holds.values()].flatMap(({ run, jobId: job_id, task, isLeftover: stopping }) => {
     const { terms, pid, runtimeId, startedAt: since } = run;
     const isLent = name !== '' && lenderOf(core, terms) !== undefined;
-    const count = terms.needs === null || isLent ? 0 : amountOf(terms.needs);
-    const held = unitsOf(terms.units, name);
+    const count =
+      terms.needs === null || isLent ? 0 : amountOf(terms.needs) - countOf(terms.needs.shared?.uses ?? {}, name);
+    const held = ownUnits(core, terms, name);
     const units = held.length === 0 ? undefined : held;
     return count === 0 ? [] : { job_id, task, executor: terms.name ?? runtimeId, pid, count, units, since, stopping };
   });
@@ -213,5 +219,5 @@ function demandView(core: Core, lanes: readonly Waiters[], amountOf: (needs: Nee
     count,
     priority,
   }));
-  return { holders, waiting, waiters };
+  return { holders: [...residentHolders(core, name), ...holders], waiting, waiters };
 }

@@ -7,20 +7,18 @@
  * the disk. A restarted broker therefore counts it as held until the client is back or dead.
  */
 import { usesFault } from '@reelhost/protocol';
-import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { dispatch } from '../dispatch/dispatch.js';
 import { awaitEnd, releaseHold } from '../jobs/holds.js';
-import { Hold, isAhead, NO_JOB, type Place } from '../model/hold.js';
+import { Hold, NO_JOB, type Place } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
-import { type Needs, unitsOf } from '../model/needs.js';
+import { unitsOf } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
-import { Budget } from '../sharing/budget.js';
-import { dropPlaces, keepPlaces, placesOf } from '../sharing/hold-places.js';
+import { budgetAt, dropPlaces, keepPlaces, placesOf } from '../sharing/hold-places.js';
+import { makeRoom, residentsInWay, type Wish } from '../sharing/room.js';
 import { freeUnits } from '../sharing/units.js';
 import { after, type Core, hostTime, log, type RequestOf, refuse, reply } from '../state.js';
 
 type Request = RequestOf<'hold'>;
-type Wish = { readonly needs: Needs; readonly units: ResourceUnits | undefined };
 
 const keyOf = (holdId: string): string => `hold.${holdId}`;
 
@@ -39,7 +37,7 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
   const places = placesOf(core, key, waiters, wish.needs, present !== undefined);
   const [first = null] = places.values();
-  const obstacle = obstacleOf(core, wish, first);
+  const obstacle = obstacleOf(core, wish, first) ?? askResidents(core, wish) ?? takenUnit(core, wish);
   // A wish that no end of a job can meet must keep no job waiting.
   const isPossible = usesFault(wish.needs.uses, core.policy.resources) === undefined;
   const goesOnWaiting = obstacle !== null || request.waiters !== undefined;
@@ -87,15 +85,25 @@ function wishOf({ policy }: Core, request: Request): Wish {
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
 }
 
-function obstacleOf(core: Core, { needs, units = {} }: Wish, place: Place | null): string | null {
+function obstacleOf(core: Core, { needs }: Wish, place: Place | null): string | null {
   if (core.draining || core.degraded !== null) return 'the broker takes no work now';
   const fault = usesFault(needs.uses, core.policy.resources);
   if (fault !== undefined) return fault;
-  const budget = new Budget(core);
-  for (const claim of core.claims) if (place === null || isAhead(claim.job, place)) budget.take(claim.needs);
+  const budget = budgetAt(core, place, needs);
   if (budget.lack(needs) === 'host') return 'a job needs the whole host';
   const [scarce] = budget.scarce(needs);
-  if (scarce !== undefined) return `a job needs resource ${scarce}`;
+  return scarce === undefined ? null : `a job needs resource ${scarce}`;
+}
+
+/** Has resident executors give way. Returns the obstacle until they have exited. */
+function askResidents(core: Core, wish: Wish): string | null {
+  const [resident] = residentsInWay(core, wish);
+  if (resident === undefined) return null;
+  makeRoom(core, wish);
+  return `executor ${resident.name} has not unloaded yet`;
+}
+
+function takenUnit(core: Core, { units = {} }: Wish): string | null {
   for (const [name, wanted] of Object.entries(units)) {
     const free = freeUnits(core, name);
     const taken = wanted.find((unit) => !free.includes(unit));

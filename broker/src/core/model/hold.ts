@@ -1,6 +1,6 @@
 /** The claim of one execution on the host. It ends when the work has stopped, which may be long after its job. */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
-import type { Job, StoredExecution } from './job.js';
+import type { StoredExecution } from './job.js';
 import type { Needs } from './needs.js';
 import type { Timer } from './timers.js';
 
@@ -10,17 +10,17 @@ export const NO_JOB = '';
 /** A place in the queue: behind the job with this priority and order. */
 export type Place = { readonly priority: number; readonly order: number };
 
-/** A client that waits for a hold. It stands at the first of its places. */
+/** A client that waits for a hold, or a resident executor before its first start. It stands at the first of its places. */
 export type HoldWaiter = Place & {
   readonly name: string;
   /** By the client's number for each piece of work that waits, oldest first. */
   readonly places: ReadonlyMap<number, Place>;
   readonly needs: Needs;
-  readonly units: ResourceUnits | undefined;
-  readonly timer: Timer;
+  readonly units?: ResourceUnits | undefined;
+  readonly timer: Timer | null;
 };
 
-export function isAhead(job: Job, { priority, order }: Place): boolean {
+export function isAhead(job: Place, { priority, order }: Place): boolean {
   return job.priority === priority ? job.order <= order : job.priority > priority;
 }
 

@@ -12,6 +12,8 @@ import { capacityOf, type ResourceUnits } from '@reelhost/protocol/internal';
 export interface Needs {
   readonly uses: ResourceCounts;
   readonly exclusive: boolean;
+  /** The part of `uses` that a resident executor holds. All its jobs share it. */
+  readonly shared?: { readonly executor: string; readonly uses: ResourceCounts };
 }
 
 /** Reads checked options or rules. */
@@ -34,7 +36,18 @@ export function mergeNeeds(a: Needs | null, b: Needs | null): Needs | null {
   if (a === null || b === null) return a ?? b;
   const uses = { ...a.uses };
   for (const [name, count] of Object.entries(b.uses)) uses[name] = Math.max(count, countOf(a.uses, name));
-  return { uses, exclusive: a.exclusive || b.exclusive };
+  const shared = a.shared ?? b.shared;
+  return { uses, exclusive: a.exclusive || b.exclusive, ...(shared && { shared }) };
+}
+
+/** How much of a resource a job takes beyond the hold of its executor. */
+export function ownCount({ uses, shared }: Needs, name: string): number {
+  return Math.max(0, countOf(uses, name) - countOf(shared?.uses ?? {}, name));
+}
+
+/** The resources of which both name the same unit. */
+export function sharedUnits(a: ResourceUnits | undefined, b: ResourceUnits | undefined): string[] {
+  return Object.keys(a ?? {}).filter((name) => unitsOf(a, name).some((unit) => unitsOf(b, name).includes(unit)));
 }
 
 export type Rules = ExecutorPolicy & { readonly needs: Needs | null; readonly retries?: number | undefined };
@@ -49,6 +62,8 @@ export class Policy {
   readonly draining: boolean;
   readonly tasks: ReadonlyMap<string, Rules>;
   readonly executors: ReadonlyMap<string, Rules>;
+  /** The names of the resident ones. */
+  readonly residents: readonly string[];
 
   constructor({ resources, units = {}, draining = false, tasks = {}, executors = {} }: HostPolicy) {
     this.resources = capacityOf({ resources, units });
@@ -56,6 +71,7 @@ export class Policy {
     this.draining = draining;
     this.tasks = rulesByName(tasks);
     this.executors = rulesByName(executors);
+    this.residents = Object.keys(executors).filter((name) => executors[name]?.resident_id !== undefined);
   }
 }
 

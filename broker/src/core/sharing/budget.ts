@@ -4,11 +4,12 @@
  */
 import { type HoldWaiter, isAhead } from '../model/hold.js';
 import type { Job } from '../model/job.js';
-import { countOf, type Needs } from '../model/needs.js';
+import { countOf, type Needs, ownCount } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { idleCoordinators } from './coordinators.js';
-import { awaitedNeeds, countedNeeds } from './units.js';
+import { overtakes } from './turns.js';
+import { awaitedNeeds, awaitedOfResident, countedNeeds } from './units.js';
 
 /** Whether a whole-host job would have to wait. */
 export function hasRunningWork(core: Core): boolean {
@@ -24,6 +25,8 @@ export class Budget {
   /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
+  /** The work on resident executors, which `#taken` leaves out. `job`: it only waits, and may be overtaken. */
+  readonly #sharers: { readonly needs: Needs; readonly job: Job | undefined }[] = [];
   readonly #passed = new Set<HoldWaiter>();
   /** By queue: the jobs that wait only for the start of their executor. */
   readonly #reserved = new Map<string, number>();
@@ -36,8 +39,10 @@ export class Budget {
     for (const [id, { run }] of core.holds) if (counts(id)) this.take(countedNeeds(core, run.terms));
   }
 
-  take(needs: Needs | null): void {
+  /** `job`: the waiting job that claims them. */
+  take(needs: Needs | null, job?: Job): void {
     if (needs === null) return;
+    if (needs.shared !== undefined) return void this.#sharers.push({ needs, job });
     this.#isHostTaken ||= needs.exclusive;
     for (const [name, count] of Object.entries(needs.uses)) this.#taken.set(name, (this.#taken.get(name) ?? 0) + count);
   }
@@ -62,18 +67,30 @@ export class Budget {
     }
   }
 
-  lack(needs: Needs | null): 'host' | 'resource' | null {
-    if (this.#isHostTaken) return 'host';
+  lack(needs: Needs | null, job?: Job): 'host' | 'resource' | null {
+    if (this.#isHostTaken || this.#sharersBefore(needs, job).some(({ exclusive }) => exclusive)) return 'host';
     if (needs === null) return null;
     if (needs.exclusive && (this.#passed.size + this.#reserved.size > 0 || hasRunningWork(this.core))) return 'host';
-    return this.scarce(needs).length > 0 ? 'resource' : null;
+    return this.scarce(needs, job).length > 0 ? 'resource' : null;
   }
 
   /** The resources of which too little is left. */
-  scarce({ uses }: Needs): string[] {
+  scarce(needs: Needs, job?: Job): string[] {
     const { resources } = this.core.policy;
-    return Object.keys(uses).filter(
-      (name) => (this.#taken.get(name) ?? 0) + countOf(uses, name) > countOf(resources, name),
+    const all = [...this.#sharersBefore(needs, job), needs];
+    const awaited = [...this.#passed].flatMap((waiter) => awaitedOfResident(this.core, waiter, needs));
+    return Object.keys(needs.uses).filter(
+      (name) => (this.#taken.get(name) ?? 0) + totalOf(all, name) > countOf(resources, name) || awaited.includes(name),
     );
   }
+
+  #sharersBefore(needs: Needs | null, job: Job | undefined): Needs[] {
+    return this.#sharers.flatMap((other) => (overtakes(this.core, { job, needs }, other) ? [] : other.needs));
+  }
+}
+
+/** The hold of a resident executor counts once, however many jobs share it. */
+function totalOf(all: readonly Needs[], name: string): number {
+  const held = new Map(all.map(({ shared }) => [shared?.executor, countOf(shared?.uses ?? {}, name)]));
+  return [...held.values(), ...all.map((needs) => ownCount(needs, name))].reduce((sum, count) => sum + count, 0);
 }

@@ -2,9 +2,10 @@
  * The places in the queue of a client that waits for a hold. Each piece of its work has its own, taken when the broker
  * first hears of it. Only the oldest holds jobs back, and no later work inherits its place.
  */
-import type { HoldWaiter, Place } from '../model/hold.js';
+import { type HoldWaiter, isAhead, type Place } from '../model/hold.js';
 import { countOf, type Needs } from '../model/needs.js';
 import { after, type Core } from '../state.js';
+import { Budget } from './budget.js';
 
 /** A waiting client loses its places if it does not ask again within this time. */
 const PLACE_MS = 5_000;
@@ -28,7 +29,7 @@ export function placesOf(
 }
 
 /** Behind every job that waits for the same resources, whatever its priority. */
-function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
+export function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
   const isRival = (other: Needs): boolean =>
     other.exclusive || Object.keys(uses).some((name) => countOf(other.uses, name) > 0);
   const priority = claims.reduce(
@@ -44,11 +45,24 @@ function raisedPlace({ claims, executions }: Core, { priority, order }: Place): 
   return { priority: later.reduce((most, { job }) => Math.max(most, Math.min(0, job.priority)), priority), order };
 }
 
+/** What running work and earlier waiters leave for a hold. Without a place, every waiter is earlier. */
+export function budgetAt(core: Core, place: Place | null, needs: Needs): Budget {
+  const budget = new Budget(core);
+  for (const claim of core.claims) if (place === null || isAhead(claim.job, place)) budget.take(claim.needs);
+  // Clients and first starts of resident executors wait for each other, and a client wins a tie.
+  for (const other of core.holdWaiters.values()) {
+    const isClient = other.needs.shared === undefined;
+    if (isClient === (needs.shared === undefined)) continue;
+    if (place === null || (isClient ? isAhead(other, place) : !isAhead(place, other))) budget.take(other.needs);
+  }
+  return budget;
+}
+
 export function keepPlaces(core: Core, key: string, waiter: Omit<HoldWaiter, keyof Place | 'timer'>): void {
   const [first] = waiter.places.values();
   if (first === undefined) return dropPlaces(core, key);
   const before = core.holdWaiters.get(key);
-  before?.timer.cancel();
+  before?.timer?.cancel();
   const timer = after(core, PLACE_MS, () => dropPlaces(core, key));
   core.holdWaiters.set(key, { ...waiter, ...first, timer });
   // The jobs between the old place and the new one may start now.
@@ -56,6 +70,6 @@ export function keepPlaces(core: Core, key: string, waiter: Omit<HoldWaiter, key
 }
 
 export function dropPlaces(core: Core, key: string): void {
-  core.holdWaiters.get(key)?.timer.cancel();
+  core.holdWaiters.get(key)?.timer?.cancel();
   if (core.holdWaiters.delete(key)) core.dispatchWanted = true;
 }

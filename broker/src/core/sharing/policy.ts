@@ -5,6 +5,7 @@ import type { Execution } from '../model/execution.js';
 import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
 import { allowedSilenceMs, type Peer } from '../model/peer.js';
+import { processNeeds } from '../model/resident.js';
 import { type Asking, type Core, refuse, reply } from '../state.js';
 import { executorNeeds } from './file-ops.js';
 import { reviewKeptOps } from './kept-ops.js';
@@ -52,9 +53,17 @@ export function isDraining(core: Core, peer: Peer): boolean {
 
 /** What a job would take on this executor. */
 export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
-  if (endsSession(job)) return null;
+  const shared = peer === null ? null : sharedNeeds(core, peer);
+  if (endsSession(job)) return peer?.isPlaceholder === true ? shared : null;
   const { task, needs } = job.definition;
-  return mergeNeeds(mergeNeeds(needs, (core.policy.tasks.get(task) ?? NO_RULES).needs), executorNeeds(core, job, peer));
+  const ofExecutor = mergeNeeds(executorNeeds(core, job, peer), shared);
+  return mergeNeeds(mergeNeeds(needs, (core.policy.tasks.get(task) ?? NO_RULES).needs), ofExecutor);
+}
+
+/** What the process of a resident executor holds, or would hold. */
+function sharedNeeds(core: Core, { name, rules }: Peer): Needs | null {
+  if (name === null || rules.resident_id === undefined) return null;
+  return processNeeds(name, core.residents.get(name)?.load?.uses ?? rules.needs?.uses ?? {});
 }
 
 export function termsOf(

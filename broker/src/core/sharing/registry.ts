@@ -97,14 +97,19 @@ export function runtimesText(
 
 /** An executor on standby is listed once: by its placeholder, until its next process has registered. */
 export function listedExecutors(core: Core): Peer[] {
-  const connected = [...core.peers.values()].filter(
-    ({ mode, name, isRetired }) =>
-      (mode === 'worker' || mode === 'embedded') && !isRetired && !core.standby.has(name ?? ''),
+  const placeholders = [...core.standby.values(), ...core.residents.values()].flatMap(
+    ({ placeholder }) => placeholder ?? [],
   );
-  return [...connected, ...[...core.standby.values()].map(({ placeholder }) => placeholder)];
+  const names = new Set(placeholders.map(({ name }) => name));
+  const connected = [...core.peers.values()].filter(
+    ({ mode, name, isRetired }) => (mode === 'worker' || mode === 'embedded') && !isRetired && !names.has(name),
+  );
+  return [...connected, ...placeholders];
 }
 
 function standbyPhase(core: Core, { name }: Peer): string | undefined {
+  const resident = core.residents.get(name ?? '');
+  if (resident?.placeholder) return resident.isActive ? 'starting' : resident.load === null ? 'stopped' : 'stopping';
   const standby = core.standby.get(name ?? '');
   if (standby === undefined) return undefined;
   if (standby.retired?.closed === false) return 'stopping';

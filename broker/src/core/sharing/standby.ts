@@ -29,6 +29,8 @@ export function registerUnstarted(core: Core): void {
 export function timeIdleness(core: Core, peer: Peer): void {
   peer.idleTimer?.cancel();
   const { name, rules } = peer;
+  // See residents.ts.
+  if (rules.resident_id !== undefined) return;
   const idleMs = rules.idle_stop_ms;
   if (name === null || idleMs === undefined || peer.mode === 'client' || peer.isRetired || peer.isPlaceholder) return;
   peer.idleTimer = core.timers.at(peer.workedAt + idleMs, () => {
@@ -66,12 +68,13 @@ function retire(core: Core, peer: Peer, name: string): void {
   registryChanged(core);
 }
 
-function placeholderFor(
+export function placeholderFor(
   core: Core,
   name: string,
   { runtimeId, software, rules, offeredSlots }: Pick<Peer, 'runtimeId' | 'software' | 'rules' | 'offeredSlots'>,
+  isForeign = false,
 ): Peer {
-  const peer = new Peer(NO_CONNECTION, core.now.mono, null, false);
+  const peer = new Peer(NO_CONNECTION, core.now.mono, null, isForeign);
   Object.assign(peer, { name, runtimeId, software, rules, offeredSlots, extension: true, isPlaceholder: true });
   peer.mode = 'worker';
   peer.maxConcurrency = Math.min(offeredSlots, rules.max_concurrency ?? offeredSlots);

@@ -9,15 +9,31 @@
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { HoldWaiter } from '../model/hold.js';
 import type { ExecutionTerms } from '../model/job.js';
-import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { countOf, type Needs, ownCount, sharedUnits, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
 
 /** Picks free units for needs that the budget has granted. Undefined if none of the resources has names. */
 export function pickUnits(core: Core, needs: Needs): ResourceUnits | undefined {
-  const picked = Object.entries(needs.uses).flatMap(([name, count]) =>
-    core.policy.units.has(name) ? [[name, unitsForJobs(core, name).slice(0, count)] as const] : [],
-  );
+  const picked = Object.keys(needs.uses).flatMap((name) => {
+    const shared = unitsOf(residentUnits(core, needs), name);
+    if (!core.policy.units.has(name) && shared.length === 0) return [];
+    return [[name, [...shared, ...unitsForJobs(core, name).slice(0, ownCount(needs, name))]] as const];
+  });
   return picked.length === 0 ? undefined : Object.fromEntries(picked);
+}
+
+function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefined {
+  return core.residents.get(needs?.shared?.executor ?? '')?.load?.units;
+}
+
+/** The resources of which a client waits for the very unit that this job's executor holds. */
+export function awaitedOfResident(core: Core, { units }: HoldWaiter, needs: Needs | null): string[] {
+  return sharedUnits(units, residentUnits(core, needs));
+}
+
+/** The units that an execution holds beyond those of its executor. */
+export function ownUnits(core: Core, { units, needs }: ExecutionTerms, name: string): string[] {
+  return unitsOf(units, name).filter((unit) => !unitsOf(residentUnits(core, needs), name).includes(unit));
 }
 
 /** The free units. Those that a client waits for come last: it cannot use others, and a job can. */
@@ -29,12 +45,18 @@ function unitsForJobs(core: Core, name: string): string[] {
 export function freeUnits(core: Core, name: string): string[] {
   const free = new Set(core.policy.units.get(name));
   let unnamed = 0;
-  for (const { run } of core.holds.values()) {
-    if (lenderOf(core, run.terms) !== undefined) continue;
-    const held = unitsOf(run.terms.units, name);
+  const take = (count: number, held: readonly string[]): void => {
     for (const unit of held) free.delete(unit);
-    unnamed += countOf(run.terms.needs?.uses ?? {}, name) - held.length;
+    unnamed += count - held.length;
+  };
+  for (const {
+    run: { terms },
+  } of core.holds.values()) {
+    if (lenderOf(core, terms) === undefined)
+      take(terms.needs === null ? 0 : ownCount(terms.needs, name), ownUnits(core, terms, name));
   }
+  for (const { load } of core.residents.values())
+    if (load !== null) take(countOf(load.uses, name), unitsOf(load.units, name));
   return [...free].slice(unnamed);
 }
 

@@ -165,6 +165,7 @@ export function whyBlocked(
   const isInSession = sessionId !== null;
   if (!isInSession && runs.filter((run) => run.job.definition.queue === queue).length >= queueLimit(core, queue))
     return `all places of queue ${queue} are held by jobs that wait for others`;
+  if (servers.length === 0) return whyNotRestarted(core, job, runs);
   const reasons = servers.map((peer) => {
     const executor = `executor ${peer.name ?? peer.runtimeId}`;
     const taken = runs.filter(({ connection }) => connection === peer).length;
@@ -176,4 +177,14 @@ export function whyBlocked(
     return lack === null ? undefined : 'its resources are held by jobs that wait for others';
   });
   return reasons.includes(undefined) ? undefined : reasons[0];
+}
+
+/** A resident executor needs its resources before it can register the job's task again. */
+function whyNotRestarted(core: Core, { definition }: Job, runs: readonly Execution[]): string | undefined {
+  for (const { name, needs } of core.holdWaiters.values()) {
+    const tasks = core.residents.get(needs.shared?.executor ?? '')?.record.formerTasks;
+    if (tasks?.includes(definition.task) && new Budget(core, among(runs)).lack(needs) !== null)
+      return `the resources of ${name} are held by jobs that wait for others`;
+  }
+  return undefined;
 }

@@ -33,9 +33,12 @@ export function ancestorsOf(core: Core, job: Job): Ancestors {
   return job.step !== null || (found.length > 1 && job.foreign !== 'submitted') ? found : NONE;
 }
 
-/** Those that hold resources. */
-export function lendersAmong(ancestors: Ancestors): Ancestors {
-  return ancestors.filter(({ terms }) => Object.keys(terms.needs?.uses ?? {}).length > 0);
+/** Those that hold resources. Nothing is lent by a resident executor, nor to a step whose `needs` are on one. */
+export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): Ancestors {
+  if (needs?.shared !== undefined) return NONE;
+  return ancestors.filter(
+    ({ terms }) => Object.keys(terms.needs?.uses ?? {}).length > 0 && terms.needs?.shared === undefined,
+  );
 }
 
 /**
@@ -54,9 +57,10 @@ export function placeGiver(core: Core, job: Job): Job | undefined {
 }
 
 /** Why a step may never have what it needs. Two jobs that each hold one resource and wait for another would deadlock. */
-export function loanFault(ancestors: Ancestors, needs: Needs | null): string | undefined {
-  const held = lendersAmong(ancestors)[0]?.terms.needs?.uses;
-  if (held === undefined || needs === null) return undefined;
+export function loanFault(core: Core, ancestors: Ancestors, needs: Needs | null): string | undefined {
+  const held = lendersAmong(ancestors, needs)[0]?.terms.needs?.uses;
+  if (needs === null) return undefined;
+  if (held === undefined) return residentFault(core, ancestors, needs);
   if (Object.entries(needs.uses).every(([name, count]) => count <= countOf(held, name))) return undefined;
   const listed = (uses: Needs['uses']): string =>
     Object.entries(uses)
@@ -64,6 +68,16 @@ export function loanFault(ancestors: Ancestors, needs: Needs | null): string | u
       .join(', ');
   const advice = 'let the job hold all that its steps need, or nothing';
   return `needs ${listed(needs.uses)}, but its job holds only ${listed(held)}; ${advice}`;
+}
+
+/** Why a step cannot run beside its ancestors, if it or one of them is on a resident executor. */
+function residentFault(core: Core, ancestors: Ancestors, needs: Needs): string | undefined {
+  const shared = [...ancestors.map(({ terms }) => terms.needs), needs].find((each) => each?.shared)?.shared;
+  if (shared === undefined) return undefined;
+  const scarce = new Budget(core, (id) => ancestors.some(({ executionId }) => executionId === id)).scarce(needs);
+  if (scarce.length === 0) return undefined;
+  const rule = `nothing is lent to or by the resident executor ${shared.executor}`;
+  return `needs ${scarce.join(' and ')}, which its job holds, and ${rule}; run the steps from a script without uses`;
 }
 
 /** The terms of the running steps that borrow from an execution. */
@@ -76,7 +90,7 @@ function loansOf(core: Core, { executionId }: Execution, counts: Counts): Execut
 
 /** The resources of which too little is left for a step. */
 export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, counts = EVERYTHING): string[] {
-  const [lender] = lendersAmong(ancestors);
+  const [lender] = lendersAmong(ancestors, needs);
   if (lender === undefined) return new Budget(core, counts).scarce(needs);
   const all = [needs, ...loansOf(core, lender, counts).map((terms) => terms.needs)];
   const wanted = (name: string): number => all.reduce((sum, each) => sum + countOf(each?.uses ?? {}, name), 0);
@@ -106,7 +120,7 @@ function onlyWaits(core: Core, execution: Execution | undefined): boolean {
 
 /** Where the resources of a job that starts now come from. */
 export function takeResources(core: Core, job: Job, needs: Needs): Pick<ExecutionTerms, 'units' | 'lenders'> {
-  const [lender] = lendersAmong(ancestorsOf(core, job));
+  const [lender] = lendersAmong(ancestorsOf(core, job), needs);
   if (lender === undefined) return { units: pickUnits(core, needs) };
   const loans = loansOf(core, lender, EVERYTHING);
   const picked = Object.entries(needs.uses).flatMap(([name, count]) => {

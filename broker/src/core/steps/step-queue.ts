@@ -6,7 +6,8 @@ import { isAhead } from '../model/hold.js';
 import { isSuspect, type Job, runsBefore } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { Budget } from '../sharing/budget.js';
-import { awaitedNeeds } from '../sharing/units.js';
+import { overtakes } from '../sharing/turns.js';
+import { awaitedNeeds, awaitedOfResident } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { among, runsBehindSteps, whyBlocked } from './deadlock.js';
 import { ancestorsOf, lendersAmong } from './lending.js';
@@ -14,9 +15,9 @@ import { ancestorsOf, lendersAmong } from './lending.js';
 /** What earlier waiters keep from a step, if running work leaves enough. Like {@link Budget.lack}. */
 export function lackInQueue(core: Core, step: Job, needs: Needs | null, budget: Budget): 'host' | 'resource' | null {
   // The budget counts every earlier waiter, so most steps need no closer check.
-  if (core.claims.length + core.holdWaiters.size === 0 || budget.lack(needs) === null) return null;
+  if (core.claims.length + core.holdWaiters.size === 0 || budget.lack(needs, step) === null) return null;
   if (lendersAmong(ancestorsOf(core, step)).length > 0) return null;
-  const earlier = needsAhead(core, step);
+  const earlier = needsAhead(core, step, needs);
   if (earlier.some(({ exclusive }) => exclusive || needs?.exclusive)) return 'host';
   const left = new Budget(core);
   for (const each of earlier) left.take(each);
@@ -24,7 +25,7 @@ export function lackInQueue(core: Core, step: Job, needs: Needs | null, budget: 
 }
 
 /** The needs of the waiters that a step must not pass. */
-function needsAhead(core: Core, step: Job): Needs[] {
+function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
   const runs = runsBehindSteps(core);
   // What those runs hold, and what the waiters behind them keep from later ones.
   const blocked = new Budget(core, among(runs));
@@ -34,12 +35,14 @@ function needsAhead(core: Core, step: Job): Needs[] {
     for (const [key, client] of clients) {
       if (isAhead(job, client) || core.holds.has(key)) continue;
       clients.delete(key);
-      if (blocked.lack(client.needs) === null) ahead.push(awaitedNeeds(core, client));
-      else blocked.take(client.needs);
+      if (blocked.lack(client.needs) !== null) blocked.take(client.needs);
+      else if (awaitedOfResident(core, client, wanted).length === 0) ahead.push(awaitedNeeds(core, client));
+      // The step's executor must give way, so no other unit helps.
+      else ahead.push({ uses: core.policy.resources, exclusive: false });
     }
   };
   for (const { job, needs, peer } of core.claims) {
-    if (!runsBefore(job, step)) continue;
+    if (!runsBefore(job, step) || overtakes(core, { job: step, needs: wanted }, { job, needs })) continue;
     addClientsBefore(job);
     const isBehindSuspect = isSuspect(job) && runs.some((run) => run.connection === peer && isSuspect(run.job));
     if (isBehindSuspect || whyBlocked(core, job, runs, blocked, [peer]) !== undefined) blocked.take(needs);

@@ -1,0 +1,65 @@
+/**
+ * Starts the resident executors whose tasks are unknown, and for which no job can ask. Each waits like a client for a hold:
+ * ahead of all jobs, or after a failed start behind those that wait, so that a broken executor starves nobody.
+ */
+import type { Needs } from '../model/needs.js';
+import { processNeeds, type Resident } from '../model/resident.js';
+import { Budget } from '../sharing/budget.js';
+import { budgetAt, dropPlaces, lastPlace } from '../sharing/hold-places.js';
+import { enclosingRuns } from '../sharing/nested-waits.js';
+import { beginLoad, mayLoad, rulesOf } from '../sharing/residents.js';
+import { makeRoom, residentsInWay } from '../sharing/room.js';
+import { serversOf } from '../sharing/servers.js';
+import type { Core } from '../state.js';
+
+const FIRST_PLACE = { priority: Number.POSITIVE_INFINITY, order: 0 };
+
+const keyOf = ({ name }: Resident): string => `resident.${name}`;
+
+/** Call it before a round of dispatching. */
+export function queueFirstStarts(core: Core): void {
+  for (const [key, { needs }] of core.holdWaiters)
+    if (needs.shared !== undefined && !core.residents.has(needs.shared.executor)) dropPlaces(core, key);
+  for (const resident of core.residents.values()) {
+    const key = keyOf(resident);
+    if (!wantsFirstStart(core, resident)) {
+      dropPlaces(core, key);
+      continue;
+    }
+    const needs = processNeeds(resident.name, (rulesOf(core, resident).needs as Needs).uses);
+    const place = resident.record.hasFailed ? (core.holdWaiters.get(key) ?? lastPlace(core, needs)) : FIRST_PLACE;
+    const name = `executor ${resident.name}`;
+    core.holdWaiters.set(key, { ...place, name, needs, places: new Map(), timer: null });
+  }
+}
+
+/** Call it after a whole round, when the jobs have made their claims. Returns whether running work may wait for one. */
+export function beginFirstStarts(core: Core): boolean {
+  let isAwaited = false;
+  for (const resident of core.residents.values()) {
+    const waiter = core.holdWaiters.get(keyOf(resident));
+    if (waiter === undefined) continue;
+    isAwaited ||= hasUnservedWork(core);
+    // The jobs ahead may wait for a script whose step needs this executor.
+    const budget = isAwaited ? new Budget(core) : budgetAt(core, waiter, waiter.needs);
+    if (budget.lack(waiter.needs) !== null) continue;
+    if (residentsInWay(core, waiter).length > 0) makeRoom(core, waiter);
+    else beginLoad(core, resident);
+  }
+  return isAwaited;
+}
+
+function wantsFirstStart(core: Core, resident: Resident): boolean {
+  if (resident.record.registration !== null || !mayLoad(core, resident)) return false;
+  const isHeld = core.policy.draining || (core.isPaused && rulesOf(core, resident).ignore_pause !== true);
+  return !isHeld || hasUnservedWork(core);
+}
+
+/** Whether work that has begun, and that a pause or a stop lets finish, may need the unknown tasks. */
+function hasUnservedWork(core: Core): boolean {
+  if (core.executions.size + core.sessions.size === 0) return false;
+  return [...core.lanes.tasks.values()]
+    .flatMap((lanes) => [...lanes].flatMap((lane) => core.lanes.peek(lane) ?? []))
+    .filter((job) => job.definition.sessionId !== null || enclosingRuns(core, job).length > 0)
+    .some((job) => serversOf(core, job).length === 0);
+}

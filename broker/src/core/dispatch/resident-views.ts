@@ -1,0 +1,65 @@
+/** What `inspect` shows of resident executors. Changes nothing. */
+import type { DemandView, ResourcesView, WaitingView } from '@reelhost/protocol';
+import { NO_JOB } from '../model/hold.js';
+import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { processNeeds, type Resident } from '../model/resident.js';
+import { isBusy, rulesOf } from '../sharing/residents.js';
+import { residentsInWay, type Wish } from '../sharing/room.js';
+import type { Core } from '../state.js';
+
+const stateOf = ({ load, isActive }: Resident): string => (load !== null && isActive ? load.state : 'unloading');
+const described = (resident: Resident): string => `executor ${resident.name} (${stateOf(resident)})`;
+
+/** For a job that waits only for processes to exit. */
+export function roomView(core: Core, wish: Wish): WaitingView {
+  const { uses, exclusive, shared } = wish.needs;
+  const holders = residentsInWay(core, wish);
+  if (holders.length === 0) return { reason: 'slot', message: `executor ${shared?.executor} to exit and load again` };
+  const held = `held by ${holders.map(described).join(' and ')}`;
+  if (exclusive) return { reason: 'host', message: `the host, ${held}`, jobs: [] };
+  const resources = Object.keys(uses).filter((name) => holders.some(({ load }) => countOf(load?.uses ?? {}, name) > 0));
+  return { reason: 'resource', message: `resource ${resources.join(' and ')}, ${held}`, jobs: [], resources };
+}
+
+/** Names those that hold a wanted resource, and have no job to be named by. */
+export function idleHolders(core: Core, isRival: (needs: Needs) => boolean): string[] {
+  return [...core.residents.values()]
+    .filter((each) => each.load !== null && isRival(processNeeds(each.name, each.load.uses)) && !isBusy(core, each))
+    .map(described);
+}
+
+/** Continues the message of a job that no known executor serves. */
+export function firstStartsText(core: Core): string {
+  return [...core.residents.values()]
+    .filter((each) => each.record.registration === null && rulesOf(core, each).start_id !== undefined)
+    .map(({ name, isActive }) => `; ${name} ${isActive ? 'is loading' : 'has not loaded yet'}`)
+    .join('');
+}
+
+export function residentHolders(core: Core, resource: string): DemandView['holders'] {
+  return [...core.residents.values()].flatMap((resident) => {
+    const { name, load } = resident;
+    const count = countOf(load?.uses ?? {}, resource);
+    if (load === null || count === 0) return [];
+    const units = unitsOf(load.units, resource);
+    return {
+      job_id: NO_JOB,
+      task: `executor ${name}`,
+      executor: name,
+      pid: [...core.peers.values()].find((peer) => peer.name === name && peer.pid !== null)?.pid ?? null,
+      count,
+      units: units.length === 0 ? undefined : units,
+      since: load.grantedAt,
+      stopping: false,
+      resident: stateOf(resident),
+    };
+  });
+}
+
+/** Tells the supervisor which processes to start and to end. */
+export function loadsView(core: Core): Pick<ResourcesView, 'loads'> {
+  const loads = [...core.residents.values()].flatMap(({ name, load }) =>
+    load === null ? [] : { executor: name, start_id: load.startId, state: load.state, units: load.units ?? {} },
+  );
+  return loads.length === 0 ? {} : { loads };
+}

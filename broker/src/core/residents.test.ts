@@ -1,0 +1,178 @@
+import { describe, expect, it } from 'vitest';
+import { ResidentHost } from '../../tests/resident-host.js';
+
+const LONG = { timeout_ms: 80_000_000 };
+const GPU = { uses: ['gpu'], ...LONG };
+
+/** Both have started once, and `b` is loaded, with 9 s of its turn left. */
+function twoModels(slots = 1, rules = {}): ResidentHost {
+  const h = new ResidentHost({ a: {}, b: rules });
+  h.executor('other');
+  h.load('a');
+  h.exit('a');
+  h.load('b', slots);
+  return h;
+}
+
+function script(h: ResidentHost, task = 'other', options = {}): (step: string, more?: object) => string {
+  const parent = h.submit(task, { ...LONG, ...options });
+  return (step, more = {}) => h.submit(step, { parent, step: h.newId(), ...more });
+}
+
+describe('the hold of a resident executor', () => {
+  it('goes to each one in turn, ahead of waiting jobs, and lasts until its process is gone', () => {
+    const h = new ResidentHost({ a: {}, b: {} });
+    h.executor('other');
+    const encode = h.submit('other', { ...GPU, priority: 9 });
+    expect(h.job(h.submit('a')).waiting.message).toBe('an executor that serves a; a is loading; b has not loaded yet');
+    expect([h.load('a'), h.states]).toEqual([[], 'a unloading']);
+    expect([h.exit('a'), h.states]).toEqual([[], 'b loading']);
+    h.load('b');
+    h.crash();
+    h.executor('other');
+    h.pass(86_400_000);
+    expect(h.job(encode).waiting.message).toBe('resource gpu, held by executor b (unloading)');
+    expect(h.exit('b')).toEqual([encode]);
+    h.finish(encode);
+    expect(h.states).toBe('a loading');
+  });
+
+  it('is shared by its jobs, which do not pass an earlier encode', () => {
+    const h = twoModels(3);
+    const jobs = [h.submit('b'), h.submit('b')];
+    const encode = h.submit('other', GPU);
+    h.submit('b');
+    expect(h.started()).toEqual(jobs);
+    expect(h.ask('inspect', { what: 'resources' }).data.resources).toMatchObject([
+      { used: 1, holders: [{ executor: 'b', resident: 'loaded', units: ['0'] }] },
+    ]);
+    for (const job of jobs) expect(h.finish(job)).toEqual([]);
+    expect(h.exit('b')).toEqual([encode]);
+  });
+
+  it('goes to a client that waits for its very unit, although another unit is free', () => {
+    const h = new ResidentHost({ a: {} }, { units: { gpu: ['0', '1'] } });
+    const first = h.submit('a');
+    h.load('a');
+    const wish = { hold_id: 'r', name: 'relay', uses: ['gpu'], units: { gpu: ['0'] }, timeout_ms: 9_000, waits: true };
+    expect(h.ask('hold', wish).state).toBe('refused');
+    h.submit('a');
+    expect(h.finish(first)).toEqual([]);
+    expect(h.ask('hold', wish).state).toBe('refused');
+    h.exit('a');
+    expect(h.ask('hold', wish).state).toBe('held');
+    expect(h.loads).toMatchObject([{ state: 'loading', units: { gpu: ['1'] } }]);
+  });
+
+  it.each([
+    ['a pause', (h) => h.pause(true)],
+    ['a whole-host job', (h) => h.submit('other', { exclusive: true })],
+    ['idle_stop_ms', (h) => h.setRules('b', { idle_stop_ms: 500 })],
+  ])('ends for %s after its job, despite an open session', (_, cause) => {
+    const h = twoModels();
+    h.ask('open_session', { session_id: 's', task: 'b' });
+    const job = h.submit('b');
+    cause(h);
+    h.pass(1_000);
+    expect([h.started(), h.states]).toEqual([[job], 'b loaded']);
+    h.finish(job);
+    h.pass(600);
+    expect([h.started(), h.states]).toEqual([[], 'b unloading']);
+  });
+
+  it('outlasts a pause with ignore_pause, and jobs without resources', () => {
+    const h = twoModels(1, { ignore_pause: true });
+    h.submit('other');
+    h.pause(true);
+    expect([h.started().length, h.states]).toEqual([1, 'b loaded']);
+  });
+
+  it('ends if its process does not come back to a new broker', () => {
+    const h = twoModels();
+    h.crash();
+    h.submit('b');
+    expect(h.states).toBe('b loaded');
+    h.pass(200_100);
+    h.exit('b');
+    expect(h.states).toBe('b loading');
+  });
+});
+
+describe('a turn', () => {
+  it('lets jobs pass those of another resident executor for ten times the start', () => {
+    const h = twoModels();
+    const [b1, a1, b2] = ['b', 'a', 'b', 'b'].map((task) => h.submit(task));
+    h.started();
+    h.pass(8_900);
+    expect(h.finish(b1)).toEqual([b2]);
+    h.pass(200);
+    expect([h.finish(b2), h.exit('b'), h.load('a')]).toEqual([[], [], [a1]]);
+  });
+
+  it.each([
+    ['a higher priority', (h) => h.submit('a', { priority: 1 })],
+    ['an encode behind such a job', (h) => [h.submit('a'), h.submit('other', GPU)]],
+  ])('does not pass %s', (_, submit) => {
+    const h = twoModels();
+    const first = h.submit('b');
+    submit(h);
+    h.submit('b');
+    h.started();
+    expect([h.finish(first), h.exit('b'), h.states]).toEqual([[], [], 'a loading']);
+  });
+
+  it('covers steps', () => {
+    const h = twoModels();
+    const step = script(h);
+    const [b1, a1, b2] = ['b', 'a', 'b'].map((task) => step(task));
+    h.started();
+    expect([h.finish(b1), h.finish(b2), h.exit('b'), h.load('a')]).toEqual([[b2], [], [], [a1]]);
+  });
+});
+
+describe('a load', () => {
+  it("does not count towards a job's timeout", () => {
+    const h = twoModels();
+    const job = h.submit('a', { timeout_ms: 5_000 });
+    h.exit('b');
+    h.pass(290_000);
+    expect(h.job(job).waiting.message).toBe('executor a, which is loading');
+    h.load('a');
+    h.finish(job);
+    expect(h.job(job)).toMatchObject({ state: 'completed', attempt: 1 });
+  });
+
+  it('is ended after five minutes, and tried again behind the waiting jobs', () => {
+    const h = twoModels();
+    h.submit('a', { priority: 1 });
+    const other = h.submit('b');
+    h.exit('b');
+    h.pass(300_100);
+    expect(h.states).toBe('a overdue');
+    h.exit('a', { start_id: undefined });
+    h.setRules('a', { start_id: h.newId() });
+    expect(h.load('b')).toEqual([other]);
+    h.submit('b');
+    expect([h.finish(other), h.exit('b'), h.states]).toEqual([[], [], 'a loading']);
+  });
+});
+
+describe('a step fails at once', () => {
+  it('if its script holds what its resident executor needs', () => {
+    const h = twoModels();
+    const step = script(h, 'other', GPU);
+    h.exit('b');
+    expect(h.job(step('a')).error.message).toContain('nothing is lent to or by the resident executor a');
+  });
+
+  it("if it needs what its parent's resident executor holds, unless it runs there too", () => {
+    const h = twoModels(2);
+    const step = script(h, 'b');
+    expect([step('a'), step('other', GPU), step('other'), step('b')].map((id) => h.job(id).state)).toEqual([
+      'discarded',
+      'discarded',
+      'executing',
+      'executing',
+    ]);
+  });
+});

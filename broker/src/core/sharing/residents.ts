@@ -1,0 +1,187 @@
+/**
+ * The life of resident executors. docs/adr/0028-resident-executors.md
+ *
+ *   the policy names a `start_id` → loading → loaded → unloading → the policy no longer names it
+ *
+ * The supervisor starts a process only for a load that is in the journal, and withdraws its `start_id` only when that
+ * process and its programs have exited. Nothing else ends a load: no timer, no lost connection, no restart of the broker.
+ */
+import { RawJson } from '@reelhost/protocol';
+import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
+import { type Needs, NO_RULES, type Rules } from '../model/needs.js';
+import type { Peer } from '../model/peer.js';
+import { type Load, Resident, type ResidentRecord } from '../model/resident.js';
+import { after, type Core, hostTime, log } from '../state.js';
+import { registryChanged, serve, withdraw } from './registry.js';
+import { placeholderFor } from './standby.js';
+import { pickUnits } from './units.js';
+
+/** A new process may register its tasks in several messages, so it stays at least this long. */
+const REGISTER_MS = 300;
+
+export function rulesOf(core: Core, { name }: Resident): Rules {
+  return core.policy.executors.get(name) ?? NO_RULES;
+}
+
+export function restoreResidents(core: Core): void {
+  for (const [name, stored] of core.archive.residents()) core.residents.set(name, new Resident(name, stored));
+  core.dispatchWanted ||= core.residents.size + core.policy.residents.length > 0;
+}
+
+/** Follows the policy, the connections and the clock. Call it before each round of dispatching. */
+export function reviewResidents(core: Core): void {
+  for (const name of core.policy.residents) if (!core.residents.has(name)) core.residents.set(name, new Resident(name));
+  for (const resident of core.residents.values()) {
+    const { name, load } = resident;
+    const { resident_id: id, start_id: startId } = rulesOf(core, resident);
+    resident.timer?.cancel();
+    resident.timer = null;
+    if (load !== null && load.startId !== startId) processExited(core, resident, load);
+    else if (load?.state === 'loading' && isOver(core, resident, load.since + LOAD_WITHIN_MS - hostTime(core)))
+      moveLoad(core, resident, 'overdue');
+    if (resident.record.id !== id) forgetTasks(core, resident, { id, hasFailed: false });
+    reviewPlaceholder(core, resident);
+    if (id !== undefined || resident.load !== null) continue;
+    core.residents.delete(name);
+    core.records.residents.set(name, null);
+  }
+}
+
+function processExited(core: Core, resident: Resident, { state }: Load): void {
+  // Its jobs would otherwise ask for one failing start after the other, at the head of the queue.
+  if (state === 'loading' || state === 'overdue') forgetTasks(core, resident, { hasFailed: true });
+  if (state !== 'unloading') unload(core, resident);
+  // The programs of its jobs may still run.
+  if (isBusy(core, resident)) return;
+  record(core, resident, { load: null });
+  core.finishedJobs.delete(resident.name);
+}
+
+function forgetTasks(core: Core, resident: Resident, change: Partial<ResidentRecord>): void {
+  const { registration } = resident.record;
+  const former = registration && { formerTasks: Object.keys(registration.tasks) };
+  record(core, resident, { ...change, ...former, registration: null });
+}
+
+/** Whether its supervisor would start a process now. */
+export function mayLoad(core: Core, resident: Resident): boolean {
+  const { start_id: startId, draining, needs } = rulesOf(core, resident);
+  return resident.load === null && startId !== undefined && draining !== true && needs !== null;
+}
+
+/** Gives the executor its hold, which asks the supervisor for a process. There must be room for it. */
+export function beginLoad(core: Core, resident: Resident): void {
+  const rules = rulesOf(core, resident);
+  const needs = rules.needs as Needs;
+  const times = { since: hostTime(core), grantedAt: core.now.wall, startMs: 0 };
+  const held = { uses: needs.uses, units: pickUnits(core, needs) };
+  record(core, resident, { load: { startId: rules.start_id as string, state: 'loading', ...times, ...held } });
+  log(core, 'info', 'resident.loading', { name: resident.name, units: held.units });
+  core.dispatchWanted = true;
+}
+
+/** Call it after `register_tasks`. */
+export function residentRegistered(core: Core, peer: Peer): void {
+  const resident = core.residents.get(peer.name ?? '');
+  if (resident === undefined || peer.rules.resident_id === undefined || peer.tasks.size === 0) return;
+  const { load, registration } = resident.record;
+  // On the main socket another user can claim any name.
+  peer.isRetired ||= !resident.isActive || (peer.isForeign && peer.socket === null);
+  if (peer.isRetired || load === null) return;
+  const isFirst = load.state === 'loading';
+  const declared = [...peer.tasks].map(
+    ([task, each]) => [task, { ...each, attributes: each.attributes.text }] as const,
+  );
+  const tasks = { ...(!isFirst && registration?.tasks), ...Object.fromEntries(declared) };
+  const { runtimeId, software, offeredSlots, extension, isForeign } = peer;
+  record(core, resident, { registration: { runtimeId, software, offeredSlots, extension, isForeign, tasks } });
+  if (isFirst) moveLoad(core, resident, 'loaded', hostTime(core) - load.since);
+  dropPlaceholder(core, resident);
+}
+
+/** From this step on the process gets no job, so its stop cannot race with a dispatch. */
+export function unload(core: Core, resident: Resident): void {
+  for (const peer of connectionsOf(core, resident)) peer.isRetired = true;
+  resident.awaySince = null;
+  moveLoad(core, resident, 'unloading');
+  reviewPlaceholder(core, resident);
+}
+
+/** Whether it is loaded and between jobs. */
+export function mayUnload(core: Core, resident: Resident): boolean {
+  const { load } = resident;
+  if (load?.state !== 'loaded' || isBusy(core, resident)) return false;
+  return isOver(core, resident, load.since + REGISTER_MS - hostTime(core));
+}
+
+/** Unloads for a pause, after `idle_stop_ms`, and if a process does not reconnect. Call it after a whole round. */
+export function unloadUnused(core: Core): void {
+  for (const resident of core.residents.values()) {
+    if (!mayUnload(core, resident)) continue;
+    const { idle_stop_ms: idleMs, ignore_pause: ignoresPause } = rulesOf(core, resident);
+    const peers = connectionsOf(core, resident);
+    resident.awaySince = peers.length > 0 ? null : (resident.awaySince ?? core.now.mono);
+    let until: number | undefined;
+    if (resident.awaySince !== null) until = resident.awaySince + core.settings.resumeWindowMs;
+    else if (core.claims.some(({ needs }) => needs.shared?.executor === resident.name)) continue;
+    else if (core.isPaused && ignoresPause !== true) until = core.now.mono;
+    else if (idleMs !== undefined) until = Math.max(...peers.map(({ workedAt }) => workedAt)) + idleMs;
+    if (until !== undefined && isOver(core, resident, until - core.now.mono)) unload(core, resident);
+  }
+}
+
+export function isBusy(core: Core, { name }: Resident): boolean {
+  for (const { terms } of core.executions.values()) if (terms.name === name) return true;
+  for (const { run } of core.holds.values()) if (run.terms.name === name) return true;
+  return false;
+}
+
+function connectionsOf(core: Core, { name }: Resident): Peer[] {
+  return [...core.peers.values()].filter((peer) => peer.name === name && peer.mode !== 'client' && !peer.isRetired);
+}
+
+/** Whether a wait is over. If not, its end causes a round of dispatching. */
+function isOver(core: Core, resident: Resident, leftMs: number): boolean {
+  if (leftMs <= 0) return true;
+  resident.timer ??= after(core, leftMs, () => {
+    core.dispatchWanted = true;
+  });
+  return false;
+}
+
+/** An executor in its backoff has no placeholder, so that its jobs keep nothing from others. */
+function reviewPlaceholder(core: Core, resident: Resident): void {
+  const { registration, load } = resident.record;
+  const rules = rulesOf(core, resident);
+  if (registration === null || rules.start_id === undefined) return dropPlaceholder(core, resident);
+  if (resident.placeholder !== null) resident.placeholder.rules = rules;
+  else if (load?.state !== 'loaded' || connectionsOf(core, resident).length === 0) {
+    const placeholder = placeholderFor(core, resident.name, { ...registration, rules }, registration.isForeign);
+    placeholder.extension = registration.extension;
+    for (const [task, each] of Object.entries(registration.tasks))
+      serve(core, placeholder, task, { ...each, attributes: RawJson.trusted(each.attributes) });
+    resident.placeholder = placeholder;
+    registryChanged(core);
+  }
+}
+
+function dropPlaceholder(core: Core, resident: Resident): void {
+  const { placeholder } = resident;
+  if (placeholder === null) return;
+  for (const task of [...placeholder.tasks.keys()]) withdraw(core, placeholder, task);
+  resident.placeholder = null;
+  registryChanged(core);
+}
+
+function moveLoad(core: Core, resident: Resident, state: Load['state'], startMs?: number): void {
+  const load = resident.load as Load;
+  record(core, resident, { load: { ...load, state, since: hostTime(core), startMs: startMs ?? load.startMs } });
+  log(core, state === 'overdue' ? 'warn' : 'info', `resident.${state}`, { name: resident.name, startMs });
+  core.dispatchWanted = true;
+}
+
+function record(core: Core, resident: Resident, change: Partial<ResidentRecord>): void {
+  resident.record = { ...resident.record, ...change };
+  core.records.residents.set(resident.name, resident.record);
+  registryChanged(core);
+}

@@ -1,0 +1,45 @@
+/**
+ * Makes resident executors give way. The budget decides who is next, and counts only work, so an executor between jobs is
+ * in nobody's way there. Work whose turn has come still needs room: it starts only when those processes have exited.
+ */
+import type { ResourceUnits } from '@reelhost/protocol/internal';
+import { countOf, type Needs, sharedUnits } from '../model/needs.js';
+import { processNeeds, type Resident } from '../model/resident.js';
+import type { Core } from '../state.js';
+import { Budget } from './budget.js';
+import { isBusy, mayUnload, unload } from './residents.js';
+
+/** `units`: it can use only these. */
+export type Wish = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
+
+/** The resident executors that hold something which this work lacks. Only those of `among` count. */
+export function residentsInWay(
+  core: Core,
+  { needs, units }: Wish,
+  among: readonly Resident[] = [...core.residents.values()],
+): Resident[] {
+  if (among.length === 0) return [];
+  const budget = new Budget(core);
+  for (const { name, load } of among) if (load !== null) budget.take(processNeeds(name, load.uses));
+  const scarce = budget.scarce(needs);
+  return among.filter((resident) => {
+    const { name, load } = resident;
+    if (load === null || name === needs.shared?.executor) return false;
+    // A whole-host step runs beside the jobs that wait for steps, and so beside their executors.
+    if (needs.exclusive && !isBusy(core, resident)) return true;
+    return scarce.some((each) => countOf(load.uses, each) > 0) || sharedUnits(units, load.units).length > 0;
+  });
+}
+
+/** Unloads no more executors than the work needs, first the one that has been loaded longest. */
+export function makeRoom(core: Core, wish: Wish): void {
+  const isNamed = ({ load }: Resident): number => Number(sharedUnits(wish.units, load?.units).length > 0);
+  for (;;) {
+    const staying = [...core.residents.values()].filter(({ isActive }) => isActive);
+    const [first] = residentsInWay(core, wish, staying)
+      .filter((resident) => mayUnload(core, resident))
+      .sort((a, b) => isNamed(b) - isNamed(a) || (a.load?.since ?? 0) - (b.load?.since ?? 0));
+    if (first === undefined) return;
+    unload(core, first);
+  }
+}
