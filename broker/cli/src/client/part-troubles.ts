@@ -24,6 +24,10 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
       const fix = `started again ${formatDuration(Math.max(0, Date.now() - since))} ago; see: reelhost logs`;
       return [{ code: 'part_restarting', message: crashText(part), fix }];
     }
+    if (part.crashed === true && broker.answers && awaitsFirstStart(part, broker))
+      return [
+        { code: 'part_restarting', message: crashText(part), fix: 'it starts again in its turn; see: reelhost logs' },
+      ];
     if (phase !== 'waiting') return [];
     const advice =
       executor !== undefined && lastExit?.code === 0
@@ -91,6 +95,11 @@ export function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartSt
     (part) =>
       part.executor !== undefined && part.phase === 'running' && !isConnected(part, broker) && !isWaking(part.executor),
   );
+}
+
+/** Whether it is a resident executor whose tasks the broker does not know, and which waits for its resources. */
+export function awaitsFirstStart(part: UpPartStatus, { connected }: Pick<BrokerStatus, 'connected'>): boolean {
+  return part.resident === true && part.phase === 'standby' && !connected.some(({ name }) => name === part.executor);
 }
 
 /** Whether the broker has a connection of this executor. */

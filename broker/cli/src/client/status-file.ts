@@ -18,6 +18,8 @@ export interface UpPartStatus {
   readonly variables?: readonly PartVariable[] | undefined;
   /** An executor's `stop_sec`. Missing before 0.6.0. */
   readonly stopSec?: number | undefined;
+  /** Set for an executor with `resident = true`. */
+  readonly resident?: boolean;
   /** It is about to stop or restart, after these jobs. */
   readonly leavesAfter?: readonly string[] | null;
   /** `waiting`: for its start or restart. `standby`: stopped until a job needs it. `failed`: `up` has given up. */

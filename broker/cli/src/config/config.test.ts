@@ -25,6 +25,16 @@ function refusal(text: string): string {
   throw new Error('it was accepted');
 }
 
+it.each([
+  ['uses = ["gpu"]', 'needs command'],
+  ['command = ["x"]', 'needs uses'],
+  ['command = ["x", "{uses.cpu}"]\nuses = ["cpu"]', 'cpu has no named units'],
+  ['command = ["x"]\nuses = ["cpu"]\nenv = { GPU = "{uses.gpu}" }', 'only the units of its own uses'],
+])('refuses a resident executor with only %j', (keys, reason) => {
+  const resources = '[resources]\ngpu = ["0"]\ncpu = 2\n';
+  expect(refusal(`${resources}[[executor]]\nname = "ffmpeg"\nresident = true\n${keys}`)).toContain(reason);
+});
+
 describe('the configuration of up', () => {
   it('fills in defaults and makes paths absolute, relative to its own file', () => {
     const config = checkConfig(`${bridge}[[executor]]\nname = "ffmpeg"\n`, places);

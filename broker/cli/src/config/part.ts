@@ -27,6 +27,14 @@ export interface PartPlan {
   readonly knownTasks?: readonly string[] | undefined;
   /** A built-in executor that never goes on standby while the host works for a gateway. */
   readonly staysReady?: boolean;
+  /** Set for a resident executor: what its process holds. A change restarts it. */
+  readonly resident?:
+    | readonly {
+        readonly resource: string;
+        readonly count: number;
+        readonly among: number | readonly string[] | undefined;
+      }[]
+    | undefined;
   /** Missing: that of `up`. */
   readonly cpuPriority?: 'normal' | 'low' | 'lowest';
   /** The name by which the broker knows an executor. */
@@ -53,6 +61,8 @@ export const OFFER_PARTS = { offers: 'task:reelhost.offers.v1', transfers: 'task
 /** A part as others see it. */
 export interface PartView extends PartPlan {
   readonly state: PartState;
+  /** Set for a resident executor. */
+  readonly ids?: Pick<ExecutorPolicy, 'resident_id' | 'start_id'>;
 }
 
 /** A flag with its value; nothing without a value. */

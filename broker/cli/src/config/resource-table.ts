@@ -68,6 +68,22 @@ export function processVariableProblem(value: string, table: ResourceTable): str
   return meant && `has {${meant}}, but one process runs many jobs; read the units of each job in its handler`;
 }
 
+/** Why a placeholder of a resident executor cannot be filled at its start, or undefined. */
+export function residentProblem(
+  templates: readonly string[],
+  uses: ResourceCounts,
+  table: ResourceTable,
+): string | undefined {
+  const other = jobPlaceholdersOf(templates).find((name) => {
+    const found = readJobPlaceholder(name);
+    return found?.kind !== 'uses' || !Object.hasOwn(uses, found.resource);
+  });
+  return (
+    placeholderProblem(templates, table) ??
+    (other && `has {${other}}, but its process learns only the units of its own uses`)
+  );
+}
+
 function adviceFor(unknown: string, value: string, table: ResourceTable): string {
   const meant = nearest(unknown, Object.keys(table));
   if (meant !== undefined) return `did you mean ${meant}?`;

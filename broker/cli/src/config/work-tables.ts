@@ -9,7 +9,13 @@ import { executorProblems, InputLimitKeys, Inputs, Labels, taskProblems } from '
 import { EXECUTOR_NAMES } from './handover.js';
 import { OfferArgs } from './offer-args.js';
 import { PRESETS } from './presets.js';
-import { placeholderProblem, processVariableProblem, type ResourceTable, usesProblem } from './resource-table.js';
+import {
+  placeholderProblem,
+  processVariableProblem,
+  type ResourceTable,
+  residentProblem,
+  usesProblem,
+} from './resource-table.js';
 
 const DAY_SEC = 86_400;
 const MAX_TIMEOUT_SEC = MAX_JOB_TIMEOUT_MS_EXTENSION / 1_000;
@@ -64,6 +70,8 @@ export const Executor = z
     args: z.array(Argument).default([]),
     /** The number of processes. */
     count: z.int().min(1).max(64).default(1),
+    /** Its process holds `uses` for its whole life, and stops when other work needs them. */
+    resident: z.boolean('must be true or false, without quotes').optional(),
     /** Who may encode on the GPU. For our ffmpeg executor only. */
     gpu: z.enum(['off', 'local', 'all']).optional(),
     max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
@@ -82,6 +90,13 @@ export const Executor = z
   })
   .superRefine((block, context) => {
     for (const [key, message] of executorProblems(block)) refuse(context, [key], message);
+  })
+  .superRefine(({ resident, command, uses }, context) => {
+    if (resident !== true) return;
+    if (command === undefined)
+      refuse(context, ['resident'], 'needs command, because a built-in executor keeps nothing loaded between its jobs');
+    else if (Object.keys(uses).length === 0)
+      refuse(context, ['resident'], 'needs uses, such as ["gpu"], which names what the process holds while it runs');
   })
   .superRefine(({ name, command, gpu, cpu_priority }, context) => {
     if (gpu !== undefined && (command !== undefined || name !== 'ffmpeg')) {
@@ -243,9 +258,12 @@ function checkPlaceholders({ resources, task, executor }: WorkTables, context: z
     for (const [name, value] of Object.entries(env))
       check(placeholderProblem([value], resources), 'task', at, 'env', name);
   }
-  for (const [at, { env }] of executor.entries()) {
-    for (const [name, value] of Object.entries(env))
-      check(processVariableProblem(value, resources), 'executor', at, 'env', name);
+  for (const [at, { env, resident, uses, command = [], args }] of executor.entries()) {
+    for (const [name, value] of Object.entries(env)) {
+      const problem = resident ? residentProblem([value], uses, resources) : processVariableProblem(value, resources);
+      check(problem, 'executor', at, 'env', name);
+    }
+    if (resident) check(residentProblem([...command, ...args], uses, resources), 'executor', at, 'command');
   }
 }
 

@@ -24,6 +24,8 @@ export interface RestartPolicy {
   /** Exit codes whose cause may disappear, such as a missing folder. The part is tried again every `slowPauseMs`. */
   readonly slowCodes: readonly number[];
   readonly slowPauseMs: number;
+  /** It never starts by itself, but waits on standby until it is needed. */
+  readonly awaitsTurn?: boolean;
 }
 
 /** The policy without a configuration. */
@@ -116,7 +118,12 @@ export interface PartStep {
 export function beginPart(now: number, policy: RestartPolicy, onStandby = false): PartStep {
   const history = { deaths: [], pauseMs: policy.firstPauseMs, restarts: 0, lastExit: null, hasCrashed: false };
   if (onStandby) return unchanged({ ...history, phase: 'standby', since: now });
-  return { state: { ...history, phase: 'starting', since: now }, effects: [{ type: 'spawn' }] };
+  return starting(history, now, policy);
+}
+
+function starting(history: History, now: number, policy: RestartPolicy, before: readonly PartEffect[] = []): PartStep {
+  if (policy.awaitsTurn === true) return { state: { ...history, phase: 'standby', since: now }, effects: before };
+  return { state: { ...history, phase: 'starting', since: now }, effects: [...before, { type: 'spawn' }] };
 }
 
 /** One step. An input that does not apply to a state leaves it unchanged. */
@@ -139,10 +146,7 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
     case 'timeElapsed':
       if (state.phase !== 'waiting') return unchanged(state);
       if (now < state.until) return { state, effects: [{ type: 'wakeAt', at: state.until }] };
-      return {
-        state: { ...historyOf(state), restarts: state.restarts + 1, phase: 'starting', since: now },
-        effects: [{ type: 'spawn' }],
-      };
+      return starting({ ...historyOf(state), restarts: state.restarts + 1 }, now, policy);
     case 'fellSilent':
       return { state, effects: state.phase === 'running' ? [{ type: 'kill', pid: state.pid }] : [] };
     case 'idle':
@@ -177,7 +181,7 @@ function exited(state: PartState, exit: PartExit, work: WorkAtExit, policy: Rest
   const before: History = { ...historyOf(state), lastExit: exit, hasCrashed: !isRenewal(exit, work) };
   if (!before.hasCrashed) {
     const history = { ...before, pauseMs: policy.firstPauseMs, restarts: state.restarts + 1 };
-    return { state: { ...history, phase: 'starting', since: now }, effects: [reap, { type: 'spawn' }] };
+    return starting(history, now, policy, [reap]);
   }
   // The job is to blame, and the broker limits how often it runs. Other jobs need the executor back soon.
   if (work.inJob === true) return waiting(before, now + policy.firstPauseMs, now, reap);

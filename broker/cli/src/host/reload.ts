@@ -9,7 +9,7 @@ import { inspect } from '../client/connection.js';
 import { isRegistering, reportedFaults } from '../client/ffmpeg-fault.js';
 import { textOf } from '../client/json-fields.js';
 import { drainPriceLines, lostWorkspaceLines, runPriceLines } from '../client/owner-endings.js';
-import { isConnected } from '../client/part-troubles.js';
+import { awaitsFirstStart, isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../client/status-file.js';
@@ -117,7 +117,9 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
     .flatMap((part) => {
       const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
-      return stateOf(part, isReady, faultOf(own)) ?? [];
+      // During a pause it does not start, so there is nothing to wait for.
+      const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen;
+      return stateOf(part, isReady, faultOf(own), isQueued) ?? [];
     });
 }
 
@@ -128,14 +130,19 @@ function faultOf(runtimes: readonly RuntimeView[]): string | undefined {
   return reportedFaults(runtimes)[0]?.message ?? reasons[0];
 }
 
-function stateOf(part: UpPartStatus, isReady: boolean, fault: string | undefined): Unsettled | null {
+function stateOf(part: UpPartStatus, isReady: boolean, fault: string | undefined, isQueued: boolean): Unsettled | null {
   const { name, phase, leavesAfter = null, lastExit, lastError, reason } = part;
   if (leavesAfter?.length === 0) return { name, state: 'stopping', message: 'is stopping' };
   if (leavesAfter !== null) return { name, state: 'draining', message: `finishes ${leavesAfter.join(', ')} first` };
   if (fault !== undefined) return { name, state: 'failed', message: `takes no work: ${fault}` };
-  if ((isReady && phase === 'running') || phase === 'standby') return null;
+  if ((isReady && phase === 'running') || (phase === 'standby' && !isQueued)) return null;
   const hasDied = lastExit !== null && (part.executor === undefined || part.crashed !== false);
-  if (phase !== 'failed' && !hasDied) return { name, state: 'loading', message: 'started, not connected yet' };
+  if (phase !== 'failed' && !hasDied)
+    return {
+      name,
+      state: 'loading',
+      message: isQueued ? 'starts when its resources are free' : 'started, not connected yet',
+    };
   const why = lastError ?? reason ?? `it ended with ${lastExit?.signal ?? `exit code ${lastExit?.code}`}`;
   return { name, state: 'failed', message: `does not run: ${why}; see: reelhost logs` };
 }

@@ -105,7 +105,7 @@ function demandLines({ holders, waiters, waiting }: DemandView, names: EncodeNam
       const heldFor = formatDuration(Math.max(0, Date.now() - holder.since));
       const { units = [] } = holder;
       const which = units.length === 0 ? '' : `, ${units.length === 1 ? 'unit' : 'units'} ${units.join(',')}`;
-      return `held by  ${named(holder)}${which}, for ${heldFor}${holder.stopping ? ', still stopping' : ''}`;
+      return `held by  ${named(holder)}${holder.resident === undefined ? '' : `, ${holder.resident}`}${which}, for ${heldFor}${holder.stopping ? ', still stopping' : ''}`;
     }),
     ...shown.map(
       (waiter) => `waiting  ${named(waiter)}${waiter.priority === 0 ? '' : `, priority ${waiter.priority}`}`,

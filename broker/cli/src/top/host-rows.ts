@@ -58,8 +58,10 @@ export function notices({ host }: Snapshot): string[] {
 /** Counted resources, and the slots that the host offers to others. */
 export function resourceLines({ host }: Snapshot, colors: Colors): string[] {
   const { resources, bridge, bencher } = host;
-  const all = resources.map(({ name, used, capacity, waiting }) => {
-    return { name: plain(name), used, capacity, note: waiting === 0 ? '' : `${waiting} waiting` };
+  const all = resources.map(({ name, used, capacity, waiting, holders }) => {
+    const notes = holders.flatMap(({ executor, resident }) => (resident ? plain(`${executor} ${resident}`) : []));
+    if (waiting > 0) notes.push(`${waiting} waiting`);
+    return { name: plain(name), used, capacity, note: notes.join(' · ') };
   });
   for (const [name, { alive, slots, jobs, gateway }] of Object.entries({ gateway: bridge, bencher })) {
     if (!alive) continue;

@@ -219,7 +219,18 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     cpu_priority: block.cpu_priority,
     max_silence_ms: max_silence_sec && max_silence_sec * 1_000,
   };
-  const part = { ...base, name: `executor ${name}`, workingDir: block.working_dir, rules };
+  const resident = Object.entries(uses).map(([resource, count]) => ({
+    resource,
+    count,
+    among: config.resources[resource],
+  }));
+  const part = {
+    ...base,
+    name: `executor ${name}`,
+    workingDir: block.working_dir,
+    rules,
+    ...(block.resident && { resident }),
+  };
   if (command !== undefined) {
     const [file = '', ...args] = [...command, ...block.args];
     return { ...part, file, args, isOurs: false, cpuPriority: block.cpu_priority ?? config.guest.priority };

@@ -61,18 +61,27 @@ export async function runHost(
 
   // The status lists every part, so writing it for each change of each part would take quadratic time.
   const publishSoon = oncePerTurn(publish);
+  const reportResidentsSoon = oncePerTurn(() => {
+    if (hasEnded || !host.hasResidents) return;
+    host.partChanged();
+    followBroker();
+  });
   const broker = new BrokerLink(first.config);
   const notifier = new Notifier(socket, stateDir, log);
   const supervisor: Supervisor = new Supervisor({
     ...output,
+    stateDir,
     clock: Date.now,
     policy: () => policyOf(host.plan.config),
     plans: () => host.plan.parts,
-    onChange: publishSoon,
+    onChange: () => {
+      void publishSoon();
+      void reportResidentsSoon();
+    },
     onExecutorExit: (executor, exit, stderr) => broker.reportExit(executor, exit, stderr),
     onStandby: followBroker,
     onGivenUp: ({ name, state, vital }) => {
-      if (!vital) return host.partGivenUp();
+      if (!vital) return host.partChanged();
       code = state.lastExit?.code ?? ExitCode.unexpected;
       stop(`${name} failed and was not restarted`, 'none');
     },
@@ -80,7 +89,9 @@ export async function runHost(
   const replan = (): HostPlan => planOf(host.plan.config);
   const host: HostParts = new HostParts(first, { supervisor, broker, log, onChange: publishSoon, replan });
 
-  const standby = first.config.broker.enabled ? new StandbyWatch(socket, followBroker) : undefined;
+  const standby = first.config.broker.enabled
+    ? new StandbyWatch(socket, followBroker, () => host.hasResidents)
+    : undefined;
 
   function followBroker(): void {
     if (standby !== undefined) host.follow(standby);
@@ -90,6 +101,7 @@ export async function runHost(
     if (hasEnded) return;
     const parts = supervisor.parts.map((part) => ({
       ...describePart(part),
+      ...(part.resident && { resident: true }),
       lastError: supervisor.lastErrorOf(part.name),
       ...(standby && { crashed: part.executor !== undefined && part.state.hasCrashed }),
       leavesAfter: host.leavesAfter(part.name),

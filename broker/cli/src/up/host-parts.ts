@@ -102,6 +102,10 @@ export class HostParts {
     return this.#plan;
   }
 
+  get hasResidents(): boolean {
+    return this.#around.supervisor.parts.some(({ resident }) => resident !== undefined);
+  }
+
   get isStopping(): boolean {
     return this.#stopPatience !== undefined;
   }
@@ -118,13 +122,18 @@ export class HostParts {
       if (part.knownTasks !== undefined && standbyRules(config, part).idle_stop_ms !== undefined)
         this.#unstarted.add(part.name);
     }
+    // They get no process yet, but the first policy needs their ids.
+    for (const part of parts) if (part.resident !== undefined) this.#around.supervisor.start(part);
     this.#around.broker.write(this.#policy());
-    for (const part of parts) this.#around.supervisor.start(part, this.#unstarted.has(part.name));
+    for (const part of parts)
+      if (part.resident === undefined) this.#around.supervisor.start(part, this.#unstarted.has(part.name));
   }
 
   /** Notes which executors have connected, stops idle ones, and starts those on standby that are needed. */
   follow(standby: StandbyWatch): void {
     const offers = offersOf(this.#plan.config);
+    for (const load of standby.loads)
+      if (load.state !== 'loading' || !this.#hasUnheldModel()) this.#around.supervisor.followLoad(load);
     for (const { name, executor, isOurs, state } of this.#around.supervisor.parts) {
       if (
         executor !== undefined &&
@@ -143,14 +152,20 @@ export class HostParts {
     }
   }
 
+  /** Whether a reload has made an executor resident whose old process still runs, without a hold. */
+  #hasUnheldModel(): boolean {
+    const { supervisor } = this.#around;
+    return this.#plan.parts.some((part) => part.resident && !(supervisor.part(part.name) ?? part).resident);
+  }
+
   /** Starts a part if it is on standby. One that has a fault retries it now. */
   wake(name: string): void {
     this.#around.supervisor.retryFault(name);
     this.#endStandby(name);
   }
 
-  /** Call it when a part is given up, so that its ops no longer wait for it. */
-  partGivenUp(): void {
+  /** Call it when a part is given up, so that its ops no longer wait for it, and when a resident one may have exited. */
+  partChanged(): void {
     void this.#applyPolicy();
   }
 
@@ -358,12 +373,16 @@ export class HostParts {
     const executors = [...parts, ...removed].flatMap((part) => {
       const { name, executor, rules, knownTasks } = part;
       if (executor === undefined) return [];
-      const draining = this.#isClosing || (this.#leaving.has(name) && !this.#isServing(name));
+      const present = this.#around.supervisor.part(name);
+      // Its old command must not start with the new resources.
+      const isOutdated = present?.resident !== undefined && !isDeepStrictEqual(present.resident, part.resident);
+      const draining = this.#isClosing || isOutdated || (this.#leaving.has(name) && !this.#isServing(name));
       const standby = {
-        ...standbyRules(config, part),
+        ...standbyRules(config, { ...part, resident: present?.resident }),
+        ...present?.ids,
         standby_tasks: this.#unstarted.has(name) ? knownTasks : undefined,
       };
-      const keepsOps = !part.isOurs && this.#around.supervisor.part(name)?.state.phase !== 'failed';
+      const keepsOps = !part.isOurs && present?.state.phase !== 'failed';
       return [[executor, { draining, ...standby, ...rules, ...(keepsOps && { keeps_ops: true }) }] as const];
     });
     return {

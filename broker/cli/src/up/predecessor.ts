@@ -18,6 +18,7 @@ import type { UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { defaultStateDir, notedSocket } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { endLeftResidents } from './resident-process.js';
 
 /** Longest time for the parts of a killed predecessor, in milliseconds. */
 const HURRY_MS = 5_000;
@@ -49,7 +50,10 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
     }
     try {
       const lock = LifeLock.take(join(stateDir, HOST_FILES.upLock), open);
-      if (before !== null) await endLeftParts(before, log);
+      if (before !== null) {
+        await endLeftParts(before, log);
+        await endLeftResidents(stateDir);
+      }
       return lock;
     } catch (error) {
       if (!(error instanceof LockedError)) throw error;

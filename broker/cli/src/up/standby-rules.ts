@@ -7,9 +7,10 @@ import type { PartPlan } from '../config/part.js';
 /** The executor's rules for the broker's policy. Without `idle_stop_ms` it keeps running. */
 export function standbyRules(
   { idle_stop_sec: ownSec, broker, bridge, bencher }: UpConfig,
-  { isOurs, staysReady }: Pick<PartPlan, 'isOurs' | 'staysReady'>,
+  { isOurs, staysReady, resident }: Pick<PartPlan, 'isOurs' | 'resident' | 'staysReady'>,
 ): Pick<ExecutorPolicy, 'idle_stop_ms' | 'standby_when_watched'> {
   const idleSec = ownSec ?? (bridge?.standby === true ? IDLE_STOP_SEC : 0);
+  if (idleSec > 0 && resident !== undefined) return { idle_stop_ms: idleSec * 1_000 };
   if (idleSec === 0 || !isOurs || !broker.enabled || bencher?.enabled === true) return {};
   const idle = { idle_stop_ms: idleSec * 1_000 };
   if (bridge?.enabled !== true) return idle;

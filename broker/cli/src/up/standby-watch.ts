@@ -7,8 +7,9 @@ import { sandboxStrength } from '@reelhost/daemon/executor-fault';
 import { OFFERS_TASK, type Offer, offerStates } from '@reelhost/daemon/internal';
 import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
-import { connect } from '../client/connection.js';
+import { connect, inspect } from '../client/connection.js';
 import { OFFER_PARTS } from '../config/part.js';
+import type { LoadView } from './resident-process.js';
 
 /** The first job may already wait, so this is shorter than the backoff of the SDK. It doubles. */
 const FIRST_RETRY_MS = 50;
@@ -21,9 +22,11 @@ export class StandbyWatch {
   #client: BrokerClient | undefined;
   #runtimes: readonly RuntimeInfo[] | undefined;
   #hasEnded = false;
+  /** The holds of resident executors, by the broker's last update. */
+  loads: readonly LoadView[] = [];
 
-  constructor(socket: string, onUpdate: () => void) {
-    void this.#follow(socket, onUpdate);
+  constructor(socket: string, onUpdate: () => void, hasResidents: () => boolean) {
+    void this.#follow(socket, onUpdate, hasResidents);
   }
 
   wishFor(executor: string, offers: readonly Offer[]): Wish {
@@ -53,7 +56,7 @@ export class StandbyWatch {
     void this.#client?.close();
   }
 
-  async #follow(socket: string, onUpdate: () => void): Promise<void> {
+  async #follow(socket: string, onUpdate: () => void, hasResidents: () => boolean): Promise<void> {
     for (let retryMs = FIRST_RETRY_MS; !this.#hasEnded; retryMs = Math.min(retryMs * 2, MAX_RETRY_MS)) {
       let client: BrokerClient | undefined;
       try {
@@ -62,6 +65,7 @@ export class StandbyWatch {
         this.#client = client;
         for await (const runtimes of client.watchRegistry()) {
           retryMs = FIRST_RETRY_MS;
+          this.loads = hasResidents() ? ((await inspect(client, 'resources')).data.loads ?? []) : [];
           this.#runtimes = runtimes;
           onUpdate();
         }

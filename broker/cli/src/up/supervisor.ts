@@ -24,12 +24,14 @@ import {
 import { commandOf, lowerPriority } from './cpu-priority.js';
 import { SHARED_PART, type UpOutput } from './log.js';
 import { ownNode } from './own-node.js';
+import { type LoadView, OVERDUE_TEXT, ResidentProcess } from './resident-process.js';
 import { SharedProcess } from './shared-process.js';
 import { endGroup, signal } from './signals.js';
 import { type LastOutput, StderrTail, untilRead } from './stderr-tail.js';
 
 /** What the supervisor needs from outside. */
 export interface SupervisorSurroundings extends UpOutput {
+  readonly stateDir: string;
   readonly clock: () => number;
   readonly policy: () => RestartPolicy;
   /** The parts of the configuration in force. */
@@ -51,6 +53,7 @@ interface Part {
   plan: PartPlan;
   state: PartState;
   timer: NodeJS.Timeout | undefined;
+  resident?: ResidentProcess;
   isHurried?: boolean;
   /** The process that serves it now, if it is a task. */
   shared?: SharedProcess | undefined;
@@ -89,6 +92,7 @@ export class Supervisor {
       resolveStopped = resolve;
     });
     const part: Part = { plan, state: first.state, timer: undefined, stopped, resolveStopped };
+    if (plan.resident !== undefined) part.resident = new ResidentProcess(this.#around.stateDir);
     this.#parts.set(plan.name, part);
     this.#carryOut(part, first.effects);
     this.#changed();
@@ -96,17 +100,18 @@ export class Supervisor {
 
   /** All parts and their states. */
   get parts(): PartView[] {
-    return [...this.#parts.values()].map(({ plan, state }) => ({ ...plan, state }));
+    return [...this.#parts.values()].map(viewOf);
   }
 
   /** One of {@link parts}. */
   part(name: string): PartView | undefined {
     const found = this.#parts.get(name);
-    return found && { ...found.plan, state: found.state };
+    return found && viewOf(found);
   }
 
   /** Why a part failed last. Our programs log that, and others only print it. */
   lastErrorOf(name: string): string | null {
+    if (this.#parts.get(name)?.resident?.wasOverdue === true) return OVERDUE_TEXT;
     const logged = this.#around.lastErrorOf(name);
     const { plan, state, lastLine } = this.#parts.get(name) ?? {};
     if (lastLine === undefined || !state?.lastExit || lastLine === logged || (plan?.isOurs && logged)) return logged;
@@ -136,12 +141,37 @@ export class Supervisor {
     this.#input(part, { type: 'idle' });
   }
 
-  /** Starts a part that is on standby. */
+  /** Starts a part that is on standby, unless it needs a hold for that. */
   wake(name: string): void {
     const part = this.#parts.get(name);
-    if (part?.state.phase !== 'standby') return;
+    if (part !== undefined && part.resident === undefined) this.#wake(part);
+  }
+
+  #wake(part: Part): void {
+    if (part.state.phase !== 'standby') return;
     part.isOverdue = false;
     this.#input(part, { type: 'needed' });
+  }
+
+  /** Starts or ends the process of a resident executor, as the broker has decided. */
+  followLoad({ start_id: startId, state, units }: LoadView): void {
+    const part = [...this.#parts.values()].find(({ resident }) => resident?.startId === startId);
+    if (part?.resident === undefined) return;
+    const { resident, plan } = part;
+    if (state === 'loading') {
+      resident.units = units;
+      return this.#wake(part);
+    }
+    resident.wasOverdue = state === 'overdue';
+    if (part.state.phase === 'standby') {
+      // The hold was never used.
+      resident.giveUpHold();
+      this.#changed();
+    } else if (state === 'overdue') this.#input(part, { type: 'fellSilent' });
+    else {
+      if (part.state.hasCrashed) this.noteConnected(plan.name);
+      if (state === 'unloading') this.standBy(plan.name, {});
+    }
   }
 
   /** Has a built-in executor retry its fault now, if it has one. */
@@ -175,7 +205,7 @@ export class Supervisor {
   }
 
   #policyFor(plan: PartPlan): RestartPolicy {
-    const policy = this.#around.policy();
+    const policy = { ...this.#around.policy(), awaitsTurn: plan.resident !== undefined };
     return plan.kind === 'executor' || plan.kind === 'watch' ? policyForExecutors(policy) : policy;
   }
 
@@ -231,7 +261,7 @@ export class Supervisor {
   }
 
   #spawnOwn(part: Part): ChildProcess {
-    const { plan } = part;
+    const plan = part.resident?.fill(part.plan) ?? part.plan;
     // A built-in executor has absolute paths, and works in any folder.
     const isFolderGone = RETRY_FAULTS_VARIABLE in plan.env && !isFolder(plan.workingDir ?? '.');
     const child = spawn(...commandOf(plan.isOurs ? { ...plan, file: ownNode() } : plan), {
@@ -313,6 +343,10 @@ export class Supervisor {
     clearTimeout(part.timer);
     part.shared = undefined;
     const { lastLine, ...work } = await facts;
+    if (part.resident !== undefined) {
+      await part.resident.endPrograms(pid);
+      part.resident.giveUpHold();
+    }
     const isCrash = !wasAsked && !isRenewal(exit, work);
     part.lastLine = isCrash ? lastLine : undefined;
     if (isCrash) log('warn', 'up.part_died', { part: name, pid, ...exit, inJob: work.inJob });
@@ -371,6 +405,10 @@ export class Supervisor {
   #changed(): void {
     this.#around.onChange();
   }
+}
+
+function viewOf({ plan, state, resident }: Part): PartView {
+  return { ...plan, state, ...(resident && { ids: resident.idsIn(state) }) };
 }
 
 function terminate({ plan, shared }: Part, pid: number): void {

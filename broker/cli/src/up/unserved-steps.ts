@@ -3,6 +3,8 @@
  * other awaited job is independent and stays queued, so the stop gives up on the job that waits, and interrupts it.
  * It does the same if the awaited job has a later start time, or if the stop itself keeps it queued.
  */
+
+import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { askBroker, type BrokerStatus, type HeldJob } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
 import type { UpLog } from '../client/host-log.js';
@@ -11,8 +13,6 @@ import type { PartView } from '../config/part.js';
 const ANSWER_WITHIN_MS = 5_000;
 /** For an executor that was started by hand, and reconnects. */
 const RECONNECT_WITHIN_MS = 10_000;
-/** While one of the host's executors offers no task yet. It may be loading a model. */
-const LOAD_WITHIN_MS = 300_000;
 /** A script may give up its wait for a queued job by itself. */
 const BRIEF_WAIT_MS = 10_000;
 

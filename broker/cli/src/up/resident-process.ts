@@ -1,0 +1,97 @@
+/**
+ * The supervisor's half of a resident executor's hold. Each process has a start id, and the broker holds its resources for
+ * as long as the policy names that id. So the id changes only when the process and its programs are gone.
+ */
+import { randomUUID } from 'node:crypto';
+import { realpathSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import { parseVariable } from '@reelhost/daemon/command-task';
+import { processesWithVariable, readJobPlaceholder } from '@reelhost/daemon/internal';
+import { processTable } from '@reelhost/daemon/processes';
+import type { ResourcesView } from '@reelhost/protocol';
+import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
+import { digestOf } from '../config/config-source.js';
+import type { PartPlan, PartView } from '../config/part.js';
+import type { PartState } from '../core/supervision.js';
+import { signal } from './signals.js';
+
+export type LoadView = NonNullable<ResourcesView['loads']>[number];
+
+export const OVERDUE_TEXT = `it registered no task on $TAY_SOCKET_PATH within ${LOAD_WITHIN_MS / 60_000} minutes`;
+
+/** Its programs inherit this, also those that leave its process group. */
+const MARK_VARIABLE = 'REELHOST_RESIDENT';
+const LOOK_EVERY_MS = 50;
+
+export class ResidentProcess {
+  readonly #id = randomUUID();
+  readonly #host: string;
+  startId: string = randomUUID();
+  /** Those of its hold. */
+  units: LoadView['units'] = {};
+  /** It was killed because it took too long to load, and has not loaded since. */
+  wasOverdue = false;
+
+  constructor(stateDir: string) {
+    this.#host = hostMark(stateDir);
+  }
+
+  /** Its rules in the policy. Without a start id it gets no hold. */
+  idsIn({ phase }: PartState): NonNullable<PartView['ids']> {
+    const mayRun = phase !== 'waiting' && phase !== 'failed' && phase !== 'stopped';
+    return { resident_id: this.#id, start_id: mayRun ? this.startId : undefined };
+  }
+
+  /** The plan of its next process. */
+  fill(plan: PartPlan): PartPlan {
+    const unitsOf = (name: string): string => {
+      const found = readJobPlaceholder(name);
+      return (found?.kind === 'uses' && this.units[found.resource]?.join(',')) || `{${name}}`;
+    };
+    const filled = (template: string): string =>
+      parseVariable(template)
+        .map((piece) => (typeof piece === 'string' ? piece : unitsOf(piece.name)))
+        .join('');
+    const env = Object.fromEntries(Object.entries(plan.env).map(([name, value]) => [name, filled(value)]));
+    return { ...plan, args: plan.args.map(filled), env: { ...env, [MARK_VARIABLE]: this.#host + this.startId } };
+  }
+
+  /** Kills what the process with this id has left behind, and waits until that is gone. */
+  endPrograms(pid: number | undefined): Promise<void> {
+    return endMarked(this.#host + this.startId, pid);
+  }
+
+  giveUpHold(): void {
+    this.startId = randomUUID();
+  }
+}
+
+/** Call it before the first policy is written, which ends the holds of a killed supervisor's executors. */
+export function endLeftResidents(stateDir: string): Promise<void> {
+  return endMarked(hostMark(stateDir));
+}
+
+function hostMark(stateDir: string): string {
+  return `${digestOf(realpathSync(stateDir)).slice(0, 16)}:`;
+}
+
+async function endMarked(mark: string, group?: number): Promise<void> {
+  // A dying process loses its variables before it closes its devices, so each one is remembered with its start time.
+  const seen = new Map<number, string>();
+  for (; ; await wait(LOOK_EVERY_MS)) {
+    const marked = processesWithVariable(MARK_VARIABLE, mark).map(({ pid }) => pid);
+    if (marked.length + seen.size === 0 && group === undefined) return;
+    const left = [...processTable()].filter(
+      ([pid, each]) =>
+        // A host that an executor's program has started inherits the mark.
+        pid !== process.pid &&
+        (each.isAlive || each.threads > 1) &&
+        (marked.includes(pid) || each.group === group || seen.get(pid) === each.start),
+    );
+    if (left.length === 0) return;
+    for (const [pid, { start }] of left) {
+      seen.set(pid, start);
+      signal(pid, 'SIGKILL');
+    }
+  }
+}
