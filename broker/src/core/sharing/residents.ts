@@ -1,5 +1,5 @@
 /**
- * The life of resident executors. docs/adr/0028-resident-executors.md
+ * The life of resident executors. docs/adr/0029-resident-executors.md
  *
  *   the policy names a `start_id` → loading → loaded → unloading → the policy no longer names it
  *
