@@ -80,6 +80,17 @@ describe('the hold of a resident executor', () => {
     expect([h.started(), h.states]).toEqual([[], 'b unloading']);
   });
 
+  it('lasts while work goes on after its outcome', () => {
+    const h = twoModels();
+    const [job] = [h.submit('b'), h.submit('a')];
+    h.started();
+    h.finish(job, 'succeeded', { working: true });
+    h.pass(60_000);
+    expect([h.job(job).state, h.states]).toEqual(['completed', 'b loaded']);
+    h.finish(job);
+    expect(h.states).toBe('b unloading');
+  });
+
   it('outlasts a pause with ignore_pause, and jobs without resources', () => {
     const h = twoModels(1, { ignore_pause: true });
     h.submit('other');

@@ -130,7 +130,12 @@ describe('keys', () => {
 describe('the screen', () => {
   const progress = { stage: null, percent: 54.2, detail: 'speed 7.2x eta 0:12' };
   const busy = {
-    host: { ...HOST, resources: [{ name: 'gpu', used: 1, capacity: 2, waiting: 4_000 }] },
+    host: {
+      ...HOST,
+      resources: [
+        { name: 'gpu', used: 1, holders: [{ executor: 'stt', resident: 'loaded' }], capacity: 2, waiting: 4_000 },
+      ],
+    },
     running: [
       job('r', 'running', { from: 'gateway', name: 'ポッドキャスト 12 (acme)', progress }),
       job('s', 'running', { holds: 'gpu 0' }),
@@ -155,7 +160,9 @@ describe('the screen', () => {
       '─ Waiting 1-9 of 4000 ',
       expect.stringMatching(/--seed 0 .* resource gpu$/),
     ]);
-    expect(screen).toMatch(/1 of 2 in use · 4000 waiting\n.*Recent failures.*\n.*2m ago {2}exit 1: no room/);
+    expect(screen).toMatch(
+      /1 of 2 in use · stt loaded · 4000 waiting\n.*Recent failures.*\n.*2m ago {2}exit 1: no room/,
+    );
     expect(lines.at(-1)).toBe('↑↓ move  o output  c cancel  r retry  +- priority  p pause  P pause now  q quit');
     expect(Math.max(...lines.map(cellsOf))).toBe(80);
   });
