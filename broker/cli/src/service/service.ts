@@ -133,9 +133,11 @@ function describeService(config: UpConfig, parts: readonly PartPlan[]): Service 
   };
 }
 
-/** Homebrew removes the folder of a version at each update, and keeps a link to the newest one. */
-function lastingNode(node: string): string {
-  const link = node.replace(/\/Cellar\/([^/]+)\/[^/]+\//, '/opt/$1/');
+/** Homebrew and Snap remove the folder of a version after an update, and keep a link to the newest one. */
+export function lastingNode(node: string): string {
+  const link = node
+    .replace(/\/Cellar\/([^/]+)\/[^/]+\//, '/opt/$1/')
+    .replace(/(\/snap\/[^/]+)\/x?\d+\//, '$1/current/');
   return existsSync(link) && realpathSync(link) === realpathSync(node) ? link : node;
 }
 
