@@ -1,4 +1,5 @@
 /** `max_memory_gib` and `max_processes`: the limits of a job's whole process tree. */
+import { describeExcess } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { type ProgramLimits, type ResourceBreach, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 
@@ -21,14 +22,10 @@ export function limitError(name: string, { bound, used, allowed }: ResourceBreac
     const problem = `${name} had ${used} processes and threads, but the limit is ${allowed}`;
     return new TaskError('process_limit', `${problem}; use fewer, or raise the task's max_processes`);
   }
-  const sizes = `${inGib(used)} of memory, but the limit is ${inGib(allowed)}`;
+  const sizes = describeExcess(used, allowed);
   const message =
     allowed === limits.memoryBytes
       ? `${name} needed ${sizes}; raise the task's max_memory_gib`
       : `${name} was the largest of the tasks that together needed ${sizes}; lower their concurrency or max_memory_gib`;
   return new TaskError('memory_limit', message);
-}
-
-function inGib(bytes: number): string {
-  return `${Number((bytes / GIB).toPrecision(3))} GiB`;
 }

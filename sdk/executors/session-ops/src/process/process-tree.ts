@@ -7,6 +7,7 @@
  * would lose its parent and get away. This is repeated until two looks in a row find nothing, or GIVE_UP_MS have
  * passed. A process in an uninterruptible wait cannot be helped.
  */
+import { walkProcessTree } from '@reelhost/daemon/internal';
 import { type ProcessFacts, processTable, readProcess } from '@reelhost/daemon/platform';
 import { isIndependent, isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
 import { startedBefore } from './older-processes.js';
@@ -49,25 +50,8 @@ export function treeMembers(
   tree.seen ??= new Map();
   const { seen, leader, init } = tree;
   if (init !== undefined) seen.set(init.pid, init.start);
-  const members = new Set(marked.filter(({ marker }) => marker.startsWith(tree.marker)).map(({ pid }) => pid));
-  const children = new Map<number, number[]>();
-  for (const [pid, { parent, group, start }] of table) {
-    if (group === leader || pid === leader || seen.get(pid) === start) members.add(pid);
-    const siblings = children.get(parent);
-    if (siblings === undefined) children.set(parent, [pid]);
-    else siblings.push(pid);
-  }
-  // A set also visits what is added while it is walked.
-  for (const pid of members)
-    for (const child of children.get(pid) ?? [])
-      if (!members.has(child) && !(tree.isTrusted === true && isIndependent(child))) members.add(child);
-  members.delete(process.pid);
-  seen.clear();
-  for (const pid of members) {
-    const start = table.get(pid)?.start;
-    if (start !== undefined) seen.set(pid, start);
-  }
-  return [...members];
+  const own = marked.filter(({ marker }) => marker.startsWith(tree.marker)).map(({ pid }) => pid);
+  return walkProcessTree({ leader, seen }, table, own, (pid) => tree.isTrusted === true && isIndependent(pid));
 }
 
 /** The second field of a marker is its owner's start time. */

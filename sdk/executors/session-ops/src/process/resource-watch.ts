@@ -3,11 +3,12 @@
  * process, or per user; this watch counts per op, with all processes that a program started, and over all ops of the
  * host. It also keeps every new process at the priority of the host. Threads are counted on Linux only.
  */
+
+import { MemoryGauge } from '@reelhost/daemon/internal';
 import { hostMemoryBytes, processMark, processTable } from '@reelhost/daemon/platform';
 import { type Priority, yieldSessions } from './kernel-limits.js';
 import { lastPid } from './leftovers.js';
 import { markedProcesses } from './marker.js';
-import { MemoryGauge } from './memory-gauge.js';
 import { startedBefore } from './older-processes.js';
 import { type ProcessTree, treeMembers } from './process-tree.js';
 

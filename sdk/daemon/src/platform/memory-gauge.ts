@@ -2,8 +2,7 @@
  * Measures the memory of one process tree. The cheap figure counts a shared page once for each process, so it only shows
  * that a tree is within a limit. A breach needs the exact figure, which takes long for a large tree.
  */
-import { proportionalMemory } from '@reelhost/daemon/internal';
-import { processMemoryBytes } from '@reelhost/daemon/platform';
+import { processMemoryBytes, proportionalMemory } from './memory.js';
 
 /** An exact figure is reused for this many times as long as it took, so that measuring stays a small part of the work. */
 const REUSE_FACTOR = 10;
@@ -38,4 +37,10 @@ export class MemoryGauge {
     this.#exact = { bytes, atMost: this.atMost, until: now + Math.min(MAX_REUSE_MS, (now - startedAt) * REUSE_FACTOR) };
     return bytes;
   }
+}
+
+/** Continues "NAME needed". */
+export function describeExcess(usedBytes: number, limitBytes: number): string {
+  const inGib = (bytes: number): string => `${Number((bytes / 1024 ** 3).toPrecision(3))} GiB`;
+  return `${inGib(usedBytes)} of memory, but the limit is ${inGib(limitBytes)}`;
 }

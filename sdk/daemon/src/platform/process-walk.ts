@@ -1,0 +1,34 @@
+/** Which processes of a table belong to one program. */
+import type { ProcessFacts } from './processes.js';
+
+/**
+ * The leader's group, the marked processes, those seen before, and all their descendants.
+ * @param tree its `seen` has start times by pid, and is updated
+ * @param isApart tells which children belong to nobody
+ */
+export function walkProcessTree(
+  tree: { readonly leader: number | undefined; readonly seen: Map<number, string> },
+  table: ReadonlyMap<number, ProcessFacts>,
+  marked: readonly number[],
+  isApart: (pid: number) => boolean = () => false,
+): number[] {
+  const { leader, seen } = tree;
+  const members = new Set(marked);
+  const children = new Map<number, number[]>();
+  for (const [pid, { parent, group, start }] of table) {
+    if (group === leader || pid === leader || seen.get(pid) === start) members.add(pid);
+    const siblings = children.get(parent);
+    if (siblings === undefined) children.set(parent, [pid]);
+    else siblings.push(pid);
+  }
+  // A set also visits what is added while it is walked.
+  for (const pid of members)
+    for (const child of children.get(pid) ?? []) if (!members.has(child) && !isApart(child)) members.add(child);
+  members.delete(process.pid);
+  seen.clear();
+  for (const pid of members) {
+    const start = table.get(pid)?.start;
+    if (start !== undefined) seen.set(pid, start);
+  }
+  return [...members];
+}
