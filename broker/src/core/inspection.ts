@@ -3,6 +3,7 @@
 import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
 import type { StatsView } from '@reelhost/protocol/internal';
 import { heldWaiters } from './dispatch/held-waiters.js';
+import { stuckWork } from './dispatch/stuck-work.js';
 import { resourcesView, waitingView } from './dispatch/waiting.js';
 import {
   courseFields,
@@ -205,6 +206,7 @@ function statsText(core: Core): string {
   const steps: Record<string, number> = { ...finishedSteps };
   const awaited = new Set<string>();
   const needed = countNeededJobs(core);
+  const stuck = stuckWork(core);
   let waitingParts = 0;
   for (const { state, definition, step } of core.jobs.values()) {
     if (state !== 'executing' && !isFinal(state) && wholeOfQueue(definition.queue) !== undefined) waitingParts++;
@@ -223,6 +225,7 @@ function statsText(core: Core): string {
     runtimes: listedExecutors(core).length,
     in_flight: inFlight,
     held_slots: heldSlots(core),
+    ...(stuck.length > 0 && { stuck_work: stuck }),
     host_taken:
       core.claims.some(({ needs }) => needs.exclusive) ||
       [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),

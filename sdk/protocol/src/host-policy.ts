@@ -49,6 +49,10 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly private_socket?: boolean | 'auto' | undefined;
   /** Overrides `max_silence_ms` of its `hello`. */
   readonly max_silence_ms?: number | undefined;
+  /** Caps the timeout of each job. */
+  readonly timeout_ms?: number | undefined;
+  /** With `timeout_ms`: work that still runs this long after its job's timeout is overdue. */
+  readonly stop_ms?: number | undefined;
   /** Lowers `max_concurrency` of its `hello`. */
   readonly max_concurrency?: number | undefined;
   /** It is being stopped: it gets no job outside sessions, and interruptions do not count. */
@@ -164,6 +168,8 @@ const KEYS = {
     'socket',
     'private_socket',
     'max_silence_ms',
+    'timeout_ms',
+    'stop_ms',
     'max_concurrency',
     'draining',
     'idle_stop_ms',
@@ -204,7 +210,10 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
   const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...rest } = rules;
   const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], private_socket: privacy = false, ...more } = rest;
-  const { cpu_priority: priority = 'normal', resident_id: residentId, start_id: startId, ...flags } = more;
+  const { cpu_priority: priority = 'normal', resident_id: residentId, start_id: startId, ...others } = more;
+  const { timeout_ms: timeoutMs = 1, stop_ms: stopMs = 1, ...flags } = others;
+  if (![timeoutMs, stopMs].every((ms) => isCount(ms, Number.MAX_SAFE_INTEGER)))
+    return 'timeout_ms and stop_ms must be whole numbers above 0';
   if ([residentId, startId].some((id) => id !== undefined && !isBoundedText(id, MAX_KEY_BYTES)))
     return `resident_id and start_id must be strings of 1 to ${MAX_KEY_BYTES} bytes`;
   if (readCpuPriority(priority) === undefined) return 'cpu_priority must be "normal", "low" or "lowest"';

@@ -176,6 +176,18 @@ const stats = object(
     needed_jobs: number,
     /** The share of steps in `journal.jobs` and `counters`. */
     steps: object({ jobs: record(number), counters: record(number) }),
+    /** Work that should have stopped, and is overdue or blocks other jobs. Absent if there is none. */
+    stuck_work: list(
+      object({
+        ...{ job_id: text, execution_id: text, task: text, executor: text },
+        /** Its job has ended, or has gone on to another attempt. */
+        detached: flag,
+        /** It has outlasted its timeout and `stop_sec`, on an executor with `timeout_sec`. */
+        overdue: flag,
+        /** It has been stopping for a minute, and jobs wait behind it. */
+        blocking: flag,
+      }),
+    ),
     /** Work that holds a slot, but is not among the jobs of a connected executor. */
     held_slots: list(
       object({

@@ -53,6 +53,6 @@ export function mayEndWithScript(
 }
 
 /** `transcribe 1a2b3c4d` */
-export function jobName({ task, jobId }: HeldJob): string {
+export function jobName({ task, jobId }: Pick<HeldJob, 'task' | 'jobId'>): string {
   return `${task} ${jobId.slice(0, 8)}`;
 }

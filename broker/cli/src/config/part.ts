@@ -17,6 +17,8 @@ export interface PartPlan {
   readonly stopWithinMs: number;
   /** An executor's `stop_sec`. */
   readonly stopSec?: number;
+  /** The `max_memory_gib` of an `[[executor]]`. */
+  readonly maxMemoryGib?: number;
   /** `up` ends when this part is given up. */
   readonly vital: boolean;
   /** One of our programs, which knows `--check`. */

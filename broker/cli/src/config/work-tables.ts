@@ -47,6 +47,13 @@ const Process = z.object({
   working_dir: Argument.optional(),
   /** How long running jobs may go on after SIGTERM. */
   stop_sec: z.int().min(1).max(DAY_SEC).default(10),
+  timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
+  /** Of the whole process tree of a task's job, or of an executor. */
+  max_memory_gib: z
+    .number(MEMORY)
+    .positive(MEMORY)
+    .lt(2 ** 20, MEMORY)
+    .optional(),
   uses: Uses.default({}),
   exclusive: z.boolean().default(false),
   ignore_pause: z.boolean().default(false),
@@ -90,6 +97,9 @@ export const Executor = z
   })
   .superRefine((block, context) => {
     for (const [key, message] of executorProblems(block)) refuse(context, [key], message);
+    for (const key of ['timeout_sec', 'max_memory_gib'] as const)
+      if (block.command === undefined && block[key] !== undefined)
+        refuse(context, [key], 'needs command, because a built-in executor limits each of its programs itself');
   })
   .superRefine(({ resident, command, uses }, context) => {
     if (resident !== true) return;
@@ -118,7 +128,6 @@ export const Task = z
     /** Values of the placeholders that a job omits. */
     defaults: z.record(z.string(), z.unknown()).optional(),
     concurrency: z.int().min(1).max(64).default(1),
-    timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
     max_stdout_bytes: z.int().min(0).max(524_288).optional(),
     idempotent: z.boolean().optional(),
     /** Those of each job that names none. */
@@ -137,12 +146,6 @@ export const Task = z
     sandbox: Sandbox.optional(),
     /** Whether an output from a sandbox or a fleet may replace a file. Unset: it may, with a warning. */
     replace: z.boolean('must be true or false, without quotes').optional(),
-    /** Of a job's whole process tree. */
-    max_memory_gib: z
-      .number(MEMORY)
-      .positive(MEMORY)
-      .lt(2 ** 20, MEMORY)
-      .optional(),
     /** Its processes and threads. */
     max_processes: z.int().min(1).max(4_194_304).optional(),
     /** The host's gateway may run it. */
@@ -236,6 +239,8 @@ export function checkReferences(tables: WorkTables, context: z.RefinementCtx): v
     const first = task.findIndex((other) => other.name === name);
     if (first < at) refuse(context, ['task', at, 'name'], `task[${first}] has the same name`);
   }
+  if (!broker.enabled && tables.executor.some(({ timeout_sec }) => timeout_sec !== undefined))
+    refuse(context, ['broker', 'enabled'], "must be true for an executor's timeout_sec: the broker enforces it");
   const hasRules =
     Object.keys(resources).length > 0 ||
     [...tables.executor, ...task].some(

@@ -35,6 +35,9 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.part_renews': ({ part }) => `${part} has exited after its jobs; starting it again`,
   'up.part_restarts': ({ part, pauseMs }) => `restarting ${part} in ${seconds(pauseMs)}`,
   'up.part_silent': ({ part, silentMs }) => `${part} has not answered for ${seconds(silentMs)}; restarting it`,
+  'up.part_overdue': ({ part, job }) =>
+    `${part} still runs ${job} after its timeout; restarting it after its other jobs`,
+  'up.part_too_large': ({ part, reason }) => `${part} ${reason}`,
   'up.part_given_up': ({ part, reason }) => `${part} failed and will not be restarted: ${reason}`,
   'up.part_ended_by_force': ({ part, afterMs }) => `${part} did not stop within ${seconds(afterMs)} and was killed`,
   'up.stops': ({ why, jobs, limitMs, cutOff }) => {

@@ -22,6 +22,7 @@ import { modelWarnings } from './model-relay.js';
 import { type OfferStatus, offerWarnings, readOffers } from './offers.js';
 import { readSharing, type Sharing } from './sharing.js';
 import { readSourceCache, type SourceCacheStatus, sourceCacheWarnings } from './source-cache.js';
+import { stuckTroubles } from './stuck-work.js';
 
 /** The whole picture; printed as it is by `status --json`. */
 export interface HostStatus extends Sharing {
@@ -83,6 +84,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...bridgeTroubles('bridge', bridge, up),
     ...bridgeTroubles('bencher', bencher, up),
     ...(up?.alive === true ? upTroubles(up, broker) : []),
+    ...stuckTroubles(broker, up?.alive === true ? up.parts : []),
   ];
   const runs = broker.code !== 'broker_not_running' || bridge.alive || bencher.alive || up?.alive === true;
   const troubles = runs || hint === null ? found : found.map((trouble) => ({ ...trouble, fix: hint }));

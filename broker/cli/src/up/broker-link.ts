@@ -44,11 +44,16 @@ export class BrokerLink {
     return true;
   }
 
-  /** Gives the executor's jobs their reason. */
-  async reportExit(executor: string, { code, signal }: Omit<PartExit, 'at'>, stderr?: string): Promise<WorkAtExit> {
+  /** Gives the executor's jobs their reason: its exit, or the `limit` for which it was killed. */
+  async reportExit(
+    executor: string,
+    { code, signal }: Omit<PartExit, 'at'>,
+    stderr?: string,
+    limit?: string,
+  ): Promise<WorkAtExit> {
     const reason = signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
     return askBroker(this.#config.socket, ANSWER_WITHIN_MS, (client) =>
-      client.executorExited(executor, reason, stderr),
+      client.executorExited(executor, limit ?? reason, stderr),
     ).then(
       ({ jobs, finished = 0 }) => ({ inJob: jobs > 0, hasWorked: finished > 0 }),
       // Without a broker it counts as an ordinary crash.

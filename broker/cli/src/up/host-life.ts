@@ -3,6 +3,7 @@
  * SIGTERM and SIGHUP do not, because their sender has a deadline. A second signal waits for nothing. If the broker or a
  * bridge is given up, the host ends with that part's exit code.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import { readClaims } from '@reelhost/daemon/internal';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
@@ -22,6 +23,7 @@ import { Notifier } from '../notify/notifier.js';
 import { version } from '../version.js';
 import { BrokerLink } from './broker-link.js';
 import { checkReload, partsNamed } from './changes.js';
+import { ExecutorLimits } from './executor-limits.js';
 import { HostParts, type HostPlan } from './host-parts.js';
 import type { UpOutput } from './log.js';
 import { watchNpm } from './npm-watch.js';
@@ -78,7 +80,7 @@ export async function runHost(
       void publishSoon();
       void reportResidentsSoon();
     },
-    onExecutorExit: (executor, exit, stderr) => broker.reportExit(executor, exit, stderr),
+    onExecutorExit: (executor, exit, stderr) => broker.reportExit(executor, exit, stderr, limits.noteExit(executor)),
     onStandby: followBroker,
     onGivenUp: ({ name, state, vital }) => {
       if (!vital) return host.partChanged();
@@ -88,6 +90,7 @@ export async function runHost(
   });
   const replan = (): HostPlan => planOf(host.plan.config);
   const host: HostParts = new HostParts(first, { supervisor, broker, log, onChange: publishSoon, replan });
+  const limits: ExecutorLimits = new ExecutorLimits(host, supervisor, log);
 
   const standby = first.config.broker.enabled
     ? new StandbyWatch(socket, followBroker, () => host.hasResidents)
@@ -102,7 +105,7 @@ export async function runHost(
     const parts = supervisor.parts.map((part) => ({
       ...describePart(part),
       ...(part.resident && { resident: true }),
-      lastError: supervisor.lastErrorOf(part.name),
+      lastError: limits.lastErrorOf(part) ?? supervisor.lastErrorOf(part.name),
       ...(standby && { crashed: part.executor !== undefined && part.state.hasCrashed }),
       leavesAfter: host.leavesAfter(part.name),
     }));
@@ -169,6 +172,7 @@ export async function runHost(
     const changes = await checkReload(host.plan, next, (reason) => log('warn', 'up.part_unchecked', { reason }));
     if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
     await host.change(next);
+    limits.review();
     await guest.setRules(next.config.guest);
     notifier.configure(next.config.notify);
     if (changes.applied.includes('guest')) await rereadGate(socket);
@@ -194,10 +198,12 @@ export async function runHost(
     log('info', 'up.starts', { version, config: file, stateDir, socket: first.config.loginSocket ?? socket });
     notifier.configure(first.config.notify);
     host.start(isLazy);
+    limits.review();
     publish();
     await finished;
   } finally {
     hasEnded = true;
+    limits.end();
     await notifier.end();
     for (const end of [endSignals, endSilenceWatch, guest.end, ...stopWatches]) end();
     standby?.end();

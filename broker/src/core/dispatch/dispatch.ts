@@ -19,6 +19,7 @@ import { type Job, moveJob, reservationOf, runsBefore, type Secrets } from '../m
 import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
+import { limitOf, timeoutOf } from '../model/run-limit.js';
 import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
 import { activeWaitersOf, dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
@@ -229,7 +230,7 @@ function sortByOp(core: Core, task: string): void {
 }
 
 function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): Execution {
-  const { task, queue, sessionId, timeoutMs, cwd, umask } = job.definition;
+  const { task, queue, sessionId, cwd, umask } = job.definition;
   moveJob(job, 'executing');
   if (peer.isForeign) markForeign(core, job, 'served');
   inheritForeign(core, job);
@@ -260,6 +261,9 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   execution.terms = termsOf(core, job, peer, needs, parentExecutionOf(core, job));
   if (needs !== null) execution.terms = { ...execution.terms, ...takeResources(core, job, needs) };
   const { units } = execution.terms;
+  const limit = limitOf(job, peer.rules);
+  if (limit !== undefined) execution.terms = { ...execution.terms, limit };
+  const timeoutMs = timeoutOf(execution);
   beginExecution(core, execution);
   limitTime(core, execution, timeoutMs);
   core.records.jobs.add(job);

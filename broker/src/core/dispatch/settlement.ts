@@ -36,6 +36,7 @@ import {
 } from '../model/job.js';
 import { meansOutage } from '../model/outages.js';
 import type { Route } from '../model/ready-lanes.js';
+import { timeoutOf } from '../model/run-limit.js';
 import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
@@ -298,11 +299,14 @@ export function afterFailure(core: Core, execution: Execution, failure: JobError
 }
 
 /** The fate of a job whose time limit is over, whatever its executor reported except success. */
-export function afterTimeout(core: Core, { job, waitDetail }: Execution, details?: string): Fate {
+export function afterTimeout(core: Core, { job, terms, waitDetail }: Execution, details?: string): Fate {
   core.counters.timeouts++;
   // A gateway sets the timeouts of a session's ops, not whoever reads this on the host.
-  const advice = job.definition.sessionId === null ? `${waitClause(waitDetail)}; submit it with a longer timeout` : '';
-  const text = `timed out after ${Number(job.definition.timeoutMs) / 1_000} s${advice}`;
+  let advice = job.definition.sessionId === null ? `${waitClause(waitDetail)}; submit it with a longer timeout` : '';
+  const timeoutMs = timeoutOf({ job, terms });
+  if (timeoutMs < job.definition.timeoutMs)
+    advice = `${waitClause(waitDetail)}; that is the timeout_sec of executor ${terms.name}`;
+  const text = `timed out after ${Number(timeoutMs) / 1_000} s${advice}`;
   const error = { ...brokerError('timeout', text), details };
   return job.attempt < lastAttempt(job) ? { to: 'retryable', error, uncounted: false } : { to: 'discarded', error };
 }

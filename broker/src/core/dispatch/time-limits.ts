@@ -3,6 +3,7 @@
 import { stopExecution } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
 import { setHeld, usedMs } from '../model/run-clock.js';
+import { timeoutOf } from '../model/run-limit.js';
 import { after, type Core, hostTime, log, loggedIds } from '../state.js';
 import { abortSteps, afterTimeout, conclude, stepInterruption } from './settlement.js';
 
@@ -24,7 +25,7 @@ export function renewTimeLimit(core: Core, execution: Execution, isHeld: boolean
   timeLimit?.cancel();
   execution.clock = setHeld(execution.clock, isHeld, now);
   core.records.jobs.add(job);
-  if (!isHeld) limitTime(core, execution, Math.max(0, job.definition.timeoutMs - usedMs(execution.clock, now)));
+  if (!isHeld) limitTime(core, execution, Math.max(0, timeoutOf(execution) - usedMs(execution.clock, now)));
 }
 
 /** Asks the executor of an overdue run to stop. One with the extension may still report for a while. */
@@ -39,7 +40,7 @@ function timeLimitOver(core: Core, execution: Execution): void {
   log(core, 'warn', 'job.timeout', {
     ...loggedIds(core, job),
     task: job.definition.task,
-    timeoutMs: job.definition.timeoutMs,
+    timeoutMs: timeoutOf(execution),
   });
   conclude(core, job, afterTimeout(core, execution));
 }

@@ -5,6 +5,7 @@
  * An execution without resources has a hold only as a leftover, because a whole-host job must wait for it too.
  * A parent's hold also lasts until its steps have stopped: they may use its resources without having asked for them.
  */
+
 import type { ResumeEntry } from '@reelhost/protocol';
 import { findSession } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
@@ -13,6 +14,7 @@ import { instanceIdOf } from '../model/identity.js';
 import { type ExecutionTerms, reservationOf } from '../model/job.js';
 import { isExecutorOf, type Peer } from '../model/peer.js';
 import { usedMs } from '../model/run-clock.js';
+import { timeoutOf } from '../model/run-limit.js';
 import { after, type Core, hostTime, isDead, log } from '../state.js';
 
 const LOOK_MS = 200;
@@ -20,8 +22,7 @@ const KEPT_TURN_MS = 30_000;
 
 export function takeHold(core: Core, execution: Execution): Hold {
   const { executionId, job } = execution;
-  const hold =
-    core.holds.get(executionId) ?? new Hold(execution, job.id, job.definition.task, job.definition.timeoutMs);
+  const hold = core.holds.get(executionId) ?? new Hold(execution, job.id, job.definition.task, timeoutOf(execution));
   core.holds.set(executionId, hold);
   return hold;
 }
@@ -30,6 +31,7 @@ export function takeHold(core: Core, execution: Execution): Hold {
 export function keepLeftover(core: Core, execution: Execution): Hold {
   const hold = takeHold(core, execution);
   hold.isLeftover = true;
+  hold.leftAt ??= core.now.mono;
   core.records.holds.set(execution.executionId, hold);
   return hold;
 }
@@ -72,9 +74,9 @@ export function hasStoppingSteps(core: Core, executionId: string): boolean {
   return false;
 }
 
-/** Whether other work must know when this execution has stopped: the next user of its resources or slot, or its parent. */
-export function isAwaited({ needs, parent, hasOutcome }: ExecutionTerms): boolean {
-  return needs !== null || parent !== undefined || hasOutcome === true;
+/** Whether its end matters to the next user of its resources or slot, to its parent, or to a supervisor that limits it. */
+export function isAwaited({ needs, parent, hasOutcome, limit }: ExecutionTerms): boolean {
+  return needs !== null || parent !== undefined || hasOutcome === true || limit !== undefined;
 }
 
 /** Records in the session of a leftover whether its work has stopped. */
@@ -94,8 +96,9 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
   hold.connection = null;
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
   const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
+  const allowedMs = hold.timeoutMs + (terms.limit?.stopMs ?? 0);
   // An absent executor has no slot to keep.
-  const leftMs = isAwaited({ ...terms, hasOutcome: undefined }) ? Math.max(0, hold.timeoutMs - elapsedMs) : 0;
+  const leftMs = isAwaited({ ...terms, hasOutcome: undefined }) ? Math.max(0, allowedMs - elapsedMs) : 0;
   const until = (pid === null ? awaySince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
   const look = (): void => {
     if (hasStopped(core, hold)) return releaseHold(core, executionId);

@@ -27,6 +27,8 @@ export function isAhead(job: Place, { priority, order }: Place): boolean {
 export class Hold {
   /** Its job has ended or was requeued. Only then does the hold need a row of its own in the journal. */
   isLeftover = false;
+  /** Monotonic ms at which it became a leftover; not durable. */
+  leftAt: number | null = null;
   /** The leftover's own work has stopped, but that of its steps has not. */
   awaitsSteps = false;
   /** For a leftover whose executor is away: its session, which has not stopped while the work may run. */

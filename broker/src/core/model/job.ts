@@ -57,6 +57,8 @@ export interface ExecutionTerms {
   readonly identity: string | null;
   /** Tells the executor's process from a later one with the same id. */
   readonly mark: string | null;
+  /** Set if the policy limits its executor's time: the timeout of this run, and how long it may then take to stop. */
+  readonly limit?: { readonly timeoutMs: number; readonly stopMs: number } | undefined;
   /** The work can survive its executor, as a container does. */
   readonly outlives: boolean;
   /** The units that its executor was told. `needs` may count more; see sharing/units.ts. */

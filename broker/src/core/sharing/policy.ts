@@ -95,6 +95,7 @@ export function renewTerms(core: Core, execution: Execution): void {
     outlives: renewed.outlives || before.outlives,
     units: before.units,
     lenders: before.lenders,
+    limit: before.limit,
     hasCoordinated: before.hasCoordinated,
     hasOutcome: before.hasOutcome,
   };

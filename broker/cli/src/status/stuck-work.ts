@@ -1,0 +1,21 @@
+/** The trouble of a host whose jobs wait behind work that does not stop. */
+import type { BrokerStatus } from '../client/broker-status.js';
+import { jobName } from '../client/patience.js';
+import type { UpPartStatus } from '../client/status-file.js';
+import type { Trouble } from '../client/trouble.js';
+
+/** One for each executor. The message has the remedy, because `health` prints nothing else. */
+export function stuckTroubles({ stats }: BrokerStatus, parts: readonly UpPartStatus[]): Trouble[] {
+  const byExecutor = new Map(
+    stats?.stuck_work?.filter(({ blocking }) => blocking).map((work) => [work.executor, work]),
+  );
+  return [...byExecutor.values()].map(({ executor, task, job_id: jobId }) => {
+    const isSupervised = parts.some((part) => part.executor === executor);
+    const remedy = isSupervised
+      ? `to end it: reelhost restart ${executor}`
+      : `restart the process of executor ${executor}`;
+    const message = `${jobName({ task, jobId })} has been stopping for over a minute, and jobs wait behind it; ${remedy}`;
+    const fix = 'the host does that by itself for an executor of your own that has timeout_sec in its [[executor]]';
+    return { code: 'work_stuck', message, fix };
+  });
+}

@@ -1,0 +1,62 @@
+/**
+ * Finds work that should have stopped, whether its job has timed out, was cancelled or has its outcome. Changes nothing:
+ * the supervisor replaces an executor whose work is overdue, and `health` reports work that blocks other jobs.
+ */
+import type { StatsView } from '@reelhost/protocol/internal';
+import { type Hold, NO_JOB } from '../model/hold.js';
+import type { Job, StoredExecution } from '../model/job.js';
+import { countOf, mergeNeeds } from '../model/needs.js';
+import { usedMs } from '../model/run-clock.js';
+import { serversOf } from '../sharing/servers.js';
+import { type Core, hostTime, isDead } from '../state.js';
+import { stoppingDependency } from './placement.js';
+import { waitingView } from './waiting.js';
+
+type StuckWork = NonNullable<StatsView['stuck_work']>[number];
+
+/** Work may take this long to stop before the jobs behind it count as blocked. */
+const STOPS_WITHIN_MS = 60_000;
+
+export function stuckWork(core: Core): StuckWork[] {
+  const found: StuckWork[] = [];
+  const add = (run: StoredExecution, job_id: string, task: string, leftover?: Hold): void => {
+    const { executionId: execution_id, runtimeId, pid, terms } = run;
+    const detached = leftover !== undefined;
+    const stoppingMs = detached ? core.now.mono - (leftover.leftAt ?? core.startedAt) : 0;
+    const blocking = detached && stoppingMs >= STOPS_WITHIN_MS && blocksJobs(core, leftover);
+    const overdue = isOverdue(core, run, stoppingMs);
+    if ((overdue || blocking) && !isDead(core, pid, terms.mark))
+      found.push({ job_id, execution_id, task, executor: terms.name ?? runtimeId, detached, overdue, blocking });
+  };
+  for (const run of core.executions.values())
+    if (run.phase !== 'detached') add(run, run.job.id, run.job.definition.task);
+  for (const hold of core.holds.values()) {
+    if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB) add(hold.run, hold.jobId, hold.task, hold);
+  }
+  return found;
+}
+
+function isOverdue(core: Core, { clock, terms: { limit } }: StoredExecution, stoppingMs: number): boolean {
+  if (limit === undefined || clock === null) return false;
+  // Nothing restarts the clock of work that was held when its job ended.
+  const ranMs = usedMs(clock, hostTime(core)) + (clock.heldAt === null ? 0 : stoppingMs);
+  return ranMs >= limit.timeoutMs + limit.stopMs;
+}
+
+function blocksJobs(core: Core, hold: Hold): boolean {
+  for (const lane of [...core.lanes.tasks.values()].flatMap((lanes) => [...lanes])) {
+    const head = core.lanes.peek(lane);
+    if (head !== undefined && waitsBehind(core, head, hold)) return true;
+  }
+  return [...core.jobs.values()].some(
+    (job) => job.state === 'scheduled' && job.blockers === 0 && stoppingDependency(core, job) === hold.jobId,
+  );
+}
+
+function waitsBehind(core: Core, job: Job, { jobId, run }: Hold): boolean {
+  const { reason, jobs = [], resources = [] } = waitingView(core, job) ?? {};
+  if (reason === 'slot') return serversOf(core, job).some(({ runtimeId }) => runtimeId === run.runtimeId);
+  // A resident executor keeps its resources for this work.
+  const held = mergeNeeds(run.terms.needs, core.policy.executors.get(run.terms.name ?? '')?.needs ?? null);
+  return jobs.includes(jobId) || resources.some((name) => countOf(held?.uses ?? {}, name) > 0);
+}
