@@ -24,7 +24,7 @@ import { gatewayKindOf } from './gateway-kind.js';
 import { declaredOf, sayHello } from './hello.js';
 import { beat, loseJob } from './leases.js';
 import { MAX_NOISE, noise } from './noise.js';
-import { crossingDeadline, isOverrun, noteInterruptedAnswer } from './pacing.js';
+import { crossingAllowanceMs, crossingDeadline, isOverrun, noteInterruptedAnswer } from './pacing.js';
 import { type BridgeState, type Declared, type Link, OpenLink, type Trouble } from './state.js';
 import { holdsLease, log, nextId, openLink, send, type Turn } from './turn.js';
 
@@ -168,10 +168,16 @@ function brake(turn: Turn, firstPauseMs: number): void {
  * unanswered heartbeat it also leaves when the first lease is about to end. A large message gets more time (pacing.ts).
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
-  const { deadAfterMs, heartbeatMs, lastHeardAt } = link;
+  const { deadAfterMs, lastHeardAt } = link;
   if (!holdsLease(state, state.lastStepAt)) return Math.max(lastHeardAt, link.receivingSince ?? 0) + deadAfterMs;
   const crossingBy = crossingDeadline(state, link);
-  if (crossingBy !== null) return Math.max(crossingBy, link.openedAt + MIN_SILENCE_MS);
+  const usualAt = silentWithJobsAt(state, link);
+  if (crossingBy === null) return usualAt;
+  return Math.max(Math.min(usualAt + crossingAllowanceMs(link), crossingBy), link.openedAt + MIN_SILENCE_MS);
+}
+
+function silentWithJobsAt(state: BridgeState, link: OpenLink): number {
+  const { deadAfterMs, heartbeatMs, lastHeardAt } = link;
   const withJobs = lastHeardAt + Math.min(deadAfterMs, Math.max(2 * heartbeatMs, MIN_SILENCE_MS));
   const [unanswered] = link.asks;
   if (unanswered === undefined) return withJobs;

@@ -4,6 +4,7 @@ import { Rig } from './rig.test-kit.js';
 import { openLink } from './turn.js';
 
 const LARGE = JSON.stringify({ content: 'x'.repeat(200_000) });
+const MEGABYTE = JSON.stringify({ content: 'x'.repeat(1_000_000) });
 const JOBS = ['a', 'b', 'c'];
 
 function withSessions(): Rig {
@@ -40,13 +41,27 @@ function answered(rig: Rig): string[] {
 
 test.each([3_000, 14_000])('answers of 36 s each cross in turn, also %d ms after a heartbeat', (ageMs) => {
   const rig = withSessions().advance(ageMs);
-  for (const jobId of JOBS) read(rig, jobId);
+  for (const jobId of JOBS) read(rig, jobId, MEGABYTE);
   if (rig.types.includes('heartbeat')) rig.answer();
   for (const count of [1, 2, 3]) {
     expect(answered(rig.advance(36_000))).toEqual(JOBS.slice(0, count));
     arrive(rig);
   }
   expect([rig.generation, rig.state.jobs.size]).toEqual([1, 3]);
+});
+
+test('a line that dies during an answer of 100 kB leaves time for a second dial', () => {
+  const rig = read(withSessions(), 'a', JSON.stringify({ content: 'x'.repeat(100_000) }));
+  expect([rig.advance(30_000).generation, rig.advance(2_000).generation]).toEqual([1, 2]);
+  resume(rig.advance(5_000));
+  expect([rig.generation, rig.state.jobs.size, rig.did('closeSession')]).toEqual([3, 3, []]);
+});
+
+test('an answer of 200 kB that needs 36 s crosses at its second try', () => {
+  const rig = resume(read(withSessions(), 'a').advance(33_000));
+  arrive(read(rig, 'a').advance(36_000));
+  expect([rig.generation, rig.state.jobs.size]).toEqual([2, 3]);
+  expect(rig.of('op.response').map(({ payload }) => payload.ok)).toEqual([true, true]);
 });
 
 test('a small answer overtakes waiting ones, and a heartbeat reply is a receipt too', () => {
@@ -97,13 +112,13 @@ test('answers leave together while their receipts wait behind a slow request', (
 test('an answer that cannot cross fails after two tries, and alone, however much the gateway says', () => {
   const rig = withSessions();
   for (const generation of [2, 3]) {
-    read(read(rig, 'a'), 'b')
+    read(read(rig, 'a', MEGABYTE), 'b')
       .advance(35_000)
       .gateway({ type: 'pause', payload: { paused: false } });
     expect(resume(rig.advance(6_000)).generation).toBe(generation);
   }
-  read(read(rig, 'a'), 'b');
-  const message = expect.stringMatching(/has 200\d{3} bytes, and the line .* is too slow/);
+  read(read(rig, 'a', MEGABYTE), 'b');
+  const message = expect.stringMatching(/has 1000\d{3} bytes, and the line .* is too slow/);
   expect(rig.of('op.response').slice(2)).toMatchObject([
     { jobId: 'a', payload: { error: { code: 'file_too_large', message, retryable: false } } },
     { jobId: 'b', payload: { ok: true } },

@@ -1,6 +1,6 @@
 /**
  * Keeps the leases alive while large messages cross a slow line. No lease is renewed during such a message, in either
- * direction. So each one starts with fresh leases, and may use nearly all of their time.
+ * direction. So each one starts with fresh leases, and the largest may use nearly all of their time.
  */
 import { MAX_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol';
 import { LARGE_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol/internal';
@@ -16,6 +16,8 @@ import { keepJob, log, openLink, type Turn } from './turn.js';
 const BEATS_PER_INTERVAL = 4;
 /** What must be left of a lease to renew it on a new connection. */
 const RECONNECT_MS = 5_000;
+/** 0.8 Mbit/s, which leaves a margin on the slowest supported line. */
+const SLOW_LINE_BYTES_PER_MS = 100;
 /** A request that arrives faster holds up no receipt for long. */
 const SLOW_ARRIVAL_MS = 500;
 /** A session waits for one answer. These are for a gateway that repeats earlier ops too. */
@@ -74,7 +76,17 @@ function refreshLeases(turn: Turn, link: OpenLink): void {
   if (turn.now >= lastBeatAt + link.heartbeatMs / BEATS_PER_INTERVAL) beat(turn);
 }
 
-/** When the connection is given up although a large message explains its silence. Null without such a message. */
+/**
+ * How much further silence the large messages on the line explain. Only {@link crossingDeadline} bounds a request, whose
+ * size is unknown until it has arrived, and an answer that was interrupted before, whose line may be slower still.
+ */
+export function crossingAllowanceMs({ answers: { unread }, receivingSince }: OpenLink): number {
+  const isRepeat = unread.some(({ message }) => message.job.interrupted?.opId === message.opId);
+  if (receivingSince !== null || isRepeat) return Infinity;
+  return unread.reduce((sum, { message }) => sum + message.bytes, 0) / SLOW_LINE_BYTES_PER_MS;
+}
+
+/** When a silent connection is given up at the latest during a large message. Null without such a message. */
 export function crossingDeadline(state: BridgeState, link: OpenLink): number | null {
   const since = Math.min(link.answers.crossing?.since ?? Infinity, link.receivingSince ?? Infinity);
   if (since === Infinity) return null;
