@@ -13,7 +13,7 @@ import { CANCEL_GRACE_SEC, type Cancel, CONTAINER_JOB_TYPE, printable } from '@r
 import { answer, problem } from './answers.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { ageLimitOf, BACKSTOP_MS, tokenLimitOf } from './gateway-limits.js';
-import { loseJob, lossReasonOf } from './leases.js';
+import { confirmLease, loseJob, lossReasonOf } from './leases.js';
 import { noise } from './noise.js';
 import { cannotBeRebuilt, isReplayed, isTearingDown, phaseOf } from './phase.js';
 import { type AskedOp, type Assignment, type Ending, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
@@ -115,12 +115,21 @@ function stopOps(job: Assignment, ending: Ending): void {
   job.ending = ending;
 }
 
-/** The gateway cancelled the job. `cancel` has no epoch: it means the job as we hold it now. */
+/**
+ * The gateway cancelled the job. `cancel` has no epoch: it means the job as we hold it now. But `lease_lost` is also the
+ * answer to a late message of an earlier epoch, so for a job that was just assigned again a heartbeat's reply decides.
+ */
 export function cancelled(turn: Turn, jobId: string, cancel: Cancel): void {
   const answerMs = Math.max(0, Math.min(CANCEL_GRACE_SEC, cancel.graceSec) * 1_000 - ANSWER_MARGIN_MS);
   const killMs = Math.max(0, Math.min(MAX_KILL_GRACE_MS, answerMs - CLEAN_MARGIN_MS));
   const offer = turn.state.offers.get(jobId);
   const job = offer?.job ?? turn.state.jobs.get(jobId);
+  if (job !== undefined && cancel.reason === 'lease_lost' && openLink(turn.state)?.reassigned.has(job)) {
+    noise(turn, 'info', 'cancel.ambiguous', { jobId, epoch: job.epoch });
+    if (offer === undefined) confirmLease(turn, job);
+    else offer.needsConfirmation = true;
+    return;
+  }
   const ending = job?.ending;
   // Each ending is committed, so a repeated cancel must not begin another one.
   const isRepeated = ending != null && isCancelled(ending) && turn.now + answerMs >= ending.sendBy;

@@ -59,6 +59,11 @@ export function beat(turn: Turn): void {
   link.nextBeatAt = now + link.heartbeatMs;
 }
 
+/** Asks whether the gateway still gives us this epoch, unless a heartbeat that lists it awaits its answer. */
+export function confirmLease(turn: Turn, { jobId, epoch }: Assignment): void {
+  if (!openLink(turn.state)?.asks.some(({ epochs }) => epochs.get(jobId) === epoch)) beat(turn);
+}
+
 /**
  * Takes the gateway's answer. It belongs to the oldest heartbeat without one; a newer one would extend the lease too
  * far. An answer without a heartbeat renews nothing, but its `ok: false` counts.
@@ -79,6 +84,7 @@ export function answered(turn: Turn, link: OpenLink, answer: GatewayHeartbeat): 
       continue;
     }
     if (ask === undefined) continue;
+    if (askedEpoch === job.epoch) link.reassigned.delete(job);
     // A bridge that stops does not wait to send a `complete` that the answer to `close` has made needless.
     const lastWord = job.ending?.sent ?? (turn.state.drain === null ? undefined : job.ending?.closeAnswer);
     if (lastWord !== undefined && lastWord < ask.seq && !unsettled.has(job.jobId)) {

@@ -76,6 +76,8 @@ export class OpenLink {
   readonly answers = new SendQueue<Answer>();
   /** The jobs whose latest request was large and came unpaced. */
   readonly unpacedJobs = new WeakSet<Assignment>();
+  /** Assignments with an epoch above 1 that no heartbeat has confirmed. A cancel may still answer an earlier epoch. */
+  readonly reassigned = new WeakSet<Assignment>();
   /** Since when a large message of the gateway has been arriving. */
   receivingSince: number | null = null;
   /** See gateway-kind.ts. */

@@ -13,7 +13,7 @@ import { absentTaskOps } from './absent-tasks.js';
 import { answer, problem } from './answers.js';
 import { misfitOf } from './capabilities.js';
 import { isOwnGateway } from './gateway-kind.js';
-import { LEASE_MS, loseJob } from './leases.js';
+import { confirmLease, LEASE_MS, loseJob } from './leases.js';
 import { noise } from './noise.js';
 import { opRequested } from './ops.js';
 import type { Assignment, Offer } from './state.js';
@@ -57,6 +57,7 @@ export function assigned(turn: Turn, message: AssignMessage): void {
     link.hasRejectedTask = true;
     return reject(turn, message.id, job, { reason: 'busy', message: 'no executor serves the task now' });
   }
+  if (job.epoch > 1) link?.reassigned.add(job);
   const seq = link?.seq ?? 0;
   state.offers.set(jobId, { assignId: message.id, seq, answerBy: now + PROBE_MS, isProven: false, firstOp: null, job });
   expectSlots(turn, -1);
@@ -90,6 +91,7 @@ export function acceptProven(turn: Turn): void {
     const { jobId, epoch, jobType, display } = job;
     log(turn, 'info', 'job.accepted', { jobId, epoch, jobType, ...(display?.jobName && { jobName: display.jobName }) });
     recountSlots(turn, offer);
+    if (offer.needsConfirmation === true) confirmLease(turn, job);
     if (offer.firstOp !== null) opRequested(turn, offer.firstOp);
   }
 }

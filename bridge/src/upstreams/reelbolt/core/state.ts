@@ -60,6 +60,8 @@ export type Offer = {
   readonly seq: number;
   answerBy: number;
   isProven: boolean;
+  /** A cancel has come that may answer an earlier epoch, so a heartbeat follows the `accept`. */
+  needsConfirmation?: boolean;
   /** An op that came before our `accept`. */
   firstOp: OpRequest | null;
   readonly job: Assignment;
