@@ -1,6 +1,7 @@
 /** How a server is reached: the proxy and the trusted authorities. The WebSocket and plain requests take the same route. */
 import type { RequestOptions } from 'node:https';
 import { USER_AGENT } from '@reelhost/daemon/internal';
+import { DIAL_OPTIONS } from '@reelhost/daemon/internal/network-limits';
 import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 
@@ -21,13 +22,13 @@ export type Route = {
 /** `signal` also ends the wait for a silent proxy. @throws if the proxy's URL is invalid */
 export function routeOf({ url, ca, environment }: RouteOptions, signal?: AbortSignal): Route {
   const host = url.hostname.replace(/^\[|\]$/g, '');
-  const trust = ca === undefined ? {} : { ca: [...ca] };
+  const shared = { ...DIAL_OPTIONS, ...(ca !== undefined && { ca: [...ca] }) };
   const proxy = url.protocol === 'wss:' ? proxyFor(host, Number(url.port || 443), environment) : undefined;
-  if (proxy === undefined) return { name: 'direct', options: trust };
+  if (proxy === undefined) return { name: 'direct', options: shared };
   const { protocol, hostname, port } = new URL(proxy);
-  const agent = new HttpsProxyAgent(proxy, { ...trust, headers: USER_AGENT, signal });
+  const agent = new HttpsProxyAgent(proxy, { ...shared, headers: USER_AGENT, signal });
   return {
     name: `proxy ${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`,
-    options: { ...trust, agent, ...verifiedAs(host) },
+    options: { ...shared, agent, ...verifiedAs(host) },
   };
 }

@@ -6,6 +6,7 @@ import { lookup } from 'node:dns';
 import * as http from 'node:http';
 import * as https from 'node:https';
 import { USER_AGENT } from '@reelhost/daemon/internal';
+import { DIAL_OPTIONS } from '@reelhost/daemon/internal/network-limits';
 import { ConfigError } from '../config-error.js';
 import { rejectsKey } from '../core/model-server.js';
 import { loopbackOnly, type ModelTarget } from './model-target.js';
@@ -29,6 +30,7 @@ export function requestModel(
     const key = target.apiKey();
     const client = target.base.startsWith('https:') ? https : http;
     const request = client.request(target.base + path, {
+      ...DIAL_OPTIONS,
       method: body === null ? 'GET' : 'POST',
       headers: {
         ...USER_AGENT,

@@ -9,6 +9,7 @@ import { type DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { trusting } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail } from '@reelhost/daemon/host-check';
 import { USER_AGENT } from '@reelhost/daemon/internal';
+import { DIAL_OPTIONS } from '@reelhost/daemon/internal/network-limits';
 import { proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -71,7 +72,12 @@ export function requestGateway(url: URL, { method, trust, body, headers, withinM
   return new Promise((resolve, reject) => {
     const { host, proxy } = routeTo(url);
     // Also ends an answer that comes in drops, and the wait for a silent proxy.
-    const shared = { signal: AbortSignal.timeout(withinMs), headers: USER_AGENT, ...trusting(trust.ca) };
+    const shared = {
+      ...DIAL_OPTIONS,
+      signal: AbortSignal.timeout(withinMs),
+      headers: USER_AGENT,
+      ...trusting(trust.ca),
+    };
     shared.signal.addEventListener('abort', () => reject(new Error('no answer')));
     const options: RequestOptions = {
       ...shared,

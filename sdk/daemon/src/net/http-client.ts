@@ -5,18 +5,21 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
-import type { IncomingMessage } from 'node:http';
+import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, request } from 'node:https';
 import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import tls from 'node:tls';
 import { readCaFile } from './extra-ca.js';
+import { DIAL_OPTIONS } from './network-limits.js';
 import { ProxyRoutes } from './proxy-routes.js';
 
 export interface RoutedInit extends RequestInit {
   /** Replaces `signal`. It begins once the route is chosen, so that a silent proxy does not use it up. */
   readonly timeoutMs?: number;
 }
+
+type PlainInit = RequestInit & { readonly headers: Record<string, string> };
 
 interface Agents {
   readonly direct: Agent;
@@ -27,6 +30,7 @@ interface Agents {
 const SILENCE_MS = 300_000;
 const agents = new AsyncLocalStorage<() => Agents>();
 const defaultProxies = new ProxyRoutes();
+const slowOrigins = new Set<string>();
 
 subscribe('undici:client:connected', repeatMissedClose);
 
@@ -72,7 +76,7 @@ function agentsFor(ca: string): Agents {
   return { direct: new Agent({ keepAlive: true, secureContext }), proxies: new ProxyRoutes(secureContext) };
 }
 
-/** `fetch`, for a body that is text or a stream. Inside {@link withCa} and through a proxy it follows no redirect. */
+/** `fetch`, for a body that is text or a stream. Where it uses a connection of our own, it follows no redirect. */
 export function send(url: string, { timeoutMs, ...init }: RoutedInit, userAgent: string): Promise<Response> {
   const sendThrough = (agent: Agent | undefined): Promise<Response> =>
     sendBy(agent, url, timeoutMs === undefined ? init : { ...init, signal: AbortSignal.timeout(timeoutMs) }, userAgent);
@@ -87,15 +91,48 @@ export function sendDirectly(url: string, init: RequestInit, userAgent: string):
 }
 
 function sendBy(agent: Agent | undefined, url: string, init: RequestInit, userAgent: string): Promise<Response> {
-  const headers: Record<string, string> = {
-    'user-agent': userAgent,
-    ...Object.fromEntries(new Headers(init.headers)),
-  };
-  if (agent === undefined) return fetch(url, { ...init, headers });
-  const { method, body, signal } = init;
+  const headers = { 'user-agent': userAgent, ...Object.fromEntries(new Headers(init.headers)) };
+  const sent = agent === undefined ? fetchOrDial(url, { ...init, headers }) : dial(agent, url, { ...init, headers });
+  return sent.catch((error: unknown) => {
+    // Node gives this error no message.
+    const all = failedAddressesOf(error);
+    if (all?.message === '') all.message = all.errors.map(({ message }: Error) => message).join(', ');
+    throw error;
+  });
+}
+
+/**
+ * `fetch` comes first, because a program may have configured it. But it takes no {@link DIAL_OPTIONS}, so an origin
+ * whose handshake it has abandoned gets our own connections for as long as those work.
+ */
+async function fetchOrDial(url: string, init: PlainInit): Promise<Response> {
+  const { origin } = new URL(url);
+  if (!slowOrigins.has(origin)) {
+    try {
+      return await fetch(url, init);
+    } catch (error) {
+      if (!failedAddressesOf(error)?.errors.some(({ code }) => code === 'ETIMEDOUT')) throw error;
+      slowOrigins.add(origin);
+      // Nothing was sent, but only the caller can start a stream again.
+      if (init.body instanceof ReadableStream) throw error;
+    }
+  }
+  return dial(undefined, url, init).catch((error: unknown) => {
+    slowOrigins.delete(origin);
+    throw error;
+  });
+}
+
+/** The error with which Node reports that no address of a name could be reached. */
+function failedAddressesOf(error: unknown): AggregateError | undefined {
+  return [error, (error as Error | undefined)?.cause].find((each) => each instanceof AggregateError);
+}
+
+function dial(agent: Agent | undefined, url: string, { method, headers, body, signal }: PlainInit): Promise<Response> {
   if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body));
+  const options = { ...DIAL_OPTIONS, agent, method, headers, signal: signal ?? undefined, timeout: SILENCE_MS };
   return new Promise<IncomingMessage>((resolve, reject) => {
-    const call = request(url, { agent, method, headers, signal: signal ?? undefined, timeout: SILENCE_MS }, resolve);
+    const call = (url.startsWith('https:') ? request : plainRequest)(url, options, resolve);
     call.on('error', reject).on('timeout', () => call.destroy(new Error('it does not answer')));
     if (body instanceof ReadableStream) pipeline(Readable.from(body), call, () => undefined);
     else call.end(body);

@@ -30,12 +30,13 @@ export class ProxyRoutes {
     try {
       return await request(route instanceof Error ? undefined : route);
     } catch (error) {
-      const { name, message, cause } = error as Error;
+      const { name, cause } = error as Error;
       if (name === 'AbortError' || name === 'TimeoutError') throw error;
       // The proxy may be back, or gone, so the next try chooses again.
       this.#routes.delete(url.origin);
       if (!(route instanceof Error)) throw error;
-      throw new Error(`${cause instanceof Error ? cause.message : message}; through the proxy: ${route.message}`);
+      const { message, code } = (cause instanceof Error ? cause : error) as NodeJS.ErrnoException;
+      throw Object.assign(new Error(`${message}; through the proxy: ${route.message}`), { code });
     }
   }
 }
@@ -87,7 +88,8 @@ class TunnelAgent extends Agent {
       return secure;
     } catch (error) {
       secure?.destroy();
-      throw deadline.signal.aborted ? new Error(`no connection within ${CONNECT_WITHIN_MS / 1_000} s`) : error;
+      if (!deadline.signal.aborted) throw error;
+      throw Object.assign(new Error(`no connection within ${CONNECT_WITHIN_MS / 1_000} s`), { code: 'ETIMEDOUT' });
     } finally {
       clearTimeout(timer);
     }

@@ -3,6 +3,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { DIAL_OPTIONS } from './network-limits.js';
 
 /** How long the proxy may take to connect. */
 const TUNNEL_TIMEOUT_MS = 60_000;
@@ -24,7 +25,7 @@ export function openTunnel(
       ...(user === ':' ? {} : { 'proxy-authorization': `Basic ${Buffer.from(user).toString('base64')}` }),
     };
     const { protocol, hostname, port: proxyPort } = proxy;
-    const at = { protocol, host: hostname.replace(/^\[|\]$/g, ''), port: proxyPort };
+    const at = { ...DIAL_OPTIONS, protocol, host: hostname.replace(/^\[|\]$/g, ''), port: proxyPort };
     // Node would otherwise take the name from the Host header, and check the proxy's certificate against the server's name.
     const servername = isIP(at.host) === 0 ? at.host : '';
     const [start, own] = protocol === 'https:' ? [https.request, { ...tls, servername }] : [http.request, {}];

@@ -4,10 +4,10 @@
  */
 
 import { createHash } from 'node:crypto';
-import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
-import { FileDiffers, StoreFailed } from '../errors.js';
+import { StallWatch } from '@reelhost/daemon/internal/network-limits';
+import { FileDiffers } from '../errors.js';
 import { sleep, textOf, throwIfCancelled } from '../gateway/gateway-api.js';
-import { send } from '../net/trust.js';
+import { StoreTries, startOf } from './store-tries.js';
 
 /** Size and SHA-256 (lower-case hex) of a file. */
 export interface Digest {
@@ -28,17 +28,8 @@ export interface Moved {
   readonly stalled?: (why: string) => void;
 }
 
-/** Tries without any new byte in between. */
-const MAX_TRIES = 6;
-const RETRY_MS = 500;
-const MAX_REFUSAL_BYTES = 8_192;
-const REFUSAL_WITHIN_MS = 2_000;
 const ROOM_RETRY_MS = 1_000;
 const STALLED_AFTER_MS = 20_000;
-/** Cloudflare reports an unreachable or slow server with 520 and above. */
-const FIRST_PROXY_STATUS = 520;
-/** How the gateway's store and S3 name a failure. */
-const STORE_ERROR = /"error"\s*:|<Code>/;
 
 /**
  * Sends a file. `url` is called for each try. If the store is full but expects room, `mayWait` gets its words and decides
@@ -51,7 +42,10 @@ export async function upload(
   moved?: Moved,
   mayWait?: (why: string) => boolean,
 ): Promise<Digest> {
-  for (let tries = 1; ; tries += 1) {
+  const tries = new StoreTries(signal);
+  const stalls = new StallWatch();
+  for (;;) {
+    const stalled = new AbortController();
     const hash = createHash('sha256');
     const target = await url();
     let done = 0;
@@ -70,33 +64,36 @@ export async function upload(
         hash.update(chunk);
         done += chunk.length;
         moved?.(done, content.bytes);
-        yield chunk;
+        yield* stalls.pieces(chunk, (error) => stalled.abort(error));
         isReading = true;
       }
       isReading = false;
     };
     const body = hashed();
-    const answer = await request(target, signal, {
-      method: 'PUT',
-      ...(content.bytes === 0
-        ? { body: '' }
-        : {
-            body: ReadableStream.from(body),
-            headers: { 'content-length': String(content.bytes) },
-            duplex: 'half',
-          }),
-    }).finally(() => clearTimeout(stall));
+    const answer = await tries
+      .request(target, {
+        signal: stalled.signal,
+        method: 'PUT',
+        ...(content.bytes === 0
+          ? { body: '' }
+          : {
+              body: ReadableStream.from(body),
+              headers: { 'content-length': String(content.bytes) },
+              duplex: 'half',
+            }),
+      })
+      .finally(() => clearTimeout(stall));
     try {
       if (answer instanceof Response && answer.ok) {
         // Only the status counts, and the rest may have no end.
         await answer.body?.cancel().catch(() => undefined);
         return { bytes: content.bytes, sha256: hash.digest('hex') };
       }
-      await again(answer, tries, signal);
+      await tries.again(answer);
     } catch (error) {
       const expectsRoom = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
       if (!expectsRoom || mayWait?.((error as Error).message) !== true) throw error;
-      tries = 0;
+      tries.reset();
       await sleep(ROOM_RETRY_MS, signal);
     } finally {
       // After an early answer fetch leaves the file open.
@@ -118,8 +115,9 @@ export async function* download(
   // What a runner calls empty may be anything, so an empty file is fetched, too.
   let isSeen = false;
   const isMissing = (): boolean => done < expected.bytes || (done === 0 && !isSeen);
-  for (let tries = 1; isMissing(); tries += 1) {
-    const answer = await request(await url(), signal, done === 0 ? {} : { headers: { range: `bytes=${done}-` } });
+  const tries = new StoreTries(signal);
+  while (isMissing()) {
+    const answer = await tries.request(await url(), done === 0 ? {} : { headers: { range: `bytes=${done}-` } });
     let problem: Response | Error =
       answer instanceof Response && answer.ok ? new Error('the connection broke') : answer;
     if (answer instanceof Response && answer.ok && answer.body !== null) {
@@ -140,7 +138,7 @@ export async function* download(
           hash.update(chunk);
           if (held !== undefined) yield held;
           held = chunk;
-          tries = 0;
+          tries.reset();
         }
       } catch (error) {
         throwIfCancelled(signal);
@@ -149,53 +147,12 @@ export async function* download(
         await reader.cancel().catch(() => undefined);
       }
     }
-    if (isMissing()) await again(problem, tries, signal);
+    if (isMissing()) await tries.again(problem);
   }
   if (done !== expected.bytes || hash.digest('hex') !== expected.sha256) {
     throw new FileDiffers('the stored object differs from what the runner says it uploaded');
   }
   if (held !== undefined) yield held;
-}
-
-async function request(
-  url: string,
-  signal: AbortSignal | undefined,
-  init: RequestInit & { duplex?: 'half' },
-): Promise<Response | Error> {
-  try {
-    return await send(url, { ...init, redirect: 'error', ...(signal !== undefined && { signal }) });
-  } catch (error) {
-    throwIfCancelled(signal);
-    return error as Error;
-  }
-}
-
-/** Waits before the next try. @throws StoreFailed if there is none */
-async function again(problem: Response | Error, tries: number, signal: AbortSignal | undefined): Promise<void> {
-  if (problem instanceof Response) {
-    const { status, url } = problem;
-    const body = await startOf(problem);
-    const isProxyPage = (status === 404 || status >= FIRST_PROXY_STATUS) && !STORE_ERROR.test(body);
-    // 403 may mean that the URL is too old, and the next try has a new one.
-    if (tries >= MAX_TRIES || !(status === 403 || isProxyPage || isTransientStoreAnswer(status, body))) {
-      const words = explainStoreAnswer(status, body, new URL(url).search);
-      throw new StoreFailed(`the object store failed: it answered ${status}${words}`, status);
-    }
-  } else if (tries >= MAX_TRIES) throw new StoreFailed(`the object store failed: ${problem.cause ?? problem.message}`);
-  await sleep(RETRY_MS * 2 ** Math.max(0, tries - 1), signal);
-}
-
-/** The beginning of a body that may be endless, silent or cut off. */
-async function startOf({ body }: Response): Promise<string> {
-  let start = Buffer.alloc(0);
-  const write = (part: Uint8Array): void => {
-    start = Buffer.concat([start, part]);
-    if (start.length >= MAX_REFUSAL_BYTES) throw new RangeError('the rest is not needed');
-  };
-  await body
-    ?.pipeTo(new WritableStream({ write }), { signal: AbortSignal.timeout(REFUSAL_WITHIN_MS) })
-    .catch(() => undefined);
-  return start.toString();
 }
 
 /** Reads a small file of our own. @throws StoreFailed, Cancelled */
@@ -220,13 +177,14 @@ async function readWith<Text extends string | undefined>(
   read: (answer: Response) => Promise<Text>,
   alsoRead: readonly number[] = [],
 ): Promise<Text> {
-  for (let tries = 1; ; tries += 1) {
-    const answer = await request(await url(), signal, {});
+  const tries = new StoreTries(signal);
+  for (;;) {
+    const answer = await tries.request(await url());
     if (answer instanceof Response && (answer.ok || alsoRead.includes(answer.status))) {
       const text = await read(answer).catch((error: unknown) => error as Error);
       if (typeof text !== 'object') return text;
-      await again(text, tries, signal);
-    } else await again(answer, tries, signal);
+      await tries.again(text);
+    } else await tries.again(answer);
   }
 }
 

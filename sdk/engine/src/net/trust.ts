@@ -1,10 +1,16 @@
 /** The engine client's requests, which follow the proxy of the environment and the CA of `withCa`. */
 import { send as sendAs } from '@reelhost/daemon/internal/http-client';
+import { KnownStores } from '@reelhost/daemon/internal/network-limits';
 import { USER_AGENT } from './user-agent.js';
 
 export { withCa } from '@reelhost/daemon/internal/http-client';
 
+/** The servers that have answered this process. A gateway is usually its own store. */
+export const knownStores = new KnownStores();
+
 /** `fetch`, for a body that is text or a stream. Inside `withCa` and through a proxy it follows no redirect. */
-export function send(url: string, init: RequestInit): Promise<Response> {
-  return sendAs(url, init, USER_AGENT);
+export async function send(url: string, init: RequestInit): Promise<Response> {
+  const response = await sendAs(url, init, USER_AGENT);
+  knownStores.add(new URL(url));
+  return response;
 }

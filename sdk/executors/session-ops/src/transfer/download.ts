@@ -67,6 +67,7 @@ export async function download(transport: Transport, request: DownloadRequest): 
       clock,
       () => running.attempt(),
       () => running.furthestBytes,
+      transport.isOutage,
     );
   } finally {
     await running.close();

@@ -2,6 +2,7 @@
  * What downloads and uploads share: the loop of tries, the wait for an answer, the reading of an error.
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
+import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
 import { explainStoreAnswer } from '@reelhost/media';
 import { delayBefore, judgeAnswer, parseRetryAfter } from '../core/retry-policy.js';
 import { asTransferError, redactUrl, TransferError } from './transfer-error.js';
@@ -49,7 +50,7 @@ export type Attempt<T> = (number: number) => Promise<T>;
 
 /**
  * Repeats `attempt` as the retry policy allows. The count begins again when `reached` grows, and a wait for room in the
- * store is not counted. @throws TransferError of the last try.
+ * store is not counted. Nor is an outage, which has a time limit instead. @throws TransferError of the last try.
  */
 export async function withTries<T>(
   url: URL,
@@ -57,19 +58,30 @@ export async function withTries<T>(
   clock: TransferClock,
   attempt: Attempt<T>,
   reached: () => number = () => 0,
+  isOutage: (error: unknown) => boolean = () => false,
 ): Promise<T> {
   let failures = 0;
+  let outage = new OutageBudget();
   const roomUntil = clock.now() + MAX_ROOM_WAIT_MS;
   for (let number = 1; ; number += 1) {
     const before = reached();
+    const startedAt = clock.now();
     try {
       return await attempt(number);
     } catch (caught) {
       const error = asTransferError(caught, url);
       if (signal.aborted) throw new TransferError('aborted', 'the transfer was stopped', { cause: error });
       const awaitsRoom = error.detail === 'store_full' && clock.now() < roomUntil;
-      failures = reached() > before || awaitsRoom ? 1 : failures + 1;
-      const delay = error.again ? delayBefore(failures + 1, clock.random(), error.retryAfterMs) : undefined;
+      if (reached() > before || awaitsRoom) {
+        failures = 0;
+        outage = new OutageBudget();
+      }
+      let delay: number | undefined;
+      if (isOutage(error) || isOutage(error.cause)) delay = outage.pauseAfter(clock.now() - startedAt);
+      else if (error.again) {
+        failures += 1;
+        delay = delayBefore(failures + 1, clock.random(), error.retryAfterMs);
+      }
       if (delay === undefined) throw number === 1 ? error : afterTries(error, number);
       await clock.sleep(delay, signal);
     }

@@ -7,12 +7,14 @@
  * only to addresses that were judged.
  */
 import dns from 'node:dns';
+import { errorMonitor } from 'node:events';
 import http from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { trusting } from '@reelhost/daemon/extra-ca';
 import { USER_AGENT } from '@reelhost/daemon/internal';
+import { DIAL_OPTIONS, KnownStores } from '@reelhost/daemon/internal/network-limits';
 import { type ProxyVariables, proxyFor } from '@reelhost/daemon/proxy-choice';
 import type { StoreEntry } from '@reelhost/daemon/store-rule';
 import {
@@ -33,6 +35,8 @@ export interface Transport {
    * @throws TransferError with the detail `address_not_allowed`
    */
   request(url: URL, options: http.RequestOptions): http.ClientRequest;
+  /** Whether a request has failed with this error because a store that has answered before is out of reach. */
+  isOutage?(error: unknown): boolean;
   /** The downloads in progress, in the order of their begin, with the bytes that each still has to write. */
   readonly incoming: Set<{ bytes: number }>;
   close(): void;
@@ -67,7 +71,10 @@ export function createTransport(options: TransportOptions = {}): Transport {
   const variables = options.variables ?? process.env;
   const lookup = options.lookup ?? dns.lookup;
   const trust = trusting(options.ca);
+  const known = new KnownStores();
+  const outages = new WeakSet<Error>();
   const keep = {
+    ...DIAL_OPTIONS,
     keepAlive: true,
     keepAliveMsecs: 10_000,
     maxFreeSockets: MAX_IDLE_SOCKETS,
@@ -96,12 +103,12 @@ export function createTransport(options: TransportOptions = {}): Transport {
   }
 
   /** Replaces Node's lookup. Node connects to the addresses that this returns. */
-  function judgedLookup(to: Destination, rule: StoreRule): LookupFunction {
+  function judgedLookup(url: URL, to: Destination, rule: StoreRule): LookupFunction {
     return (name, wanted, done) => {
       lookup(name, { ...wanted, all: true }, (error, addresses) => {
         // An unknown name gets the same answer as a private one. Otherwise the engine could list the names of the
-        // network.
-        if (error && error.code !== 'ENOTFOUND') return done(error, []);
+        // network. The name of a store that has answered is no secret, and a router without a line may deny it.
+        if (error && (error.code !== 'ENOTFOUND' || known.isOutage(url, error))) return done(error, []);
         const [first] = addresses ?? [];
         if (!first || !addresses.every(({ address }) => mayConnect(address, to, rule))) return done(refused(to), []);
         if (wanted.all) done(null, addresses);
@@ -112,6 +119,7 @@ export function createTransport(options: TransportOptions = {}): Transport {
 
   return {
     incoming: new Set(),
+    isOutage: (error) => error instanceof Error && outages.has(error),
     request(url, more) {
       const isPlainHttp = url.protocol === 'http:';
       const host = url.hostname.replace(/^\[|\]$/g, '');
@@ -121,9 +129,15 @@ export function createTransport(options: TransportOptions = {}): Transport {
       const isOpen = isIP(host) ? mayConnect(host, to, rule) : (proxy ? mayAskProxy : mayLookUp)(to, rule);
       if (!isOpen) throw refused(to);
       const agent = proxy ? agentOf(proxy) : isPlainHttp ? plain : direct;
-      const own = { headers: { ...USER_AGENT, ...more.headers }, agent, lookup: judgedLookup(to, rule) };
+      const own = { headers: { ...USER_AGENT, ...more.headers }, agent, lookup: judgedLookup(url, to, rule) };
       const request = (isPlainHttp ? http : https).request(url, { ...more, ...own });
+      const noteOutage = (error: Error): void => {
+        if (known.isOutage(url, error)) outages.add(error);
+      };
+      request.on(errorMonitor, noteOutage);
       request.on('response', ({ headers, socket }) => {
+        known.add(url);
+        request.off(errorMonitor, noteOutage);
         if (headers['content-length'] === undefined) return;
         bringsWholeBody.add(socket);
         request.on('close', () => bringsWholeBody.delete(socket));

@@ -9,6 +9,11 @@ import { TransferError } from './transfer-error.js';
 export function openTunnel(proxy: URL, host: string, port: number, tls: RequestOptions): Promise<Duplex> {
   return connect(proxy, host, port, tls, { userAgent: USER_AGENT['user-agent'] }).catch((error: unknown) => {
     if (!(error instanceof TunnelRefused)) throw error;
-    throw new TransferError('failed', error.message, { again: error.status >= 500, retryable: true, detail: 'proxy' });
+    throw new TransferError('failed', error.message, {
+      again: error.status >= 500,
+      retryable: true,
+      detail: 'proxy',
+      cause: error,
+    });
   });
 }

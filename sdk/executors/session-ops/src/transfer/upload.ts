@@ -6,6 +6,7 @@
  * its state at the beginning. If it has changed, the request is broken off, so a changed file never becomes an object.
  */
 import type { ClientRequest } from 'node:http';
+import { StallWatch } from '@reelhost/daemon/internal/network-limits';
 import type { OutgoingFile, SourceFile } from '../session/session-files.js';
 import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from './blocks.js';
 import { type ContentHash, createContentHash } from './content-hash.js';
@@ -34,18 +35,20 @@ export interface UploadRequest {
 export async function upload(transport: Transport, request: UploadRequest): Promise<TransferResult> {
   const url = parseObjectUrl(request.url);
   const clock = request.clock ?? systemClock;
-  return withTries(url, request.signal, clock, async () => {
+  const stalls = new StallWatch();
+  const attempt = async (): Promise<TransferResult> => {
     let file: OutgoingFile | undefined;
     try {
       file = await request.source.open();
-      return await send(transport, url, file, request, clock);
+      return await send(transport, url, file, request, clock, stalls);
     } catch (error) {
       if (error instanceof TransferError && error.detail === 'store_full') request.onStoreFull?.();
       throw asTransferError(error, url);
     } finally {
       await file?.close().catch(() => undefined);
     }
-  });
+  };
+  return withTries(url, request.signal, clock, attempt, undefined, transport.isOutage);
 }
 
 async function send(
@@ -54,6 +57,7 @@ async function send(
   file: OutgoingFile,
   request: UploadRequest,
   clock: TransferClock,
+  stalls: StallWatch,
 ): Promise<TransferResult> {
   const size = file.bytes;
   if (size > request.maxBytes) {
@@ -67,7 +71,7 @@ async function send(
 
   const hash = createContentHash(size);
   try {
-    await writeBody(sent, answered, file, hash, (done) => request.onBytes?.(done, size));
+    await writeBody(sent, answered, file, hash, stalls, (done) => request.onBytes?.(done, size));
   } catch (error) {
     hash.abandon();
     // A store may answer and close before it has read everything. Its answer then explains the broken connection.
@@ -93,6 +97,7 @@ async function writeBody(
   answered: Promise<unknown>,
   file: OutgoingFile,
   hash: ContentHash,
+  stalls: StallWatch,
   onBytes: (done: number) => void,
 ): Promise<void> {
   const size = file.bytes;
@@ -112,6 +117,7 @@ async function writeBody(
 
   // A block is filled again when the socket and the hash have finished with it.
   const blocks = takeBlocks();
+  let taken = Promise.resolve();
   for (let at = 0, turn = 0; at < size; turn += 1) {
     const block = blocks[turn % blocks.length] as Block;
     await Promise.race([block.free, halted]);
@@ -122,16 +128,30 @@ async function writeBody(
     if (at === size) await assertUnchanged(file);
     if (stopped) throw stopped;
     allSent = at === size;
-    const taken = new Promise<void>((resolve) => sent.write(piece, () => resolve()));
+    taken = taken.then(() => writeBlock(sent, piece, stalls));
     block.free = Promise.all([taken, hash.update([piece])]);
     block.free.catch(halt);
   }
   if (size === 0) await assertUnchanged(file);
   allSent = true;
-  sent.end();
   // A request without a socket never calls back. Its error ends the wait.
+  await Promise.race([taken, halted]);
+  sent.end();
   await Promise.race([Promise.all(blocks.map(({ free }) => free)), halted]);
   giveBackBlocks(blocks);
+}
+
+/** Resolves when the socket has taken the block, or the request has ended. */
+async function writeBlock(sent: ClientRequest, block: Buffer, stalls: StallWatch): Promise<void> {
+  for (const piece of stalls.pieces(block, (error) => sent.destroy(error))) {
+    if (sent.destroyed) return;
+    await new Promise<void>((resolve) => {
+      sent.once('close', resolve).write(piece, () => {
+        sent.off('close', resolve);
+        resolve();
+      });
+    });
+  }
 }
 
 async function readFully(file: OutgoingFile, piece: Buffer, from: number): Promise<void> {

@@ -1,0 +1,94 @@
+/**
+ * How long connections and transfers wait on a bad line. The bridge, the executors, the engine client and the CLI all
+ * take these limits from here. They apply to each connection, because a library must not change its process's defaults.
+ */
+
+/**
+ * Options of every outgoing connection. Node abandons each address of a name but the last after this time, and its own
+ * default is shorter than a busy line's round trip. A dead route must still leave the bridge's redial of 5 s its time.
+ */
+export const DIAL_OPTIONS = { autoSelectFamilyAttemptTimeout: 2_000 } as const;
+/** How long a transfer repeats connection errors at a store that has answered before. It outlasts a lease. */
+export const OUTAGE_MS = 60_000;
+/** An upload whose socket takes nothing for this long starts again. */
+export const STALL_MS = 60_000;
+
+const FIRST_PAUSE_MS = 250;
+const MAX_PAUSE_MS = 4_000;
+/** A failed try counts as an outage of at most this length, because it may have moved bytes for most of its time. */
+const MAX_COUNTED_TRY_MS = 10_000;
+const MAX_KNOWN_STORES = 256;
+/** A socket reports only whole writes, so their size decides how slow a line can be told from a dead one. */
+const PIECE_BYTES = 256 * 1024;
+const STALL_CHECK_MS = 5_000;
+const CONNECTION_CODES =
+  /^(?:E(?:CONN|NET|HOST|AI_)\w+|ENOTFOUND|EADDRNOTAVAIL|EPIPE|ETIMEDOUT|UND_ERR_(?:CONNECT_TIMEOUT|SOCKET))$/;
+
+/** The origins that have answered, so their addresses are not mistyped. */
+export class KnownStores {
+  readonly #origins = new Set<string>();
+
+  add({ origin }: URL): void {
+    this.#origins.delete(origin);
+    this.#origins.add(origin);
+    const [oldest = ''] = this.#origins;
+    if (this.#origins.size > MAX_KNOWN_STORES) this.#origins.delete(oldest);
+  }
+
+  /** Whether this error of a request without an answer is likely to pass when the network is back. */
+  isOutage({ origin }: URL, error: unknown): boolean {
+    return this.#origins.has(origin) && isConnectionError(error);
+  }
+}
+
+function isConnectionError(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  // A proxy that cannot reach the server refuses the tunnel with a status.
+  const { code = '', status = 0 } = error as { code?: string; status?: number };
+  return CONNECTION_CODES.test(code) || status >= 500 || isConnectionError(error.cause);
+}
+
+/** Spends {@link OUTAGE_MS} on the tries of one transfer. */
+export class OutageBudget {
+  #spentMs = 0;
+  #failures = 0;
+
+  /** The pause after a try that has failed after `tryMs`. Undefined once the time is used up. */
+  pauseAfter(tryMs: number): number | undefined {
+    this.#spentMs += Math.max(0, Math.min(tryMs, MAX_COUNTED_TRY_MS));
+    if (this.#spentMs >= OUTAGE_MS) return undefined;
+    const pauseMs = Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** this.#failures);
+    this.#failures += 1;
+    this.#spentMs += pauseMs;
+    return pauseMs;
+  }
+}
+
+/**
+ * Notices when the socket of one upload stops taking bytes. It does not time the source or the wait for the answer.
+ * The limit doubles after each stall, so a receiver that only reads with long pauses still gets the file.
+ */
+export class StallWatch {
+  #limitMs = STALL_MS;
+
+  /** Cuts `bytes` into pieces. Ask for the next one when the socket has taken the last. */
+  *pieces(bytes: Uint8Array, onStall: (error: Error) => void): Generator<Uint8Array> {
+    // The checks are counted, so that the time of a suspended or blocked process is not.
+    let waitedMs = 0;
+    const timer = setInterval(() => {
+      waitedMs += STALL_CHECK_MS;
+      if (waitedMs < this.#limitMs) return;
+      clearInterval(timer);
+      this.#limitMs *= 2;
+      onStall(Object.assign(new Error(`the connection took no data for ${waitedMs / 1_000} s`), { code: 'ETIMEDOUT' }));
+    }, STALL_CHECK_MS).unref();
+    try {
+      for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+        yield bytes.subarray(at, at + PIECE_BYTES);
+        waitedMs = 0;
+      }
+    } finally {
+      clearInterval(timer);
+    }
+  }
+}

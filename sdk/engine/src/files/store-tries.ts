@@ -1,0 +1,87 @@
+/** The requests of one transfer, and whether a failed one is tried again. */
+import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
+import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
+import { StoreFailed } from '../errors.js';
+import { sleep, throwIfCancelled } from '../gateway/gateway-api.js';
+import { knownStores, send } from '../net/trust.js';
+
+/** Tries without any new byte in between. An outage has a time limit instead. */
+const MAX_TRIES = 6;
+const RETRY_MS = 500;
+const MAX_REFUSAL_BYTES = 8_192;
+const REFUSAL_WITHIN_MS = 2_000;
+/** Cloudflare reports an unreachable or slow server with 520 and above. */
+const FIRST_PROXY_STATUS = 520;
+/** How the gateway's store and S3 name a failure. */
+const STORE_ERROR = /"error"\s*:|<Code>/;
+
+export class StoreTries {
+  #tries = 1;
+  #outage: OutageBudget | undefined;
+  /** How long the last request took, if an outage made it fail. */
+  #outageTryMs: number | undefined;
+
+  constructor(private readonly signal: AbortSignal | undefined) {}
+
+  /** `init.signal` ends only this try. @throws Cancelled */
+  async request(url: string, init: RequestInit & { duplex?: 'half' } = {}): Promise<Response | Error> {
+    const signal =
+      init.signal && this.signal ? AbortSignal.any([init.signal, this.signal]) : (init.signal ?? this.signal);
+    const startedAt = performance.now();
+    this.#outageTryMs = undefined;
+    try {
+      return await send(url, { ...init, redirect: 'error', ...(signal !== undefined && { signal }) });
+    } catch (error) {
+      throwIfCancelled(this.signal);
+      if (URL.canParse(url) && knownStores.isOutage(new URL(url), error))
+        this.#outageTryMs = performance.now() - startedAt;
+      return error as Error;
+    }
+  }
+
+  /** The transfer has advanced, so neither this try nor an earlier one counts. */
+  reset(): void {
+    this.#tries = 0;
+    this.#outage = undefined;
+  }
+
+  /** Waits before the next try. @throws StoreFailed if there is none, Cancelled */
+  async again(problem: Response | Error): Promise<void> {
+    const pauseMs = this.#nextPause();
+    if (problem instanceof Response) {
+      const { status, url } = problem;
+      const body = await startOf(problem);
+      const isProxyPage = (status === 404 || status >= FIRST_PROXY_STATUS) && !STORE_ERROR.test(body);
+      // 403 may mean that the URL is too old, and the next try has a new one.
+      if (pauseMs === undefined || !(status === 403 || isProxyPage || isTransientStoreAnswer(status, body))) {
+        const words = explainStoreAnswer(status, body, new URL(url).search);
+        throw new StoreFailed(`the object store failed: it answered ${status}${words}`, status);
+      }
+    } else if (pauseMs === undefined)
+      throw new StoreFailed(`the object store failed: ${problem.cause ?? problem.message}`);
+    await sleep(pauseMs, this.signal);
+  }
+
+  #nextPause(): number | undefined {
+    if (this.#outageTryMs !== undefined) {
+      this.#outage ??= new OutageBudget();
+      return this.#outage.pauseAfter(this.#outageTryMs);
+    }
+    const tries = this.#tries;
+    this.#tries += 1;
+    return tries >= MAX_TRIES ? undefined : RETRY_MS * 2 ** Math.max(0, tries - 1);
+  }
+}
+
+/** The beginning of a body that may be endless, silent or cut off. */
+export async function startOf({ body }: Response): Promise<string> {
+  let start = Buffer.alloc(0);
+  const write = (part: Uint8Array): void => {
+    start = Buffer.concat([start, part]);
+    if (start.length >= MAX_REFUSAL_BYTES) throw new RangeError('the rest is not needed');
+  };
+  await body
+    ?.pipeTo(new WritableStream({ write }), { signal: AbortSignal.timeout(REFUSAL_WITHIN_MS) })
+    .catch(() => undefined);
+  return start.toString();
+}
