@@ -45,7 +45,10 @@ export function doing({ state, op, stage }: Doing): string {
   return op === null || stage === null || op === stage ? (op ?? stage ?? '') : `${op}: ${stage}`;
 }
 
-/** `0.26x, 0:09 left`: the part of a machine's words about its progress that people look for. */
+/**
+ * `0.26x, 0:09 left`: the part of a machine's words about its progress that people look for. It reads the text, because
+ * `progress` in ReelBolt's protocol has no field for these figures.
+ */
 export function pace(detail: string | null): string {
   const [speed, left] = [/speed ([\d.]+)x/, /eta ([\d:]+)/].map((pattern) => pattern.exec(detail ?? '')?.[1]);
   if (speed === undefined) return detail ?? '';

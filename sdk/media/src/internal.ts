@@ -2,3 +2,4 @@
 export { bytesOf, fitStem, MAX_FILE_NAME_BYTES } from './file-name.js';
 export { parameterKey } from './parameter-key.js';
 export { checkExtension } from './plan/container.js';
+export { formatTime } from './time-text.js';

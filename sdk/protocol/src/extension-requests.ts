@@ -18,6 +18,7 @@ import {
   REQUEST_LIMITS,
   type RequestLimits,
 } from './limits.js';
+import { reportedFacts } from './progress-facts.js';
 import { INSPECTABLE, type Inspect, type ProgressReport, SESSION_ID } from './request-messages.js';
 import { accept, type RequestResult, refuse, reportIds } from './request-result.js';
 
@@ -207,7 +208,7 @@ export function readProgress(value: JsonValue | undefined): ProgressReport | str
   if (Number.isSafeInteger(value['busy'])) progress.busy = Number(value['busy']);
   if (Number.isSafeInteger(value['frame'])) progress.frame = Number(value['frame']);
   if (typeof value['waiting'] === 'string') progress.waiting = value['waiting'];
-  return progress;
+  return { ...progress, ...reportedFacts(value) };
 }
 
 function readInspect(envelope: Envelope): RequestResult {

@@ -24,6 +24,7 @@ export {
   scheduleOrderId,
   withOrderMark,
 } from './order-ids.js';
+export * from './progress-facts.js';
 export { readWorking } from './report-reader.js';
 export type { LeftoverPeriod } from './request-messages.js';
 export { isZoneName } from './schedule-reader.js';

@@ -6,6 +6,7 @@
 import type { ResourceCounts, ResourceUnits } from './host-policy.js';
 import type { GivenLabels } from './job-labels.js';
 import type { RawJson } from './json/raw.js';
+import type { ReportedFacts } from './progress-facts.js';
 
 /** The name of the extension in `hello.extensions`. */
 export const EXTENSION = 'reelhost.1';
@@ -146,7 +147,7 @@ export interface Schedule extends Base<'schedule'> {
 }
 
 /** How far a running job is. */
-export interface ProgressReport {
+export interface ProgressReport extends ReportedFacts {
   readonly stage: string;
   /** 0..100; absent when unknown. */
   readonly percent?: number;

@@ -14,7 +14,7 @@ import {
   type Succeeded,
   VALUE_LIMITS_EXTENSION,
 } from '@reelhost/protocol';
-import { awakeClock } from '@reelhost/protocol/internal';
+import { awakeClock, reportedFacts } from '@reelhost/protocol/internal';
 import { LEFTOVER_GRACE_MS } from './command.js';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
@@ -242,6 +242,7 @@ export class Run {
       ...(coordinating === true && { coordinating }),
       ...(Number.isSafeInteger(busy) && { busy: Number(busy) }),
       ...(Number.isSafeInteger(frame) && { frame: Number(frame) }),
+      ...reportedFacts(report),
     };
     if (held === true || this.#sinceHeld !== undefined) this.#sinceHeld = this.#progress;
     if (this.#progressTimer === undefined) this.#flushProgress();

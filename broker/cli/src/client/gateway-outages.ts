@@ -9,7 +9,7 @@ import type { Trouble } from './trouble.js';
 export function outagesOf(jobs: readonly JobEntry[]): GatewayOutage[] {
   const reported = jobs
     .flatMap(({ from, ops, currentSteps = [] }) => (from === 'local' ? [...ops, ...currentSteps] : []))
-    .flatMap(({ state, progress }) => (state === 'running' && outageIn(progress?.detail)) || [])
+    .flatMap(({ state, progress }) => (state === 'running' && outageIn(progress)) || [])
     .sort((a, b) => (a.answeredAt ?? 0) - (b.answeredAt ?? 0));
   return [...new Map(reported.map((outage) => [outage.gateway, outage])).values()];
 }

@@ -9,7 +9,13 @@
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
-import { isBencherJob, type JobView, type StatsView } from '@reelhost/protocol/internal';
+import {
+  isBencherJob,
+  type JobView,
+  type ReportedFacts,
+  reportedFacts,
+  type StatsView,
+} from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Broker, inspect, inspectPages } from './connection.js';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from './json-fields.js';
@@ -21,7 +27,7 @@ import type { Waiting } from './waiting.js';
 export type JobState = 'waiting' | 'running' | 'done' | 'failed' | 'cancelled';
 
 /** How far a running op is, as its program says. */
-export interface Progress {
+export interface Progress extends ReportedFacts {
   readonly stage: string | null;
   /** From 0 to 100. Null if the executor gives none. */
   readonly percent: number | null;
@@ -452,6 +458,7 @@ function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobV
             stage: progress.stage || null,
             percent: progress.percent,
             detail: progress.detail || null,
+            ...reportedFacts(progress),
             ...(since !== undefined && { suspended: true }),
           }
         : null,

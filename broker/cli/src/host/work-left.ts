@@ -4,7 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
 import { outagesOf, outageText } from '../client/gateway-outages.js';
-import type { JobEntry } from '../client/history.js';
+import type { JobEntry, Progress } from '../client/history.js';
 import { withoutDashes } from '../client/job-ids.js';
 import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
 import { type RunningHost, runningHost } from '../config/paths.js';
@@ -28,7 +28,7 @@ export interface WorkLeft {
   /** What to say of jobs whose gateway is unavailable. */
   readonly outages: readonly string[];
   /** The oldest one, and how far it is. */
-  readonly first: { readonly what: string; readonly percent: number | null; readonly detail: string | null } | null;
+  readonly first: { readonly what: string; readonly progress: Progress | undefined } | null;
 }
 
 /**
@@ -80,7 +80,7 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   const unlisted = ids.size > 0 ? [] : executing.filter(({ jobId }) => !resting.has(jobId));
   const stopping = ids.size > 0 ? 0 : stoppingJobs(broker);
   const [job] = running;
-  const { percent = null, detail = null } = (job?.currentSteps?.[0] ?? job?.ops.at(-1))?.progress ?? {};
+  const progress = (job?.currentSteps?.[0] ?? job?.ops.at(-1))?.progress ?? undefined;
   const { alive, model } = await readBridgeStatus(stateDir);
   const relayed = alive ? (model?.active ?? 0) : 0;
   const what =
@@ -94,7 +94,7 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
     heldScripts: begun.length - running.length,
     toStart: running.length === 0 ? 0 : (broker.stats?.needed_jobs ?? 0),
     outages: outageLines(running),
-    first: what === undefined ? null : { what, percent, detail },
+    first: what === undefined ? null : { what, progress },
   };
 }
 
@@ -122,7 +122,8 @@ export async function untilNothingRuns(host: RunningHost): Promise<void> {
       if (line === undefined || jobs !== shownJobs)
         line = new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait', ': ');
       shownJobs = jobs;
-      line.show(first.percent ?? undefined, first.detail ?? 'still running');
+      const { progress } = first;
+      line.show(progress?.percent ?? undefined, progress?.detail ?? 'still running', undefined, progress);
       await wait(LOOK_EVERY_MS);
     }
   } finally {

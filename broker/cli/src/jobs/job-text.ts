@@ -30,7 +30,7 @@ export function withoutHost(job: JobEntry): JobEntry {
 export function stateText({ state, reason, errorType, progress, waiting, skipped }: OpEntry): string {
   if (skipped) return 'done: skipped';
   if (state === 'waiting' && waiting) return waitText(waiting);
-  if (state === 'running' && outageIn(progress?.detail) !== undefined) return FOR_GATEWAY;
+  if (state === 'running' && outageIn(progress) !== undefined) return FOR_GATEWAY;
   if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
   return reason === null ? state : `${state}: ${failureText(reason, errorType)}`;
 }

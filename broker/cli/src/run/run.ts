@@ -273,7 +273,8 @@ async function follow(client: BrokerClient, job: JobHandle, line?: ProgressLine)
   const ended = Promise.race([job.outcome, lost]).finally(end);
   const interrupt = interruptSignal(ended);
   line?.show(undefined, undefined);
-  const show = ({ stage, percent, detail }: ProgressReport): void => line?.show(percent, detail, stage);
+  const show = ({ stage, percent, detail, ...fields }: ProgressReport): void =>
+    line?.show(percent, detail, stage, fields);
   await awaitJobs(client, { jobs: [job], ended, interrupt, cancels: true, line, show });
   const outcome = await ended;
   return outcome && { outcome, isCancelled: interrupt.aborted };

@@ -88,8 +88,8 @@ export async function follow(
       around: (write) => bar.around(write),
     },
     // Without `held`, `paused` is a stage like any other.
-    show: ({ stage, percent, detail, held }) =>
-      bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage),
+    show: ({ stage, percent, detail, held, ...fields }) =>
+      bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage, fields),
   }).finally(() => bar.clear());
   isOver = true;
   await printer.finish();
@@ -108,9 +108,9 @@ export async function follow(
 /** A job that waits for a host of a fleet counts as running here. Without this, a batch that no host matches is silent. */
 function showFirstWait(first: JobHandle, bar: ProgressLine, hasNoEnd: () => boolean): Promise<void> {
   let isWaiting = false;
-  return followProgress(first, ({ stage, detail }) => {
+  return followProgress(first, ({ stage, detail, ...fields }) => {
     if (!hasNoEnd()) return;
-    if (stage === 'waiting') bar.show(undefined, detail, stage);
+    if (stage === 'waiting') bar.show(undefined, detail, stage, fields);
     else if (isWaiting) bar.note('running', 'running');
     isWaiting = stage === 'waiting';
   });

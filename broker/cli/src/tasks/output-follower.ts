@@ -2,6 +2,7 @@
  * Copies a job's output to this process's streams, byte for byte, while it is written. Its own notes go to standard
  * error. It waits for each write, so a slow reader costs no memory; the job does not wait for it.
  */
+
 import { createReadStream, existsSync, fstatSync } from 'node:fs';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
 import {
@@ -13,6 +14,7 @@ import {
   outputRemovedAt,
 } from '@reelhost/daemon/internal';
 import { jobFile, LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import type { ReportedFacts } from '@reelhost/protocol/internal';
 import type { JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/job-ids.js';
 import { fieldsOf, textOf } from '../client/json-fields.js';
@@ -57,10 +59,10 @@ class EarlyLine extends ProgressLine {
     this.#isOver = true;
   }
 
-  override show(percent: number | undefined, detail: string | undefined, stage?: string): void {
+  override show(percent: number | undefined, detail: string | undefined, stage?: string, fields?: ReportedFacts): void {
     const wasSuspended = this.#isSuspended;
     this.#isSuspended = stage === 'paused';
-    if (!this.#isOver) super.show(percent, detail, stage);
+    if (!this.#isOver) super.show(percent, detail, stage, fields);
     else if (wasSuspended !== this.#isSuspended)
       this.tell(wasSuspended ? 'the job continues' : `the job is suspended: ${detail}`);
   }

@@ -1,6 +1,7 @@
 /** Shows how far a job is. */
 
 import { outageIn } from '@reelhost/daemon/internal';
+import type { ReportedFacts } from '@reelhost/protocol/internal';
 import { FOR_GATEWAY, progressBar, progressText } from './progress-text.js';
 import { canRedraw, printable, remark, widthOf } from './terminal.js';
 import { withoutFigures, withShortIds } from './wait-reasons.js';
@@ -28,12 +29,18 @@ export class ProgressLine {
   ) {}
 
   /** Draws it again. In the stages `paused` and `waiting`, `detail` is the reason. */
-  show(percent: number | undefined, detail: string | undefined, reported?: string): void {
-    if (outageIn(detail) !== undefined) return this.note(FOR_GATEWAY, FOR_GATEWAY);
+  show(percent: number | undefined, detail: string | undefined, reported?: string, fields: ReportedFacts = {}): void {
+    if (outageIn({ ...fields, detail }) !== undefined) return this.note(FOR_GATEWAY, FOR_GATEWAY);
     if (reported === 'waiting' && detail !== undefined) return this.note(withShortIds(detail), withoutFigures(detail));
     const isPaused = reported === 'paused';
     const stage = isPaused || reported === 'resumed' ? reported : null;
-    const facts = progressText({ stage, percent: percent ?? null, detail: detail ?? null, suspended: isPaused });
+    const facts = progressText({
+      ...fields,
+      stage,
+      percent: percent ?? null,
+      detail: detail ?? null,
+      suspended: isPaused,
+    });
     if (!this.#redraws) {
       const isDue = isPaused !== this.#toldPaused || (!isPaused && Date.now() - this.#toldAt >= TELL_EVERY_MS);
       if (this.#isHidden || !isDue) return;

@@ -1,16 +1,25 @@
 /** How far a program is, in a few words and as a bar. */
+
 import { outageIn } from '@reelhost/daemon/internal';
+import { formatTime } from '@reelhost/media/internal';
+import type { ReportedFacts } from '@reelhost/protocol/internal';
 
 /** Stands for the report of an outage, which a command explains once for all jobs. */
 export const FOR_GATEWAY = 'waiting for the gateway';
 
 /** What a program says of itself; null for what it does not know. */
-export interface ProgressFacts {
+export interface ProgressFacts extends ReportedFacts {
   readonly stage?: string | null;
   readonly percent: number | null;
   readonly detail: string | null;
   readonly suspended?: boolean;
 }
+
+type ShownPace = {
+  readonly speed: number | undefined;
+  readonly left: string | undefined;
+  readonly time: string | undefined;
+};
 
 /** `████████░░░░`; empty for an unknown share. */
 export function progressBar(percent: number | null, width: number): string {
@@ -19,18 +28,32 @@ export function progressBar(percent: number | null, width: number): string {
 }
 
 /** `54 %   7.2x   0:12 left`. Of ffmpeg's words only the useful ones stay, and the words of others stay as they are. */
-export function progressText({ stage, percent, detail, suspended }: ProgressFacts): string {
-  if (outageIn(detail) !== undefined) return FOR_GATEWAY;
+export function progressText(progress: ProgressFacts, { withSpeed = true } = {}): string {
+  const { stage, percent, detail, suspended } = progress;
+  if (outageIn(progress) !== undefined) return FOR_GATEWAY;
   if (stage === 'paused')
     return `${suspended === true ? 'suspended' : stage}${percent === null ? '' : ` at ${Math.floor(percent)} %`}${detail ? `: ${detail}` : ''}`;
-  const found = (pattern: RegExp): string | undefined => pattern.exec(detail ?? '')?.[1];
-  const [speed, left, time] = [found(/speed ([\d.]+)x/), found(/eta ([\d:]+)/), found(/time ([\d:.]+)/)];
+  const { speed, left, time } = paceOf(progress);
   const isFfmpeg = speed !== undefined || left !== undefined || time !== undefined;
   const facts = [
     percent !== null ? `${Math.floor(percent)} %` : time === undefined ? '' : `${time} written`,
-    speed === undefined ? '' : `${Number(Number(speed).toPrecision(2))}x`,
+    speed === undefined || !withSpeed ? '' : `${Number(speed.toPrecision(2))}x`,
     left === undefined ? '' : `${left} left`,
     isFfmpeg ? '' : (detail ?? ''),
   ];
   return facts.filter((fact) => fact !== '').join('   ') || stage || 'waiting';
+}
+
+function paceOf({ pace, detail }: ProgressFacts): ShownPace {
+  if (pace === undefined) return paceInText(detail ?? '');
+  const [left, time] = [pace.eta, pace.time].map((sec) => (sec === undefined ? undefined : formatTime(sec)));
+  return { speed: pace.speed, left, time };
+}
+
+/** Only the text arrives from an executor or a broker up to 0.8.0, and from a runner through ReelBolt's protocol. */
+function paceInText(detail: string): ShownPace {
+  const [speed, left, time] = [/speed ([\d.]+)x/, /eta ([\d:]+)/, /time ([\d:.]+)/].map(
+    (label) => label.exec(detail)?.[1],
+  );
+  return { speed: speed === undefined ? undefined : Number(speed), left, time };
 }

@@ -99,7 +99,8 @@ function statusCell(job: JobRow, width: number): string {
   const hasBar = progress?.percent != null && !job.suspended && !job.step && barWidth >= MIN_BAR && room > 2 * barWidth;
   if (!hasBar) return cut(text, room) + holds;
   // An encode's speed matters least.
-  const facts = cellsOf(text) + barWidth < room ? text : text.replace(/ {2}[\d.]+x\b/, '');
+  const facts =
+    cellsOf(text) + barWidth < room ? text : progressText(progress, { withSpeed: false }).replaceAll('   ', GAP);
   return cut(`${progressBar(progress.percent, barWidth)} ${facts}`, room) + holds;
 }
 

@@ -1,6 +1,8 @@
 /** Tells what a watch does: in sentences on a terminal and to `up`, else one JSON document per line. */
+
 import { basename, extname } from 'node:path';
 import type { Notice } from '@reelhost/media';
+import type { ReportedFacts } from '@reelhost/protocol/internal';
 import { type Confinement, unconfinedWarning } from '../run/confinement.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -77,10 +79,10 @@ export class Voice {
   }
 
   /** Draws how far a film is; only on a terminal. */
-  progress(file: string, percent: number | undefined, detail: string | undefined): void {
+  progress(file: string, percent: number | undefined, detail: string | undefined, fields: ReportedFacts): void {
     if (this.listener !== 'terminal') return;
     this.#line = new ProgressLine(`${basename(file).slice(0, 16)}`, 'Ctrl-C ends');
-    this.#line.show(percent, detail);
+    this.#line.show(percent, detail, undefined, fields);
   }
 }
 

@@ -204,10 +204,10 @@ class Watcher {
 
   async #follow(client: BrokerClient, job: JobHandle, memo: Attempt, isContinued: boolean): Promise<void> {
     const { voice } = this.setup;
-    const shown = followProgress(job, ({ stage, percent, detail }) => {
+    const shown = followProgress(job, ({ stage, percent, detail, ...fields }) => {
       if (stage === 'waiting' && detail !== undefined && voice.isNews(memo.name, withoutFigures(detail)))
         voice.tell({ event: 'waiting', file: memo.name, job: job.jobId, reason: withShortIds(detail) });
-      voice.progress(memo.name, percent, detail);
+      voice.progress(memo.name, percent, detail, fields);
     });
     const endless = this.setup.options.once === true ? new EndlessWait(client, () => job.jobId) : undefined;
     void endless?.found.then(() => {

@@ -1,4 +1,6 @@
 /** How a job's progress reports that its gateway is unavailable. The report ends with the job, so it cannot go stale. */
+import type { ProgressReport } from '@reelhost/protocol';
+import type { ReportedFacts } from '@reelhost/protocol/internal';
 
 export interface GatewayOutage {
   readonly gateway: string;
@@ -8,18 +10,27 @@ export interface GatewayOutage {
   readonly answeredAt: number | undefined;
 }
 
-const START = 'waiting for the fleet: the gateway is unavailable: ';
-const DETAIL = new RegExp(`^${START}(.*) \\((\\S+), no answer (?:yet|since (\\S+))\\)$`);
 const MAX_WHY_CHARS = 120;
+/** An executor up to 0.8.0 sends only this sentence, and a broker up to 0.8.0 passes on nothing else. */
+const OLDER_DETAIL =
+  /^waiting for the fleet: the gateway is unavailable: (.*) \((\S+), no answer (?:yet|since (\S+))\)$/;
 
-/** The `detail` for the stage `waiting`. */
-export function outageDetail({ gateway, why, answeredAt }: GatewayOutage): string {
+export function outageReport({ gateway, why: error, answeredAt }: GatewayOutage): ProgressReport {
+  const why = error.replace(/[^!-~]+/g, ' ').slice(0, MAX_WHY_CHARS);
   const when = answeredAt === undefined ? 'yet' : `since ${new Date(answeredAt).toISOString()}`;
-  return `${START}${why.replace(/[^!-~]+/g, ' ').slice(0, MAX_WHY_CHARS)} (${gateway}, no answer ${when})`;
+  return {
+    stage: 'waiting',
+    detail: `waiting for the fleet: the gateway is unavailable: ${why} (${gateway}, no answer ${when})`,
+    outage: { gateway, why, ...(answeredAt !== undefined && { since: answeredAt }) },
+  };
 }
 
-/** Undefined for any other `detail`. */
-export function outageIn(detail: string | null | undefined): GatewayOutage | undefined {
-  const [, why = '', gateway, since = ''] = DETAIL.exec(detail ?? '') ?? [];
+/** Undefined for any other report. */
+export function outageIn(
+  report: (ReportedFacts & { readonly detail?: string | null | undefined }) | null,
+): GatewayOutage | undefined {
+  const { outage, detail } = report ?? {};
+  if (outage !== undefined) return { gateway: outage.gateway, why: outage.why, answeredAt: outage.since };
+  const [, why = '', gateway, since = ''] = OLDER_DETAIL.exec(detail ?? '') ?? [];
   return gateway === undefined ? undefined : { gateway, why, answeredAt: Date.parse(since) || undefined };
 }

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { GatewayContact, outageDetail, outageIn } from '@reelhost/daemon/internal';
+import { GatewayContact, outageIn, outageReport } from '@reelhost/daemon/internal';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { readSmall } from '../files/transfer.js';
 import { GatewayApi } from './gateway-api.js';
@@ -102,7 +102,7 @@ it('dates an outage from the last answer, also after a restart, and ignores a si
   const [stateDir, gateway, why] = [newStateDir(), 'http://127.0.0.1:1', 'refused (twice)'];
   const [first, second] = [new GatewayContact(stateDir, gateway), new GatewayContact(stateDir, gateway)];
   const told = [];
-  for (const contact of [first, second]) contact.watch((outage) => told.push(outage && outageIn(outageDetail(outage))));
+  for (const contact of [first, second]) contact.watch((outage) => told.push(outage && outageIn(outageReport(outage))));
   first.answered(20_000);
   first.failed(why, 21_000);
   first.answered(22_000);

@@ -1,6 +1,6 @@
 /** Shows a task that runs elsewhere as the local job's own: its progress, its log, and its two streams. */
 import { Writable } from 'node:stream';
-import { type GatewayOutage, OutputWriter, outageDetail, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
+import { type GatewayOutage, OutputWriter, outageReport, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
 import type { MediaSession, SessionEvent } from '@reelhost/engine';
 import type { TaskContext } from '@reelhost/sdk';
 import { checkLeftovers } from '../files/output-rule.js';
@@ -54,10 +54,10 @@ export class SentOutput {
   }
 
   tellOutage(outage: GatewayOutage | undefined): void {
-    const detail = outage && outageDetail(outage);
-    if (detail === this.#outage) return;
-    this.#outage = detail;
-    this.job.progress(detail === undefined ? this.#report : { stage: 'waiting', detail });
+    const report = outage && outageReport(outage);
+    if (report?.detail === this.#outage) return;
+    this.#outage = report?.detail;
+    this.job.progress(report ?? this.#report);
   }
 
   /** Fetches standard output that the reply does not hold. Call it last: what it has written cannot be taken back. */

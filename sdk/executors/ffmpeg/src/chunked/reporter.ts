@@ -3,10 +3,10 @@
  * The broker pushes the report back, with the reason if the job or its steps have to wait.
  */
 import { EventEmitter, once } from 'node:events';
-import { type GatewayOutage, outageDetail } from '@reelhost/daemon/internal';
+import { type GatewayOutage, outageReport } from '@reelhost/daemon/internal';
 import type { EncodeProgress } from '@reelhost/engine';
+import { formatTime } from '@reelhost/media/internal';
 import type { ProgressReport } from '@reelhost/sdk';
-import { formatTime } from '../core/progress.js';
 import type { LocalJob } from '../local/own-command.js';
 
 const REPORT_EVERY_MS = 500;
@@ -22,7 +22,7 @@ export class Reporter {
   readonly #echoes = new EventEmitter().setMaxListeners(0);
   #busy: number | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #obstacle: { stage: string; detail: string } | undefined;
+  #obstacle: ProgressReport | undefined;
   /** Undefined while the length of the output is unknown. */
   #share: number | undefined = 0;
   #text = 'starting';
@@ -74,7 +74,7 @@ export class Reporter {
     const paused = [...this.steps.values()].find(({ stage }) => stage === 'paused');
     const why = this.echo?.waiting ?? this.waitingForFleet;
     if (paused !== undefined) this.#obstacle = { stage: 'paused', detail: paused.detail ?? '' };
-    else if (this.outage !== undefined) this.#obstacle = { stage: 'waiting', detail: outageDetail(this.outage) };
+    else if (this.outage !== undefined) this.#obstacle = outageReport(this.outage);
     else this.#obstacle = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
     if (this.#obstacle === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
     this.#report();

@@ -1,7 +1,8 @@
+import { formatTime } from '@reelhost/media/internal';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations, parseDurationUs } from './duration.js';
-import { formatTime, ProgressMeter, ProgressParser, withoutSuspension } from './progress.js';
+import { ProgressMeter, ProgressParser, withoutSuspension } from './progress.js';
 
 const block = (fields: Record<string, string | number>, end = 'continue'): string =>
   `${Object.entries(fields)
@@ -88,6 +89,7 @@ describe('progress of an encode', () => {
       percent: 25,
       frame: 62,
       detail: 'frame 62, time 0:02.5, speed 2.5x, eta 0:03',
+      pace: { time: 2.5, speed: 2.5, eta: 3 },
     });
     expect(formatTime(3725.5)).toBe('1:02:05.5');
     expect(formatTime(59.96)).toBe('1:00');

@@ -6,6 +6,7 @@
  * of MAX_LINE_BYTES, whatever arrives. Order of events: text → feed() → a report per finished block
  * (`progress=continue` or `progress=end`).
  */
+import { formatTime } from '@reelhost/media/internal';
 
 /** What a finished block says. Times in microseconds of media time. */
 export interface ProgressBlock {
@@ -24,7 +25,11 @@ export interface MediaProgress {
   percent?: number;
   detail?: string;
   frame?: number;
+  pace?: Pace;
 }
+
+/** Times are in seconds. */
+type Pace = { time?: number; speed?: number; eta?: number };
 
 /** A longer line is no progress line: it is skipped to its end. */
 export const MAX_LINE_BYTES = 1024;
@@ -108,10 +113,16 @@ export class ProgressMeter {
       if (block.speed !== undefined) etaSec = Math.max(0, (durationUs - block.outTimeUs) / 1e6 / block.speed);
     }
     if (this.maxFrames !== undefined && block.frame !== undefined) this.#reach(block.frame / this.maxFrames);
+    const pace: Pace = {
+      ...(block.outTimeUs !== undefined && { time: block.outTimeUs / 1e6 }),
+      ...(block.speed !== undefined && { speed: block.speed }),
+      ...(etaSec !== undefined && { eta: Math.ceil(etaSec) }),
+    };
     return {
       stage: this.stage,
       ...(this.#percent === undefined ? {} : { percent: this.#percent }),
-      detail: describeBlock(block, etaSec),
+      detail: describe(block.frame, pace),
+      pace,
       ...(block.frame !== undefined && { frame: block.frame }),
     };
   }
@@ -134,25 +145,14 @@ export function withoutSuspension(block: ProgressBlock, elapsedMs: number, suspe
   return { ...block, speed: Number((block.outTimeUs / 1_000 / (elapsedMs - suspendedMs)).toPrecision(3)) };
 }
 
-function describeBlock(block: ProgressBlock, etaSec: number | undefined): string {
+/** Beyond a gateway this text is all that arrives, so senders and the dashboard rely on its labels. */
+function describe(frame: number | undefined, { time, speed, eta }: Pace): string {
   const parts: string[] = [];
-  if (block.frame !== undefined) parts.push(`frame ${block.frame}`);
-  if (block.outTimeUs !== undefined) parts.push(`time ${formatTime(block.outTimeUs / 1e6)}`);
-  if (block.speed !== undefined) parts.push(`speed ${block.speed}x`);
-  if (etaSec !== undefined) parts.push(`eta ${formatTime(Math.ceil(etaSec))}`);
+  if (frame !== undefined) parts.push(`frame ${frame}`);
+  if (time !== undefined) parts.push(`time ${formatTime(time)}`);
+  if (speed !== undefined) parts.push(`speed ${speed}x`);
+  if (eta !== undefined) parts.push(`eta ${formatTime(eta)}`);
   return parts.join(', ');
-}
-
-/** 3725.5 → "1:02:05.5"; whole seconds have no fraction. */
-export function formatTime(seconds: number): string {
-  const tenths = Math.round(seconds * 10);
-  const whole = Math.floor(tenths / 10);
-  const fraction = tenths % 10;
-  const pad = (value: number): string => String(value).padStart(2, '0');
-  const hours = Math.floor(whole / 3600);
-  const minutes = Math.floor((whole % 3600) / 60);
-  const start = hours > 0 ? `${hours}:${pad(minutes)}` : String(minutes);
-  return `${start}:${pad(whole % 60)}${fraction > 0 ? `.${fraction}` : ''}`;
 }
 
 function finite(text: string): number | undefined {

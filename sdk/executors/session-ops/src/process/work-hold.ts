@@ -161,7 +161,9 @@ export function holdAware(progress: Progress): Progress {
   return (report) => {
     if (isHoldReport(report)) hold = report.stage === 'resumed' ? undefined : report;
     else percent = report.percent;
-    progress({ ...report, ...hold, ...(percent !== undefined && { percent }) });
+    // A pace would be shown in place of the hold's reason.
+    const { pace: _, ...withoutPace } = report;
+    progress({ ...(hold === undefined ? report : withoutPace), ...hold, ...(percent !== undefined && { percent }) });
   };
 }
 

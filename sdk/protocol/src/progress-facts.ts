@@ -1,0 +1,57 @@
+/**
+ * The facts that a progress report carries beside its `detail`, so that no reader depends on that sentence's words.
+ * A malformed fact is left out and never refuses the report, because brokers up to 0.8.0 ignore these names.
+ */
+
+/** How fast an encode advances. */
+export interface EncodePace {
+  /** Seconds of media for each second of work. */
+  readonly speed?: number;
+  /** Seconds of media that are written. */
+  readonly time?: number;
+  /** Seconds of work that are probably left. */
+  readonly eta?: number;
+}
+
+export interface ReportedOutage {
+  /** The gateway's URL. */
+  readonly gateway: string;
+  /** Why the latest request failed. */
+  readonly why: string;
+  /** The gateway's last answer to this host, in Unix milliseconds. Absent if it has never answered. */
+  readonly since?: number;
+}
+
+export interface ReportedFacts {
+  /** How fast an encode on this host advances. */
+  readonly pace?: EncodePace;
+  /** The job waits for a gateway that is unavailable. */
+  readonly outage?: ReportedOutage;
+}
+
+/** Keeps a report within `MAX_PROGRESS_BYTES`. */
+const MAX_OUTAGE_CHARS = 512;
+/** The latest time that a `Date` can hold. */
+const MAX_AMOUNT = 8.64e15;
+
+/** The well-formed facts of a report, and nothing else of it. */
+export function reportedFacts(report: object): ReportedFacts {
+  const { pace, outage } = membersOf(report);
+  const { speed, time, eta } = membersOf(pace);
+  const known = { ...(isAmount(speed) && { speed }), ...(isAmount(time) && { time }), ...(isAmount(eta) && { eta }) };
+  const { gateway, why, since } = membersOf(outage);
+  const isOutage =
+    typeof gateway === 'string' && typeof why === 'string' && gateway.length + why.length <= MAX_OUTAGE_CHARS;
+  return {
+    ...(Object.keys(known).length > 0 && { pace: known }),
+    ...(isOutage && { outage: { gateway, why, ...(isAmount(since) && { since }) } }),
+  };
+}
+
+function membersOf(value: unknown): Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
+}
+
+function isAmount(value: unknown): value is number {
+  return typeof value === 'number' && value >= 0 && value <= MAX_AMOUNT;
+}
