@@ -101,6 +101,8 @@ export interface JobEntry {
   readonly handedBack?: true;
   /** It is cancelled here, and nobody replays it, so its workflow run has failed. */
   readonly failedRun?: true;
+  /** With `failedRun`: its cause as a code, such as `owner_stopped` or `lease_expired`. */
+  readonly failedRunCode?: string;
   /** Lists leave out 0. */
   readonly priority?: number | undefined;
   /** Up to 8 of its innermost unfinished steps, running ones first. */
@@ -399,7 +401,7 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
     reason: earlyEnd ?? failed.at(-1)?.reason ?? null,
     failedOps: failed.length,
     ...(closeReason === HANDED_BACK_REASON && { handedBack: true }),
-    ...(FAILED_RUNS.has(closeReason) && { failedRun: true }),
+    ...(FAILED_RUNS.has(closeReason) && { failedRun: true, failedRunCode: closeReason }),
     ...(jobs.some(isSuspended) && !currentSteps?.some(isWorking) && { suspended: true }),
     priority,
     currentSteps,

@@ -8,24 +8,25 @@ export const HANDED_BACK_REASON = 'handed_back';
 export const OWNER_STOPPED_REASON = 'owner_stopped';
 export const PAUSE_TOO_LONG_REASON = 'pause_too_long';
 
-/** How the history names the reasons that fail a workflow run. */
-export const FAILED_RUNS: ReadonlyMap<string, string> = new Map([
-  [OWNER_STOPPED_REASON, 'its workflow run failed'],
-  [PAUSE_TOO_LONG_REASON, 'paused too long, so its workflow run failed'],
-  ['lease_expired', 'its lease expired, so its workflow run failed'],
-  ['unserved', 'its executor or the broker was away, so its workflow run failed'],
-  ['timed_out', 'it timed out, so its workflow run failed'],
+/** The reasons that fail a workflow run, each with its cause in words. The owner's own stop needs none. */
+export const FAILED_RUNS: ReadonlyMap<string, string | null> = new Map([
+  [OWNER_STOPPED_REASON, null],
+  [PAUSE_TOO_LONG_REASON, 'paused too long'],
+  ['lease_expired', 'its lease expired'],
+  ['unserved', 'its executor or the broker was away'],
+  ['timed_out', 'it timed out'],
 ]);
 
-/** A text of `FAILED_RUNS` for a narrow column, which cuts the end. */
-export function failedRunText(reason: string | null): string {
-  const cause = /^(.*), so /.exec(reason ?? '')?.[1];
-  return `run failed: ${cause ?? 'stopped on this host'}`;
+/** Names a key of `FAILED_RUNS` for a narrow column, which cuts the end. */
+export function failedRunText(code: string): string {
+  return `run failed: ${FAILED_RUNS.get(code) ?? 'stopped on this host'}`;
 }
 
 /** How the history names each early end. */
 export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
-  ...FAILED_RUNS,
+  ...[...FAILED_RUNS].map(
+    ([code, cause]) => [code, `${cause === null ? '' : `${cause}, so `}its workflow run failed`] as const,
+  ),
   [HANDED_BACK_REASON, 'handed back to the gateway'],
   ['workspace_expired', 'its lease expired, so its workflow run failed unless the gateway replayed it'],
   [

@@ -18,10 +18,10 @@ export interface PauseChange {
 }
 
 /** `paused until 18:00: it works Mon-Fri 18:00-08:00 only`. */
-export function describeGate({ isOpen, code, note, until }: WorkGate): string {
+export function describeGate({ isOpen, code, note, until }: WorkGate, remedy = '"reelhost resume" ends it'): string {
   if (isOpen) return 'may run now';
   const end = until === null ? '' : ` until ${formatMoment(new Date(until))}`;
-  const why = code === 'owner' ? (note ?? (until === null ? '"reelhost resume" ends it' : null)) : note;
+  const why = code === 'owner' ? (note ?? (until === null ? remedy : null)) : note;
   return `paused${end}${why === null ? '' : `: ${why}`}`;
 }
 

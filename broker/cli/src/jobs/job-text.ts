@@ -57,7 +57,7 @@ export function resultText(job: JobEntry): string {
   const { state, reason, ops, failedOps } = job;
   const step = stepText(job);
   if (step !== undefined && state !== 'waiting') return step;
-  if (job.failedRun) return failedRunText(reason);
+  if (job.failedRunCode !== undefined) return failedRunText(job.failedRunCode);
   if (hasEndedEarly(job)) return `${state}: ${reason}`;
   const last = ops.at(-1);
   if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);

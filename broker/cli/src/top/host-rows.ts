@@ -42,7 +42,7 @@ export function titleLine({ host, running, waiting, unlisted }: Snapshot, column
 /** Pauses, troubles and warnings, each with its remedy. */
 export function notices({ host }: Snapshot): string[] {
   const { state, work, bridge, troubles, warnings } = host;
-  const pause = work.isOpen ? [] : [describeGate(work).replace('"reelhost resume" ends it', 'press u to resume')];
+  const pause = work.isOpen ? [] : [describeGate(work, 'press u to resume')];
   if (state === 'not_running') {
     const fix = troubles[0]?.fix ? ` (${troubles[0].fix})` : '';
     return [...pause, `no host is running; its jobs appear here when it starts${fix}`].map(plain);
