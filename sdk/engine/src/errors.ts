@@ -25,6 +25,13 @@ export class NotDeployed extends EngineError {
 /** The gateway does not accept the request, and repeating it would not help. */
 export class Refused extends EngineError {
   readonly code = 'refused';
+  /** The gateway's own explanation, if it has refused a sender's token. */
+  readonly detail?: string | undefined;
+
+  constructor(message?: string, options?: ErrorOptions & { readonly detail?: string | undefined }) {
+    super(message, options);
+    this.detail = options?.detail;
+  }
 }
 
 /** No computer took the work in time. */
@@ -45,6 +52,8 @@ export class Cancelled extends EngineError {
 /** An op failed on the runner. `reason` is the protocol's code, for example `argv_not_allowed` or `disk_full`. */
 export class OpFailed extends EngineError {
   readonly code = 'op_failed';
+  /** The runner's own message, without the op and the reason. */
+  readonly detail: string;
 
   constructor(
     readonly op: string,
@@ -52,6 +61,7 @@ export class OpFailed extends EngineError {
     message: string,
   ) {
     super(`${op}: ${reason}: ${message}`);
+    this.detail = message;
   }
 }
 

@@ -98,8 +98,9 @@ export class GatewayApi {
         const { error } = answer.body;
         if (error === 'internal_api_disabled') throw new NotDeployed(messageOf(answer));
         if (answer.status === 401) {
-          const why = String(error).startsWith('sender_') ? `: ${messageOf(answer)}` : '';
-          throw new Refused(`the gateway does not accept the token${why}`, { cause: answer.status });
+          const detail = String(error).startsWith('sender_') ? messageOf(answer) : undefined;
+          const why = detail === undefined ? '' : `: ${detail}`;
+          throw new Refused(`the gateway does not accept the token${why}`, { cause: answer.status, detail });
         }
         if (error === 'wrong_organisation') throw new Refused(messageOf(answer), { cause: answer.status });
         if (!AWAY.has(answer.status)) return answer;

@@ -144,8 +144,7 @@ export abstract class Session {
     if (error instanceof MediaRejected) return { ...failure, code: error.reason };
     if (!(error instanceof OpFailed))
       return { ...failure, code: error instanceof EngineError ? error.code : 'client_error' };
-    const { op, reason: code } = error;
-    const message = error.message.slice(`${op}: ${code}: `.length);
+    const { op, reason: code, detail: message } = error;
     return { class: faultOf({ code }) === 'input' ? 'input' : 'runner', code, message, op };
   }
 

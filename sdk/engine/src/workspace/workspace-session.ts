@@ -148,7 +148,7 @@ export class WorkspaceSession extends TransferSession {
   protected override async perform(step: Step): Promise<Json> {
     const result = await super.perform(step).catch((error: unknown) => {
       if (!(error instanceof OpFailed) || error.reason !== 'not_found') throw error;
-      throw new OpFailed(error.op, 'invalid_path', error.message.slice(`${error.op}: ${error.reason}: `.length));
+      throw new OpFailed(error.op, 'invalid_path', error.detail);
     });
     if (this.log.isResumable && !isReadOnly(step) && step.isUnlogged !== true) this.#repeated.push({ step, result });
     return result;

@@ -4,7 +4,7 @@
  */
 
 import { type GatewayContact, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
-import { type Engine, EngineError, OpFailed, Refused } from '@reelhost/engine';
+import type { Engine } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from '../files/delivery.js';
 import { slashAdvice } from '../files/job-files.js';
@@ -12,17 +12,11 @@ import { aliasOf, extensionOf, outFolderOf, outNameOf, plainName } from '../file
 import { pathOf } from '../files/path-arguments.js';
 import type { InputTask } from './inputs/sent-inputs.js';
 import type { RemoteRun, Sender } from './send.js';
+import { DISK_FULL, taskErrorOf } from './sent-error.js';
 import { findFiles, type SentFiles } from './sent-files.js';
 import { SentOutput } from './sent-output.js';
 import { fieldsOf, TaskReply, type TaskRequest, WHOLE_FOLDER } from './task-op.js';
 
-/** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
-const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
-const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
-/** How a host before 0.8.0 refuses a folder as `out`. This sender gives it no other name that is not plain. */
-const NO_FOLDERS = 'args.out: must be a plain file name';
-const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
-const DISK_FULL: readonly unknown[] = ['ENOSPC', 'EDQUOT'];
 const NO_FILE = 'args.file is missing; for jobs without a file, add inputs = [] to the [[task]]';
 
 export interface SentTask extends InputTask {
@@ -172,30 +166,4 @@ function isJson(text: string): boolean {
   } catch {
     return false;
   }
-}
-
-function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes }: SentTask, host: string): TaskError {
-  if (cause instanceof TaskError) return cause;
-  if (cause instanceof OpFailed) {
-    const { op, reason, message } = cause;
-    // A host's other limits have the same code, and the key lifts none of them.
-    const isOwnLimit = reason === 'output_too_large' && message.split(/\D/).includes(String(maxOutputBytes));
-    const limit = isOwnLimit ? ' (see max_output_bytes)' : '';
-    const problem = message
-      .slice(`${op}: ${reason}: `.length)
-      .replaceAll(OLD_HOST, UPGRADE)
-      .replaceAll(NO_FOLDERS, UPGRADE_FOR_FOLDERS);
-    return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
-  }
-  if (cause instanceof Refused && cause.cause === 401) {
-    // Only a sender's token gets a reason, which also says what to do.
-    const advice =
-      /: .*/.exec(cause.message)?.[0] ??
-      "; join as a sender (reelhost gateway invite --sender NAME), or copy internal-token from the gateway's state directory, or its --internal-token-file";
-    return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
-  }
-  if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
-  const { code, syscall, message } = cause as NodeJS.ErrnoException;
-  if (syscall === undefined) throw cause;
-  return new TaskError(DISK_FULL.includes(code) ? 'disk_full' : 'file_error', `on this host: ${message}`, { cause });
 }

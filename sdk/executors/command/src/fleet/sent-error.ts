@@ -1,0 +1,43 @@
+/** Turns a failure on the way to or from a runner into the error of the sender's job, with advice for its owner. */
+import { EngineError, OpFailed, Refused } from '@reelhost/engine';
+import { TaskError } from '@reelhost/sdk';
+
+/** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
+const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
+const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
+/** How a host before 0.8.0 refuses a folder as `out`. This sender gives it no other name that is not plain. */
+const NO_FOLDERS = 'args.out: must be a plain file name';
+const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
+export const DISK_FULL: readonly unknown[] = ['ENOSPC', 'EDQUOT'];
+const TOKEN_ADVICE =
+  "join as a sender (reelhost gateway invite --sender NAME), or copy internal-token from the gateway's state directory, or its --internal-token-file";
+
+type Settings = { readonly gateway: string; readonly tokenFile: string; readonly maxOutputBytes: number };
+
+/** @throws `cause` if it is none of the expected failures */
+export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes }: Settings, host: string): TaskError {
+  if (cause instanceof TaskError) return cause;
+  if (cause instanceof OpFailed) {
+    const { reason, detail } = cause;
+    const limit = reason === 'output_too_large' && namesLimit(detail, maxOutputBytes) ? ' (see max_output_bytes)' : '';
+    const problem = detail.replaceAll(OLD_HOST, UPGRADE).replaceAll(NO_FOLDERS, UPGRADE_FOR_FOLDERS);
+    return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
+  }
+  if (cause instanceof Refused && cause.cause === 401) {
+    // Only a sender's token gets a reason, which also says what to do.
+    const advice = cause.detail === undefined ? `; ${TOKEN_ADVICE}` : `: ${cause.detail}`;
+    return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
+  }
+  if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
+  const { code, syscall, message } = cause as NodeJS.ErrnoException;
+  if (syscall === undefined) throw cause;
+  return new TaskError(DISK_FULL.includes(code) ? 'disk_full' : 'file_error', `on this host: ${message}`, { cause });
+}
+
+/**
+ * A runner's other limits have the same code, and `max_output_bytes` lifts none of them. An error in ReelBolt's protocol
+ * has no field for the limit, so this looks for the number in the text. It depends on none of the words.
+ */
+function namesLimit(detail: string, bytes: number): boolean {
+  return detail.split(/\D/).includes(String(bytes));
+}
