@@ -99,7 +99,7 @@ export class Conversation {
   }
 
   #refuseMalformed(connection: Connection, found: FromRunner & { kind: 'malformed' }): void {
-    const { type, jobId, closeCode, reason, detail } = found;
+    const { type, jobId, closeCode, reason, detail, field } = found;
     const isNoMessage = ['not_utf8', 'not_json', 'not_object', 'bad_envelope'].includes(reason);
     if (closeCode !== undefined || isNoMessage || type === 'hello') {
       connection.close(closeCode ?? CLOSE_CODES.badHello, detail);
@@ -107,7 +107,7 @@ export class Conversation {
     }
     this.parts.log('warn', 'message.refused', { connection: connection.id, type, detail });
     // Without epoch and token nobody can tell whose job this is, so the message is refused like a stale one.
-    const lacksFence = /^payload\.(?:leaseEpoch|jobToken)/.test(detail);
+    const lacksFence = field === 'leaseEpoch' || field === 'jobToken';
     if (lacksFence && jobId !== undefined) this.parts.jobsInHand.sendCancel(connection, jobId, 'lease_lost');
   }
 

@@ -67,7 +67,7 @@ export class Greeter {
     }
     if (frame.kind !== 'message' || frame.message.type !== 'hello') {
       // A signature of another form is a wrong signature.
-      const isForged = frame.kind === 'malformed' && frame.detail.startsWith('payload.auth.sig');
+      const isForged = frame.kind === 'malformed' && frame.field === 'auth.sig';
       const code = isForged ? CLOSE_CODES.unauthenticated : (frame.kind === 'malformed' && frame.closeCode) || 4400;
       connection.close(code, isForged ? 'unauthenticated' : 'the first message must be a well-formed hello');
       return;

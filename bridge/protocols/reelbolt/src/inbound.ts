@@ -55,6 +55,8 @@ export type Malformed = Remains & {
   readonly reason: string;
   /** Names the field and the rule, never a value of the message. */
   readonly detail: string;
+  /** With `bad_payload`: the first wrong field, as a path within the payload, such as `auth.sig`. */
+  readonly field?: string | undefined;
   /** Set when the specification names a close code for this. */
   readonly closeCode: CloseCode | undefined;
 };
@@ -167,7 +169,10 @@ export function readInbound<D extends Direction>(data: string | Uint8Array, dire
   const fault = idFault(type, envelope['jobId'], envelope['sessionId'] ?? undefined);
   if (fault !== undefined) return malformed(fault.reason, fault.detail, remains);
   const checked = schemas.read.safeParse(payload);
-  if (!checked.success) return malformed('bad_payload', issueText(checked.error), remains);
+  if (!checked.success) {
+    const field = checked.error.issues[0]?.path.join('.');
+    return { ...malformed('bad_payload', issueText(checked.error), remains), field };
+  }
   const ids = SCOPES[type] === 'connection' ? undefined : { jobId: remains.jobId, sessionId: remains.sessionId };
   const message = { v, type, id: remains.id, ...ids, payload: checked.data, ...keptText(type, text) };
   // PAYLOADS ties each type to its schema. The compiler cannot follow that through a record.
