@@ -21,9 +21,9 @@ const FOLDER_PATTERN = /[*?[{]|%\d{0,3}d/;
 
 /** The validator addresses engine clients, and a user knows no session. */
 export function refusal(denial: Denial, renamed: RenamedArgv): TaskError {
-  const { rule, argument, message } = denial;
+  const { rule, argument, missing } = denial;
   if (rule === 'path.missing') {
-    const name = /"([^"]*)" does not exist/.exec(message)?.[1] ?? argument;
+    const name = missing ?? argument;
     const typed = withTypedNames(name, renamed);
     const folder = dirname(realPath(renamed.names, name));
     if (FOLDER_PATTERN.test(dirname(typed)) && !existsSync(folder)) {

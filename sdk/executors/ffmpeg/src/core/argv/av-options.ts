@@ -240,7 +240,7 @@ export function checkAvOption(name: string, value: string): AvOptionVerdict | un
   const first = problems[0];
   return problems.some((problem) => problem === undefined) || first === undefined
     ? { ok: true }
-    : { ok: false, problem: { rule: first.rule, message: `-${name}: ${first.message}` } };
+    : { ok: false, problem: { ...first, message: `-${name}: ${first.message}` } };
 }
 
 function checkText(name: string, use: TextUse, value: string): AvOptionVerdict {

@@ -201,7 +201,7 @@ function fileProblem(
   const problem = fileUseProblem(use, value, context.paths);
   return problem === undefined
     ? undefined
-    : { rule: problem.rule, message: `${filter} ${option}="${value}": ${problem.message}` };
+    : { ...problem, message: `${filter} ${option}="${value}": ${problem.message}` };
 }
 
 function fileUseProblem(use: FileUse, value: string, paths: SessionPaths): Problem | undefined {

@@ -65,7 +65,13 @@ function checkList(name: string, context: OptionContext): InputVerdict {
   for (const entry of list.files) {
     const problem = pathProblem(entry.name) ?? entryProblem(entry.name, folder, context);
     if (problem !== undefined)
-      return no(problem.rule, `"${name}", line ${entry.line} of the list, file "${entry.name}": ${problem.message}`);
+      return {
+        ok: false,
+        problem: {
+          ...problem,
+          message: `"${name}", line ${entry.line} of the list, file "${entry.name}": ${problem.message}`,
+        },
+      };
   }
   return { ok: true, name };
 }

@@ -51,7 +51,7 @@ export function checkOption(option: GivenOption, place: OptionPlace, context: Op
   const word = `-${name}${option.specifier === '' ? '' : `:${option.specifier}`}`;
   if (value === undefined) return { name, words: [word] };
   const refused = (problem: Problem): Denial =>
-    denial({ rule: problem.rule, message: `${word}: ${problem.message}` }, index + 1, value);
+    denial({ ...problem, message: `${word}: ${problem.message}` }, index + 1, value);
   const demanding = context.demand.option(name, value);
   if (demanding !== undefined) return refused(demanding);
   if (rule === 'av') {
@@ -140,7 +140,7 @@ function checkSpecial(
       if (text.includes('\0') || text.includes('\ufffd'))
         return refused({ rule: 'graph.syntax', message: `"${value}" is not text in UTF-8; save it as UTF-8` });
       const graph = checkGraph(text, context);
-      if (!graph.ok) return refused({ rule: graph.problem.rule, message: `in "${value}": ${graph.problem.message}` });
+      if (!graph.ok) return refused({ ...graph.problem, message: `in "${value}": ${graph.problem.message}` });
       context.stdout ||= graph.stdout;
       return {
         name,

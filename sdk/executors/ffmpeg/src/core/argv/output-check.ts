@@ -36,7 +36,7 @@ export function outputProblem(
   for (const { value, index } of named) {
     const problem = namedProblem(value, file.name, paths);
     if (problem !== undefined)
-      return { rule: problem.rule, message: `-${value.option}: ${problem.message}`, index, argument: value.value };
+      return { ...problem, message: `-${value.option}: ${problem.message}`, index, argument: value.value };
   }
   return undefined;
 }

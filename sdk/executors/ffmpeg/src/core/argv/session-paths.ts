@@ -32,7 +32,11 @@ const PLANES: Problem = {
 const isPlanes = (path: string): boolean => extensionOf(path) === 'y';
 
 function missing(path: string): Problem {
-  return { rule: 'path.missing', message: `"${path}" does not exist in the session; stage it or produce it first` };
+  return {
+    rule: 'path.missing',
+    message: `"${path}" does not exist in the session; stage it or produce it first`,
+    missing: path,
+  };
 }
 
 /** The files of one argv. */

@@ -7,7 +7,12 @@
  * The reason for a refusal. `rule` is a stable name (docs/reference/argv-validator.md). `message` also tells the reader what to
  * do.
  */
-export type Problem = { rule: string; message: string };
+export type Problem = {
+  rule: string;
+  message: string;
+  /** With `path.missing`: the file, which may be only a part of the word, or a line of a list. */
+  missing?: string;
+};
 
 /**
  * A refusal as the op reports it (`argv_not_allowed`, remote specification, "Media session ops and argv validation").
@@ -21,6 +26,8 @@ export type Denial = {
   /** The word that is refused, shortened to 200 characters. */
   argument: string;
   message: string;
+  /** As in {@link Problem}, made safe to show. */
+  missing?: string;
 };
 
 const SHOWN_CHARACTERS = 200;
@@ -58,6 +65,7 @@ export function denial(problem: Problem, index: number, argument: string): Denia
     index,
     argument: word,
     message: `${where}: ${visible(abridged(problem.message))} (rule ${problem.rule})`,
+    ...(problem.missing !== undefined && { missing: visible(abridged(problem.missing)) }),
   };
 }
 
