@@ -5,6 +5,9 @@
  * each large message, and its reply is the receipt. The next large message waits until the unread ones would cross within
  * {@link WINDOW_MS}: a slow line carries one at a time, and a fast line never idles. A small message waits only behind
  * messages of its own job, unless it keeps its turn.
+ *
+ * A receipt can wait behind a large message of the peer. Until one arrives, this side cannot tell its line from one of
+ * 1 Mbit/s, on which 6 MB sent at once outlast every lease. So even a fast line gets only a bounded credit meanwhile.
  */
 import { HEARTBEAT_SEC, MAX_PAYLOAD_BYTES } from './limits.js';
 
