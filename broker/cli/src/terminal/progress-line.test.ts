@@ -15,3 +15,14 @@ it.each([
   expect(line).toMatch(end);
   expect(line.length).toBeLessThan(80);
 });
+
+it.each([
+  [{ pace: { time: 3_725.5, speed: 0.256 } }, '1:02:05.5 written   0.26x'],
+  [{ outage: { gateway: 'https://gateway.example', why: 'refused' } }, 'waiting for the gateway'],
+])('shows %j whatever the words beside it are', (fields, shown) => {
+  const write = vi.fn();
+  const stderr = vi.spyOn(process, 'stderr', 'get').mockReturnValue({ columns: 80, write } as never);
+  new ProgressLine('film', '').show(undefined, 'speed 9x', 'ffmpeg', fields);
+  stderr.mockRestore();
+  expect(write.mock.calls[0][0]).toContain(shown);
+});

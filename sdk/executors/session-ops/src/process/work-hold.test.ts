@@ -32,3 +32,8 @@ it('a program whose progress is hidden still reports its suspension', () => {
     { stage: 'resumed' },
   ]);
 });
+
+it('lets no late pace hide the reason of a hold', () => {
+  const late = { stage: 'ffmpeg', pace: { speed: 2 } };
+  expect(passed(holdAware, [late, PAUSED, late]).map(({ pace }) => pace)).toEqual([late.pace, undefined, undefined]);
+});

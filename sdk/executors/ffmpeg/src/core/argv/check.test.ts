@@ -438,3 +438,14 @@ describe('any argv', () => {
     );
   });
 });
+
+it.each([
+  '-i gone.mp4',
+  '-i in.mp4 -vf subtitles=gone.mp4',
+  '-i in.mp4 -filter_script:v graph.txt',
+  '-f lavfi -i movie=gone.mp4',
+  '-f concat -i list.txt',
+])('names the missing file of %s in a field', (line) => {
+  const entries = { 'in.mp4': MEDIA, 'list.txt': 'file gone.mp4\n', 'graph.txt': 'subtitles=gone.mp4' };
+  expect(check([...line.split(' '), 'o.mp4'], entries)).toMatchObject({ rule: 'path.missing', missing: 'gone.mp4' });
+});
