@@ -40,7 +40,9 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
     const event = readLine(line, part);
     hostLog.write(JSON.stringify(event));
     const reason = ownErrorOf(event);
-    if (event.event === 'up.part_stopped') lastErrors.delete(String(event['part']));
+    // No earlier error explains a SIGKILL.
+    const isKilled = event.event === 'up.part_died' && event['signal'] === 'SIGKILL';
+    if (event.event === 'up.part_stopped' || isKilled) lastErrors.delete(String(event['part']));
     if (part !== undefined && reason !== null) lastErrors.set(part, reason);
     onEvent?.(event);
     show(event, line);

@@ -4,10 +4,10 @@ import { expect, it } from 'vitest';
 import { readLine } from '../client/log-line.js';
 import { type LastOutput, StderrTail, untilRead } from './stderr-tail.js';
 
-function tailOf(printed: string): LastOutput | null {
+function tailOf(printed: string, signal?: NodeJS.Signals): LastOutput | null {
   const tail = new StderrTail();
   for (const line of printed.split('\n')) tail.add(readLine(line));
-  return tail.read();
+  return tail.read(signal);
 }
 
 it("leaves out the lines of jobs, and a URL's signature", () => {
@@ -23,6 +23,12 @@ it.each([
   ['loading 90%', 'starting\nloading 10%\r\u001b[1m', '\r'],
 ])('finds and keeps the line "%s"', (headline, before, after) => {
   expect(tailOf(before + headline + after)).toEqual({ headline, text: expect.stringContaining(headline) });
+});
+
+it('blames no earlier error for a SIGKILL', () => {
+  const printed = `Error: long ago${'\nworking'.repeat(30)}`;
+  expect(tailOf(printed, 'SIGKILL')).toEqual({ text: Array(18).fill('working').join('\n') });
+  expect(tailOf(printed, 'SIGABRT')?.headline).toBe('Error: long ago');
 });
 
 it('gives a text that the broker accepts, whatever was printed', () => {

@@ -9,8 +9,8 @@ import { ownErrorOf } from './log.js';
 export interface LastOutput {
   /** The last lines, within {@link MAX_EXIT_STDERR_BYTES}. */
   readonly text: string;
-  /** The last line that states an error, or else the very last one. */
-  readonly headline: string;
+  /** The last line that states an error, or else the very last one. A killed process has announced nothing. */
+  readonly headline: string | undefined;
 }
 
 /** A long stack may follow the line that states the error, so more lines are searched than shown. */
@@ -44,13 +44,14 @@ export class StderrTail {
   }
 
   /** Null if it has printed nothing. */
-  read(): LastOutput | null {
-    const headline = this.#lines.findLast(({ isError }) => isError) ?? this.#lines.at(-1);
-    if (headline === undefined) return null;
+  read(signal: NodeJS.Signals | null = null): LastOutput | null {
+    const last = this.#lines.findLast(({ isError }) => isError) ?? this.#lines.at(-1);
+    if (last === undefined) return null;
+    const headline = signal === 'SIGKILL' ? undefined : last;
     for (const shown = this.#lines.slice(-SHOWN_LINES); ; shown.shift()) {
-      const before = shown.includes(headline) ? [] : [headline.text, '…'];
+      const before = headline === undefined || shown.includes(headline) ? [] : [headline.text, '…'];
       const text = [...before, ...shown.map((line) => line.text)].join('\n');
-      if (Buffer.byteLength(text) <= MAX_EXIT_STDERR_BYTES) return { text, headline: headline.text.trim() };
+      if (Buffer.byteLength(text) <= MAX_EXIT_STDERR_BYTES) return { text, headline: headline?.text.trim() };
     }
   }
 }

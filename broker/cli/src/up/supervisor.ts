@@ -309,7 +309,7 @@ export class Supervisor {
       if (isExecutor && child.pid !== undefined) signal(-child.pid, 'SIGKILL');
       onExit(
         { code, signal: signalName },
-        tail ? untilRead(child.stderr).then(() => tail.read()) : Promise.resolve(null),
+        tail ? untilRead(child.stderr).then(() => tail.read(signalName)) : Promise.resolve(null),
       );
     });
   }
