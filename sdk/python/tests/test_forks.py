@@ -89,7 +89,8 @@ class Forks(BrokerCase):
     def test_a_segfault_leaves_the_stack_of_its_handler(self) -> None:
         self.client().enqueue("crash", timeout=60)
         self.assertEqual(self.executor.wait(60), -signal.SIGSEGV)
-        self.assertRegex(self.log(), r'main.py", line \d+ in crash')
+        # The host reports only the last 18 lines.
+        self.assertRegex("\n".join(self.log().splitlines()[-18:]), r'main.py", line \d+ in crash')
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ import datetime
 import enum
 import json
 import pickle
+import sys
 import unittest
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, make_dataclass
@@ -73,6 +74,13 @@ class Arguments(unittest.TestCase):
             with self.assertRaises(TaskError) as caught:
                 read(annotation, value)
             self.assertEqual((caught.exception.type, caught.exception.message), ("invalid_args", message))
+
+    def test_the_type_of_the_job_may_be_imported_for_a_type_checker_alone(self) -> None:
+        head = "" if sys.version_info >= (3, 14) else "from __future__ import annotations\n"
+        names = {"Args": with_field(Path)}
+        exec(f"{head}def handler(args: Args, job: Job) -> numpy.ndarray: ...", names)
+        Executor().task("t")(names["handler"])
+        self.assertEqual(reader_of(names["handler"])({"x": "a"}).x, Path("a"))
 
     def test_only_an_annotation_that_cannot_be_honoured_gets_a_warning(self) -> None:
         for annotation in (Scalar, Tree | None, *map(with_field, (datetime.date | None, set[int], Sequence[Path]))):

@@ -8,6 +8,7 @@ import inspect
 import itertools
 import logging
 import os
+import sys
 import types
 import typing
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -49,7 +50,13 @@ def warn_of_annotations(handler: Callable[..., Any]) -> None:
 
 
 def _annotation_of(handler: Callable[..., Any]) -> Any:
-    parameters = list(inspect.signature(handler).parameters.values())
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        signature = inspect.signature(handler, annotation_format=Format.FORWARDREF)
+    else:
+        signature = inspect.signature(handler)
+    parameters = list(signature.parameters.values())
     if len(parameters) < 2:
         raise TypeError(f"{handler!r} must take (args, job)")
     # Only this annotation must be there at run time. Others may be imported for a type checker alone.

@@ -6,13 +6,18 @@ import contextlib
 import faulthandler
 import re
 import signal
+import sys
 from pathlib import Path
 
 
 def enable() -> None:
     """Only the crashed thread is shown, so that its stack is in the last lines, which the host reports."""
     if not faulthandler.is_enabled() and not _is_segfault_handled():
-        faulthandler.enable(2, all_threads=False)
+        if sys.version_info >= (3, 14):
+            # The C stack would follow the Python stack, and push it out of those lines.
+            faulthandler.enable(2, all_threads=False, c_stack=False)
+        else:
+            faulthandler.enable(2, all_threads=False)
 
 
 def _is_segfault_handled() -> bool:
