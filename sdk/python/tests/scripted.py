@@ -23,7 +23,7 @@ class Broker:
         self._numbers = itertools.count(1)
         core.start(self.now)
 
-    def connect(self, *, extension: bool = True, wanted: Iterable[str] = ()) -> dict[str, Any]:
+    def connect(self, *, extension: bool = True, wanted: Iterable[str] = (), **more: Any) -> dict[str, Any]:
         """Waits until the core dials, accepts it, and returns its `hello`."""
         while self.core.phase != "dialing":
             self.wait()
@@ -32,7 +32,7 @@ class Broker:
         listed = [entry["execution_id"] for entry in hello.get("resume", [])]
         resume = [{"execution_id": id, "wanted": id in wanted} for id in listed]
         extended = {"extensions": ["reelhost.1"], "sessions_dir": "/sessions", "resume": resume} if extension else {}
-        self.send("hello_ok", hello["request_id"], **extended)
+        self.send("hello_ok", hello["request_id"], **extended, **more)
         return hello
 
     def register(self) -> list[dict[str, Any]]:

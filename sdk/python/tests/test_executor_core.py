@@ -2,6 +2,7 @@
 
 import json
 import unittest
+from typing import Any
 
 from scripted import OK, executor
 
@@ -342,6 +343,69 @@ class LargeResults(unittest.TestCase):
             broker.send("ping", ping_id="p")
         core.outgoing[:0] = written
         self.assertEqual(broker.types(), ["succeeded", "pong", "succeeded", "pong", "succeeded"])
+
+
+class WorkAfterTheOutcome(unittest.TestCase):
+    def decide(self, report: Report, exclusive: bool = False, **terms: Any) -> None:
+        self.core, self.broker = executor()
+        self.broker.connect(**terms)
+        self.broker.register()
+        self.broker.order(exclusive=exclusive)
+        self.broker.sent()
+        self.broker.happened()
+        self.core.decided("e1", report)
+
+    def accept_all(self) -> list[str]:
+        sent = self.broker.sent()
+        for message in sent:
+            self.broker.send("accepted", message["request_id"])
+        return [message["type"] + " working" * ("working" in message) for message in sent]
+
+    def test_the_outcome_is_repeated_after_a_reconnect_and_at_the_end_of_the_work(self) -> None:
+        self.decide(OK, accepts_working=True)
+        self.assertEqual(self.accept_all(), ["succeeded working"])
+        self.broker.cut()
+        self.assertEqual(self.broker.connect(wanted=["e1"], accepts_working=True)["resume"][0]["state"], "running")
+        self.assertEqual([message["working"] for message in self.broker.register()], [True])
+        self.core.finished("e1", OK, self.broker.now)
+        self.assertEqual(self.accept_all(), ["succeeded"])
+
+    def test_tay_and_an_older_broker_get_one_report_at_once_and_the_slot_stays_taken(self) -> None:
+        for extension in (False, True):
+            self.decide(BUG, extension=extension)
+            self.broker.order(2)
+            self.assertEqual(self.accept_all(), ["failed"])
+            self.core.finished("e1", BUG, self.broker.now)
+            self.assertEqual(self.accept_all(), ["started"])
+
+    def test_work_that_ends_before_the_reply_adds_no_report(self) -> None:
+        self.decide(OK, extension=False)
+        self.core.finished("e1", OK, self.broker.now)
+        self.assertEqual(self.accept_all(), ["succeeded"])
+
+    def test_a_job_from_tay_does_not_time_out_behind_such_work(self) -> None:
+        self.decide(OK, extension=False)
+        self.accept_all()
+        self.broker.order(2, timeout_ms=10_000)
+        self.broker.wait(5)
+        self.assertEqual(self.accept_all(), ["started"])
+
+    def test_an_older_broker_gets_the_outcome_of_a_holder_at_the_end_of_its_work_or_at_a_stop(self) -> None:
+        for stops in (False, True):
+            self.decide(BUG, exclusive=True)
+            self.assertEqual(self.accept_all(), [])
+            if stops:
+                self.core.stop(self.broker.now, 0)
+                self.broker.wait(3)
+            else:
+                self.core.finished("e1", BUG, self.broker.now)
+            self.assertEqual(self.broker.sent()[-1]["error"]["message"], "oops")
+
+    def test_the_work_of_a_failed_holder_is_cancelled_at_the_timeout_and_keeps_the_resources(self) -> None:
+        self.decide(BUG, exclusive=True, accepts_working=True)
+        self.broker.wait(600)
+        self.assertEqual([type(event).__name__ for event in self.broker.happened()], ["Cancel", "Stuck"])
+        self.assertEqual(self.accept_all(), ["failed working"])
 
 
 if __name__ == "__main__":

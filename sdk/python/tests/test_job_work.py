@@ -15,7 +15,6 @@ from unittest import mock
 from real_broker import BrokerCase, until
 
 from reelhost import ClientJob, Executor, Job, TaskError
-from reelhost.job_work import JobWork
 
 
 class Work(BrokerCase):
@@ -46,6 +45,9 @@ class Work(BrokerCase):
         self.assertRaises(TimeoutError, following.outcome, 0.2)
         self.release.set()
         self.assertIs(following.outcome(60).result, True)
+
+    def await_free_host(self) -> None:
+        self.assertEqual(self.client().enqueue("next", timeout=60, exclusive=True).outcome(60).state, "completed")
 
     # [sdk:outlives]
     def test_a_cancelled_coroutine_keeps_its_slot_until_its_thread_has_ended(self) -> None:
@@ -83,6 +85,7 @@ class Work(BrokerCase):
         mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
         mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
         self.assertEqual(self.submit(self.leave_thread).outcome(60).result, "started")
+        self.await_free_host()
 
     def test_a_thread_that_stays_for_good_does_not_hold_a_failure_with_resources(self) -> None:
         async def handler(args: Any, job: Job) -> None:
@@ -90,7 +93,7 @@ class Work(BrokerCase):
 
         mock.patch("reelhost.job_work.THREAD_GRACE", 0.2).start()
         self.assertIn("started", str(self.submit(handler, exclusive=True).outcome(60).error))
-        self.assertIn("outlives its job", str(self.logged.call_args_list))
+        until(lambda: "outlives its job" in str(self.logged.call_args_list))
 
     def test_a_thread_that_hangs_does_not_turn_a_result_into_a_timeout(self) -> None:
         async def handler(args: Any, job: Job) -> str:
@@ -115,7 +118,7 @@ class Work(BrokerCase):
             until(file.exists)
 
         self.assertEqual(self.submit(handler, exclusive=True).outcome(60).state, "completed")
-        self.assertIn("outlives its job", str(self.logged.call_args_list))
+        until(lambda: "outlives its job" in str(self.logged.call_args_list))
         file.unlink()
         self.assertEqual([call.result(60).exit_code for call in calls], [0, 0])
 
@@ -138,6 +141,7 @@ class Work(BrokerCase):
                 await asyncio.wait([call])
 
         self.assertEqual(self.submit(handler, exclusive=exclusive).outcome(60).state, "completed")
+        self.await_free_host()
         try:
             os.kill(int(file.read_text()), signal.SIGKILL)
         except ProcessLookupError:
@@ -146,7 +150,7 @@ class Work(BrokerCase):
 
     def test_a_success_with_resources_leaves_a_program_that_it_has_given_up(self) -> None:
         self.assertTrue(self.outlives_success(gives_up=True, exclusive=True, grace=0.1))
-        self.assertIn("outlives its job", str(self.logged.call_args_list))
+        until(lambda: "outlives its job" in str(self.logged.call_args_list))
 
     def test_a_success_without_resources_leaves_a_program_that_it_has_given_up(self) -> None:
         self.assertTrue(self.outlives_success(gives_up=True, exclusive=False))
@@ -195,9 +199,11 @@ class Work(BrokerCase):
 
         job = self.submit(handler, exclusive=True)
         until(self.began.is_set)
-        self.assertRaises(TimeoutError, job.outcome, 0.2)
-        file.unlink()
         self.assertEqual(job.outcome(60).state, "completed")
+        following = self.client().enqueue("next", timeout=60)
+        self.assertRaises(TimeoutError, following.outcome, 0.2)
+        file.unlink()
+        following.outcome(60)
         self.assertTrue(Path(f"{file}.done").exists())
 
     def test_a_success_does_not_wait_for_a_server_that_a_thread_starts_after_it_was_given_up(self) -> None:
@@ -222,6 +228,7 @@ class Work(BrokerCase):
             self.began.clear()
             self.logged.reset_mock()
             self.assertEqual(self.submit(handler, exclusive=exclusive).outcome(20).result, "started")
+            self.await_free_host()
 
     def test_a_retry_loop_that_was_given_up_does_not_replace_the_outcome(self) -> None:
         def retry(job: Job) -> None:
@@ -239,8 +246,6 @@ class Work(BrokerCase):
             if state == "discarded":
                 raise TaskError("odd", "too slow")
 
-        # A success waits for the loop until this long before the timeout.
-        mock.patch("reelhost.job_work.TIMEOUT_MARGIN", 599).start()
         for state in ("discarded", "completed"):
             self.began.clear()
             self.logged.reset_mock()
@@ -264,17 +269,16 @@ class Work(BrokerCase):
         self.assertIn("ended with code 1", str(self.submit(handler, exclusive=True).outcome(60).error))
         self.assertTrue(ended.wait(20))
 
-    def test_a_stop_does_not_lose_a_result_that_waits_for_a_background_thread(self) -> None:
+    def test_a_stop_frees_the_resources_of_a_success_with_a_background_thread(self) -> None:
         executor = Executor(self.socket, keep_output=False)
         executor.task(self.id())(self.leave_thread)
         mock.patch("reelhost.command.LEFTOVER_GRACE", 600).start()
-        waits = mock.patch.object(JobWork, "_wait", autospec=True, side_effect=JobWork._wait).start()
         self.addCleanup(self.release.set)
         with executor:
             job = self.client().enqueue(self.id(), timeout=600, exclusive=True)
-            until(lambda: waits.called)
+            self.assertEqual(job.outcome(60).result, "started")
             executor.stop(0)
-        self.assertEqual(job.outcome(20).result, "started")
+        self.assertEqual(self.submit(lambda args, job: "next", exclusive=True).outcome(60).result, "next")
 
     def test_a_stop_does_not_lose_a_result_that_waits_for_a_thread_that_was_given_up(self) -> None:
         async def handler(args: Any, job: Job) -> str:

@@ -193,6 +193,7 @@ export class ExecutorRuns {
       limits: () => this.limits,
       fetchOutcome: this.#outlet.fetchOutcome,
       progress: (report) => this.#sendProgress(order, report),
+      decided: (report) => this.#sendOutcome(order, report),
       ended: (report) => {
         this.#runs.delete(executionId);
         this.stuck.delete(executionId);
@@ -244,6 +245,14 @@ export class ExecutorRuns {
     const id = this.#outlet.requestId();
     this.#reports.set(id, execution.executionId);
     this.#outlet.send(encode(report.type, id, { ...ids(execution), ...contentOf(report, this.limits.extension) }));
+  }
+
+  /** The reply does not matter, because the last report repeats the outcome. */
+  #sendOutcome({ reservation_id, execution_id }: Execute, report: Report): void {
+    if (!this.limits.acceptsWorking || !this.#outlet.mayReport()) return;
+    this.#output.flush(execution_id);
+    const fields = { reservation_id, execution_id, ...contentOf(report, true), working: true };
+    this.#outlet.send(encode(report.type, this.#outlet.requestId(), fields));
   }
 
   #sendProgress(order: Execute, report: ProgressReport): void {

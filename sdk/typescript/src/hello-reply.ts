@@ -37,6 +37,8 @@ export interface ConnectionTerms {
   readonly hostReserveBytes: number;
   /** How much of a job's output the host keeps; undefined where it keeps none. */
   readonly maxOutputBytes?: number | undefined;
+  /** Whether a report may say that work of its job still runs. */
+  readonly acceptsWorking?: boolean | undefined;
   /** The executions the broker still wants; undefined without the extension. */
   readonly wanted: ReadonlySet<string> | undefined;
 }
@@ -75,6 +77,7 @@ export function readHelloOk(envelope: Envelope): ConnectionTerms {
     sessionsDir: extension && typeof sessionsDir === 'string' ? sessionsDir : undefined,
     hostReserveBytes: positive(limits['host_reserve_bytes'], 0),
     maxOutputBytes: positive(limits['max_output_bytes'], 0) || undefined,
+    acceptsWorking: (extension && envelope.value('accepts_working') === true) || undefined,
     wanted: extension ? new Set(wanted) : undefined,
   };
 }

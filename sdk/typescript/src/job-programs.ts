@@ -5,6 +5,7 @@
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CommandResult } from './command.js';
+import { hasCause } from './core/error-causes.js';
 import { TaskError } from './errors.js';
 
 /** One in so many refused calls takes a moment. A loop that retries every error would block the event loop. */
@@ -16,19 +17,17 @@ class JobEnded extends TaskError {}
 
 /** The calls of `run` of one job. */
 export class JobPrograms {
-  /** Not the handler's signal, which fires only when the job is stopped from outside. */
-  readonly #controller = new AbortController();
+  /** The handler's own. A failure fires it only to end or refuse a program, so other work, such as a `fetch`, goes on. */
+  readonly #controller: AbortController;
   /** Each running program, by a promise that resolves when it is gone. */
   readonly #running = new Map<Promise<void>, { readonly name: string; readonly keepDaemons: boolean }>();
   readonly #warn: (message: string) => void;
   #phase: 'open' | 'ending' | 'closed' = 'open';
   #refusals = 0;
 
-  constructor(jobSignal: AbortSignal, warn: (message: string) => void) {
+  constructor(controller: AbortController, warn: (message: string) => void) {
+    this.#controller = controller;
     this.#warn = warn;
-    const abort = (): void => this.#controller.abort(jobSignal.reason);
-    if (jobSignal.aborted) abort();
-    else jobSignal.addEventListener('abort', abort);
   }
 
   /** Calls `start` with the signal that ends the program. */
@@ -61,10 +60,11 @@ export class JobPrograms {
   }
 
   /** The handler has succeeded. Waits up to `waitMs` for the programs without `keepDaemons`, and ends none. */
-  async leave(waitMs: number): Promise<void> {
+  async leave(waitMs: number, onWait?: () => void): Promise<void> {
     this.#phase = 'ending';
     if (waitMs <= 0) return;
     const awaited = () => [...this.#running].filter(([, { keepDaemons }]) => !keepDaemons);
+    if (awaited().length > 0) onWait?.();
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<'late'>((resolve) => {
       timer = setTimeout(resolve, waitMs, 'late');
@@ -103,7 +103,7 @@ export class JobPrograms {
 
 /** A promise such as `run(…).then(…)` is out of our reach. Any other rejection goes back to Node's own handling. */
 function ignoreJobEnded(reason: unknown): void {
-  if (reason instanceof JobEnded || process.listenerCount('unhandledRejection') > 1) return;
+  if (hasCause(reason, JobEnded) || process.listenerCount('unhandledRejection') > 1) return;
   process.off('unhandledRejection', ignoreJobEnded);
   void Promise.reject(reason);
 }

@@ -121,6 +121,15 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
     await says('cleanup was cancelled');
   });
 
+  it('warns if its process stays after it has stopped itself', async () => {
+    const { says } = await start(`
+      setInterval(() => {}, 1000);
+      const executor = createExecutor({ tasks: { leaks: () => void executor.stop() } });
+      await executor.run();`);
+    expect((await outcomeOf('leaks')).state).toBe('completed');
+    await says('the process still runs');
+  });
+
   it('serves from a worker thread', async () => {
     await start(`
       import { isMainThread, Worker } from 'node:worker_threads';
@@ -131,14 +140,15 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
 });
 
 // Its exclusive job would wait for those of the other tests.
-it('lets a success with resources wait for a short program, and leave a server running', async () => {
+it('keeps the resources of a success for a short program, and leaves a server running', async () => {
   const { cwd, says } = await start(`
       function loads(_, { run }) {
         run(['sh', '-c', 'sleep 0.3; : >short']);
         run(['sh', '-c', 'echo $$ >pid; exec sleep 600']);
       }
-      await createExecutor({ tasks: { loads } }).run();`);
+      await createExecutor({ tasks: { loads, next: () => true } }).run();`);
   expect((await outcomeOf('loads', true)).state).toBe('completed');
+  await outcomeOf('next');
   expect(existsSync(join(cwd, 'short'))).toBe(true);
   await says('sh outlives its job');
   expect(process.kill(Number(readFileSync(join(cwd, 'pid'), 'utf8')), 0)).toBe(true);

@@ -48,7 +48,7 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
     process.off('SIGTERM', stop).off('SIGINT', stop);
     if (isWatched) process.stdin.off('end', parentGone).off('error', parentGone).pause();
     unrefOpenClients();
-    if (stoppedAt !== undefined) setTimeout(() => event('executor.lingering', {}), LINGERING_MS).unref();
+    setTimeout(() => event('executor.lingering', {}), LINGERING_MS).unref();
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * One run of a handler: its abort signal, its time limit, its progress, and the report it ends with.
- * It reports exactly once, even if the handler throws a string, returns a value that is not JSON, or never ends.
+ * It ends exactly once, even if the handler throws a string, returns a value that is not JSON, or never ends.
  */
 
 import {
@@ -38,6 +38,8 @@ export interface RunHooks {
   progress(report: ProgressReport): void;
   readonly isTest?: boolean;
   readonly fetchOutcome: OutcomeFetcher;
+  /** The outcome, while programs of the job still keep its slot and resources. `ended` repeats it. */
+  decided?(report: Report): void;
   ended(report: Report): void;
   log(level: keyof JobLog, message: string): void;
   /** Undefined if the job's output is not kept. */
@@ -53,8 +55,6 @@ export interface RunHooks {
 export const STOPPING_GRACE_MS = 3_000;
 /** How long the programs of a handler that has failed may go on: enough for a cleanup that it has not awaited. */
 const FAILED_GRACE_MS = 1_000;
-/** A result stops waiting this long before the job's timeout, which would end the programs. */
-const TIMEOUT_MARGIN_MS = 1_000;
 /** Progress is sent at most this often, in milliseconds. */
 const PROGRESS_INTERVAL_MS = 100;
 
@@ -92,6 +92,9 @@ export class Run {
   #sinceHeld: ProgressReport | undefined;
   #leftovers: Succeeded['leftovers'];
   #programs: JobPrograms | undefined;
+  /** What the handler has returned or thrown, unless the job was stopped first. */
+  #outcome: Report | undefined;
+  #isDecided = false;
   #handlerEnd: Report['type'] | undefined;
   #ended = false;
   #giveUpTimer: NodeJS.Timeout | undefined;
@@ -116,22 +119,31 @@ export class Run {
       report = this.#failure(error);
     }
     this.#handlerEnd = report.type;
+    if (this.#cause === undefined) this.#outcome = report;
     if (this.#programs !== undefined) {
-      if (this.#hasSucceeded()) await this.#programs.leave(this.#backgroundWaitMs());
-      // The job may have been stopped during that wait.
+      if (this.#hasSucceeded())
+        await this.#programs.leave(holdsResources(this.#order) ? LEFTOVER_GRACE_MS : 0, () => this.#decide());
+      // Whoever reacts to a failure must not meet its programs. A success may have been cancelled during its wait.
       if (!this.#hasSucceeded()) await this.#programs.end(FAILED_GRACE_MS);
     }
-    this.#end(report.type === 'succeeded' && this.#leftovers ? { ...report, leftovers: this.#leftovers } : report);
+    this.#end(this.#withLeftovers(report));
+  }
+
+  #withLeftovers(report: Report): Report {
+    return report.type === 'succeeded' && this.#leftovers ? { ...report, leftovers: this.#leftovers } : report;
+  }
+
+  /** Delivers the outcome before the job's programs have ended. */
+  #decide(): void {
+    if (this.#outcome === undefined || this.#ended) return;
+    this.#isDecided = true;
+    clearTimeout(this.#progressTimer);
+    this.#flushProgress();
+    this.#hooks.decided?.(this.#withLeftovers(this.#outcome));
   }
 
   #hasSucceeded(): boolean {
     return this.#handlerEnd === 'succeeded' && this.#cause === undefined;
-  }
-
-  /** How long a result waits for programs that may be using the job's resources. */
-  #backgroundWaitMs(): number {
-    if (!holdsResources(this.#order)) return 0;
-    return Math.min(LEFTOVER_GRACE_MS, this.#deadlineAt - awakeClock.now() - TIMEOUT_MARGIN_MS);
   }
 
   #limit(ms: number): void {
@@ -162,6 +174,9 @@ export class Run {
   /** Asks the handler to stop. Only the first cause counts. */
   abort(cause: AbortCause): void {
     if (this.#cause !== undefined || this.#ended) return;
+    // The programs of a success may be meant to stay.
+    if (this.#hasSucceeded() && (cause === 'timeout' || cause === 'not_wanted')) return;
+    if (!this.#isDecided && cause !== 'not_wanted') this.#decide();
     this.#cause = cause;
     const [code, message] = REASONS[cause];
     const graceMs = cause === 'stopping' ? Math.min(this.#graceMs, STOPPING_GRACE_MS) : this.#graceMs;
@@ -179,7 +194,7 @@ export class Run {
 
   #jobPrograms(): JobPrograms {
     if (this.#programs !== undefined) return this.#programs;
-    this.#programs = new JobPrograms(this.#abortController().signal, (text) => this.#log('warn', redactLine(text)));
+    this.#programs = new JobPrograms(this.#abortController(), (text) => this.#log('warn', redactLine(text)));
     if (this.#hasSucceeded()) void this.#programs.leave(0);
     else if (this.#handlerEnd !== undefined) this.#programs.close();
     return this.#programs;
@@ -192,7 +207,10 @@ export class Run {
       fetchOutcome: this.#hooks.fetchOutcome,
       signal: () => this.#abortController().signal,
       programs: () => this.#jobPrograms(),
-      reason: () => (this.#cause === 'not_wanted' ? 'cancel' : this.#cause),
+      reason: () => {
+        if (this.#cause !== undefined && this.#cause !== 'not_wanted') return this.#cause;
+        return this.#controller?.signal.aborted ? 'cancel' : undefined;
+      },
       progress: (report) => this.#noteProgress(report),
       log: (level, message) => this.#log(level, redactLine(String(message).slice(0, MAX_LOG_CHARACTERS))),
       output: this.#hooks.output,
@@ -250,6 +268,8 @@ export class Run {
 
   /** After a reconnect, the broker must learn whether the work is still held, or the job could time out meanwhile. */
   repeatHold(): void {
+    // An early outcome may have been lost with the connection too.
+    if (this.#isDecided) this.#decide();
     if (this.#sinceHeld !== undefined && !this.#ended) this.#hooks.progress(this.#sinceHeld);
   }
 

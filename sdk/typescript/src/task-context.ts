@@ -50,7 +50,10 @@ export interface TaskContext {
   readonly timeoutMs: number;
   /** The broker's version and limits when the job started. */
   readonly terms: ConnectionTerms;
-  /** Fires when the work must stop; the reason is a `TaskError` with code `cancelled` or `timeout`. */
+  /**
+   * Fires when the work must stop, also when a failed job ends its programs. The reason is a `TaskError` with code
+   * `cancelled` or `timeout`.
+   */
   readonly signal: AbortSignal;
   /** Why the work must stop, or undefined. */
   readonly reason: AbortReason | undefined;

@@ -48,7 +48,7 @@ class _Cancellable(Protocol):
     @property
     def log(self) -> logging.LoggerAdapter[logging.Logger]: ...
 
-    def check(self) -> None: ...
+    def _check_stop(self) -> None: ...
 
     def _note_leftovers(self, since: float, killed: bool, signalled: float | None) -> None: ...
 
@@ -167,7 +167,7 @@ def run(
     output: Sink | None = None,
 ) -> Completed:
     """See `Job.run`. `cut_off` ends the program, because its handler has ended."""
-    job.check()
+    job._check_stop()
     name = name_of(argv)
     # The broker would keep the resources of a dead executor for as long as a daemon's marker begins with its id.
     marker = f"{'daemon:' if keep_daemons else ''}{instance_id()}:{uuid.uuid4().hex}:"
@@ -235,7 +235,7 @@ def run(
     if not any(thread.is_alive() for thread in threads):
         process.stdout.close()
         process.stderr.close()
-    job.check()
+    job._check_stop()
     if cut_off.done():
         raise TaskError("cancelled", f"{name} was ended, because its handler had ended")
     if killed:

@@ -310,7 +310,7 @@ class Executor:
         running = asyncio.ensure_future(work())
         with job.on_cancel(lambda: self._loop.call(running.cancel)):
             await asyncio.wait([running])
-        if job.reason is None and job._work.close_if_idle():
+        if job.reason is None and not job._work.programs and not job._work.calls:
             self._end(order, job, running.result)
         else:
             # A hook or the remaining work may need this loop, and its pool may be full.
@@ -342,14 +342,22 @@ class Executor:
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)
             report = failure(error, terms.max_error_bytes, terms.extension, job._folder)
         came_first = job.reason is None
-        job._end_work(report.type == "succeeded", order.holds_resources)
-        if report.type == "succeeded" and job._leftovers:
-            report = replace(report, leftovers=job._leftovers)
+
+        def outcome() -> Report:
+            return (
+                replace(report, leftovers=job._leftovers) if report.type == "succeeded" and job._leftovers else report
+            )
+
+        def report_early() -> None:
+            if came_first:
+                self._tell(lambda core, _: core.decided(order.execution_id, outcome()))
+
+        job._end_work(report.type == "succeeded", order.holds_resources, report_early)
         job._await_hooks()
         job_output.current.set(None)
         # The reports of quick jobs leave together.
         self._connection.call(
-            lambda core, now: core.finished(order.execution_id, report, now, came_first),
+            lambda core, now: core.finished(order.execution_id, outcome(), now, came_first),
             may_wait=self._threads.will_look,
         )
         self._jobs.pop(order.execution_id, None)

@@ -69,6 +69,8 @@ class Job:
         self._hook_thread: threading.Thread | None = None
         self._leftovers: tuple[Mapping[str, Any], ...] = ()
         self._work = JobWork()
+        self._is_stopped = False
+        """From outside. `reason` is also set when a failed job ends its programs."""
         self._lock = threading.Lock()
 
     @functools.cached_property
@@ -149,10 +151,10 @@ class Job:
         `REELHOST_KEEP_DAEMONS` is 1.
         """
         own = {"REELHOST_JOB_ID": self.id} if self.session_id is None else {}
-        self.check()
+        self._check_stop()
         if keep_daemons is None:
             keep_daemons = host_settings.keeps_daemons()
-        with self._work.program(command.name_of(argv), keep_daemons) as cut_off:
+        with self._work.program(command.name_of(argv), keep_daemons, self._cut_off) as cut_off:
             return command.run(
                 self,
                 argv,
@@ -171,7 +173,7 @@ class Job:
         """Calls `hook` from another thread when the job is cancelled in this block. The job ends after it returns."""
         with self._lock:
             self._hooks.append(hook)
-            is_late = self.reason is not None
+            is_late = self._is_stopped
         if is_late:
             hook()
         try:
@@ -188,14 +190,22 @@ class Job:
         with self._lock:
             self._leftovers = (*self._leftovers, period)[-MAX_LEFTOVER_PERIODS:]
 
+    def _check_stop(self) -> None:
+        if self._is_stopped:
+            self.check()
+
+    def _cut_off(self) -> None:
+        """The job has failed, and ends or refuses a program. A loop that watches the job must not try again."""
+        with self._lock:
+            self.reason = self.reason or "cancel"
+        self.cancelled.set()
+
     def _cancel(self, reason: Reason) -> None:
         """The caller may hold the connection's lock, which a hook needs to log. So hooks get a thread of their own."""
         with self._lock:
-            if self.reason is not None:
+            if self._is_stopped:
                 return
-            self.reason = reason
-            if reason == "stopping":
-                self._work.hurry()
+            self.reason, self._is_stopped = reason, True
             if not self._hooks:
                 return
             hooks = list(self._hooks)
@@ -214,14 +224,15 @@ class Job:
             except Exception:
                 self.log.exception("a cancel hook of job %s failed", self.id)
 
-    def _end_work(self, succeeded: bool, holds_resources: bool = False) -> None:
+    def _end_work(
+        self, succeeded: bool, holds_resources: bool = False, report: Callable[[], None] = lambda: None
+    ) -> None:
         """Waits for what the handler has left running."""
         self._work.end(
-            "stopped" if self.reason is not None else "succeeded" if succeeded else "failed",
-            holds_resources=holds_resources,
-            deadline=self.deadline,
-            is_stopped=lambda: self.reason is not None,
-            warn=lambda text: self.log.warning(text),
+            "stopped" if self._is_stopped else "succeeded" if succeeded else "failed",
+            holds_resources,
+            report,
+            lambda text: self.log.warning(text),
         )
 
     def _await_hooks(self) -> None:

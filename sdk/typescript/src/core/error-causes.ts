@@ -15,18 +15,33 @@ export function messageOf(thrown: unknown): string {
   return `an object without a message, with the keys [${Object.keys(Object(thrown)).join(', ')}]`;
 }
 
-/** Describes each `cause` and each member of an `AggregateError`, the nearest first. */
-export function describeCauses(thrown: unknown): string[] {
+/** Each `cause` and each member of an `AggregateError`, the nearest first. A getter of theirs may throw. */
+function* causesOf(thrown: unknown): Generator<unknown> {
   const found = new Set([thrown]);
+  let count = 0;
+  for (const error of found) {
+    if (count > 0) yield error;
+    if (count++ === MAX_CAUSES) return;
+    const { cause, errors } = Object(error) as { cause?: unknown; errors?: unknown };
+    if (cause !== undefined && cause !== null) found.add(cause);
+    if (Array.isArray(errors)) for (const member of errors.slice(0, MAX_CAUSES)) found.add(member);
+  }
+}
+
+/** Whether a thrown value or one of its causes is of this class. */
+export function hasCause(thrown: unknown, kind: new (...args: never[]) => unknown): boolean {
+  try {
+    return [thrown, ...causesOf(thrown)].some((error) => error instanceof kind);
+  } catch {
+    return false;
+  }
+}
+
+/** Describes each of the causes. */
+export function describeCauses(thrown: unknown): string[] {
   const texts: string[] = [];
   try {
-    for (const error of found) {
-      if (error !== thrown) texts.push(describeCause(error));
-      if (texts.length === MAX_CAUSES) break;
-      const { cause, errors } = Object(error) as { cause?: unknown; errors?: unknown };
-      if (cause !== undefined && cause !== null) found.add(cause);
-      if (Array.isArray(errors)) for (const member of errors.slice(0, MAX_CAUSES)) found.add(member);
-    }
+    for (const cause of causesOf(thrown)) texts.push(describeCause(cause));
   } catch {
     texts.push('Caused by: a value that cannot be described');
   }

@@ -1,6 +1,7 @@
 """An executor without sockets, threads or clocks.
 
 Order for one job: `execute` → `Run` → `started` → `finished` → the report, sent again until the broker accepts it.
+If work outlasts the handler, `decided` comes before `finished`, and sends the report with `working`.
 Order for one connection: `hello` with all executions → those that the broker does not want are stopped → kept reports →
 tasks → up. An execution id never runs twice.
 """
@@ -109,6 +110,7 @@ class _Execution:
     order: Order
     state: Literal["queued", "running", "finished"] = "queued"
     report: Report | None = None
+    """While it is running: the outcome of a handler whose work goes on."""
     reason: Reason | None = None
     unwanted: bool = False
     """The broker does not want the report."""
@@ -193,6 +195,15 @@ class ExecutorCore(Link):
             for execution in self._executions.values():
                 self._look(execution)
         self._go_on_stopping(now)
+
+    def decided(self, execution_id: str, report: Report) -> None:
+        """A handler has ended with this outcome, but its work keeps the slot until `finished`."""
+        execution = self._executions.get(execution_id)
+        if execution is not None and execution.state == "running" and execution.report is None:
+            if execution.progress is not None:
+                self._send_progress(execution, execution.progress_at)
+            execution.report = report
+            self._send_report(execution)
 
     def finished(self, execution_id: str, report: Report, now: float, came_first: bool = False) -> None:
         """A handler has ended. If that `came_first`, a later stop of this executor does not replace its failure."""
@@ -352,8 +363,16 @@ class ExecutorCore(Link):
             self._fill(now)
             if execution.state == "queued" and self.terms.extension:
                 self._ring(execution, now + WAITING)
+            elif execution.state == "queued":
+                self._free_slot_by((now + order.deadline) / 2)
         else:
             self._settle(execution, _not_run("this executor does not serve the task"))
+
+    def _free_slot_by(self, at: float) -> None:
+        """Tay takes no job back. One that waits here must not time out behind the work of a job that has ended."""
+        for execution in self._executions.values():
+            if execution.state == "running" and execution.report is not None and execution.alarm is not None:
+                self._ring(execution, min(execution.alarm, at))
 
     def _fill(self, now: float) -> None:
         """Starts queued executions while there are slots, the oldest first."""
@@ -393,6 +412,11 @@ class ExecutorCore(Link):
             is_unknown = reason == "stopping" and execution.alarm is not None
             self._settle(execution, _not_run("the executor stops") if is_unknown else _cancelled(reason))
         elif execution.state == "running" and execution.reason is None:
+            if reason == "timeout" and (report := _releasable(execution)) is not None:
+                self.events.append(Log(logging.WARNING, f"work of job {execution.order.job_id} outlives its job"))
+                self._settle(execution, report)
+                self._fill(now)
+                return
             execution.reason = reason
             self._ring(execution, now + (LAST_GRACE if reason == "stopping" else CANCEL_GRACE))
             self.events.append(Cancel(execution.order.execution_id, reason))
@@ -418,6 +442,11 @@ class ExecutorCore(Link):
             self._settle(execution, _cancelled(reason, f", and did not end within {after:g} s"))
             self._fill(now)
             return
+        # The process may live on without this executor. A broker without `working` has not got the outcome yet.
+        report = _releasable(execution) if self.terms.accepts_working else execution.report
+        if reason == "stopping" and report is not None:
+            self._settle(execution, report)
+            return
         execution.is_stuck = True
         self.events.append(Stuck(execution.order, after))
         if self._on_stuck == "restart" and self._leave_at is None:
@@ -428,7 +457,8 @@ class ExecutorCore(Link):
         """The broker does not want this execution."""
         execution.unwanted = True
         if execution.state == "running":
-            self._cancel(execution, "cancel", now)
+            if execution.report is None:
+                self._cancel(execution, "cancel", now)
         else:
             execution.state = "finished"
             del self._executions[execution.order.execution_id]
@@ -440,15 +470,16 @@ class ExecutorCore(Link):
         execution.alarm = None
         execution.progress = None
         execution.state = "finished"
-        execution.report = report
+        is_sent = execution.report is not None and execution.order.execution_id in self._reports.values()
+        execution.report = execution.report or report
         if execution.unwanted:
             del self._executions[execution.order.execution_id]
-        else:
+        elif not is_sent:
             self._send_report(execution)
 
     def _send_report(self, execution: _Execution) -> None:
         report = execution.report
-        if report is None or not self._greeted_now:
+        if report is None or not self._greeted_now or execution.unwanted:
             return
         self._send_output(execution)
         if report.type == "interrupted" and not self.terms.extension:
@@ -460,7 +491,11 @@ class ExecutorCore(Link):
             fields["result" if report.type == "succeeded" else "error"] = RawJson(report.content)
         if report.leftovers and self.terms.extension:
             fields["leftovers"] = list(report.leftovers)
-        self._reports[self._send(report.type, fields)] = execution.order.execution_id
+        if execution.state == "running" and self.terms.accepts_working:
+            # Its reply does not matter, because the last report repeats the outcome.
+            self._send(report.type, {**fields, "working": True})
+        elif execution.state != "running" or not execution.order.holds_resources:
+            self._reports[self._send(report.type, fields)] = execution.order.execution_id
 
     def _answered(self, execution: _Execution | None, error: BrokerError | None, now: float) -> None:
         """The broker replied to a report."""
@@ -478,6 +513,9 @@ class ExecutorCore(Link):
                 self._replace(execution, f"the broker refused the error of the job: {error}")
                 self._send_report(execution)
                 return
+        if execution.state == "running":
+            execution.unwanted = True
+            return
         self._executions.pop(execution.order.execution_id, None)
         self._go_on_stopping(now)
 
@@ -528,6 +566,12 @@ class ExecutorCore(Link):
                 text = f"stopped with {len(self._executions)} jobs whose reports the broker has not accepted"
                 self.events.append(Log(logging.WARNING, text))
             self.end()
+
+
+def _releasable(execution: _Execution) -> Report | None:
+    """The outcome, if the remaining work loses its slot at a timeout or a stop. That of a failed holder is stuck."""
+    report = execution.report
+    return None if report is None or (report.type == "failed" and execution.order.holds_resources) else report
 
 
 def _ids(order: Order) -> dict[str, Any]:

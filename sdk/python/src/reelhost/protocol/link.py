@@ -46,6 +46,8 @@ class Terms:
     sessions_dir: str | None = None
     wanted: frozenset[str] = frozenset()
     """The executions whose reports the broker still wants."""
+    accepts_working: bool = False
+    """A report may say that work of its job still runs."""
 
 
 def read_terms(hello_ok: Message) -> Terms:
@@ -59,7 +61,10 @@ def read_terms(hello_ok: Message) -> Terms:
     wanted = [entry["execution_id"] for entry in resume or () if entry.get("wanted") is True]
     sessions_dir = hello_ok.fields.get("sessions_dir")
     return Terms(
-        **found, sessions_dir=sessions_dir if isinstance(sessions_dir, str) else None, wanted=frozenset(wanted)
+        **found,
+        sessions_dir=sessions_dir if isinstance(sessions_dir, str) else None,
+        wanted=frozenset(wanted),
+        accepts_working=hello_ok.fields.get("accepts_working") is True,
     )
 
 
