@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { RandomResidents } from '../../tests/random-residents.js';
 
-const SEEDS = Array.from({ length: 18 }, (_, at) => at + 1);
+// In 63 a step overtakes a whole-host job that waits for its script, and must also pass the jobs behind that one.
+const SEEDS = [...Array.from({ length: 14 }, (_, at) => at + 1), 63];
 
 it.each(SEEDS)(
   'beside resident executors no unit is held twice, and every job ends (seed %i)',

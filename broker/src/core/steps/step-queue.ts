@@ -42,11 +42,11 @@ function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
     }
   };
   for (const { job, needs, peer } of core.claims) {
-    if (!runsBefore(job, step) || overtakes(core, { job: step, needs: wanted }, { job, needs })) continue;
+    if (!runsBefore(job, step)) continue;
     addClientsBefore(job);
     const isBehindSuspect = isSuspect(job) && runs.some((run) => run.connection === peer && isSuspect(run.job));
     if (isBehindSuspect || whyBlocked(core, job, runs, blocked, [peer]) !== undefined) blocked.take(needs);
-    else ahead.push(needs);
+    else if (!overtakes(core, { job: step, needs: wanted }, { job, needs })) ahead.push(needs);
   }
   addClientsBefore(step);
   return ahead;
