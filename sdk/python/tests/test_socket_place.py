@@ -8,9 +8,12 @@ from reelhost.socket_place import connect
 
 class SharedSocket(unittest.TestCase):
     def test_the_owner_dials_the_private_twin(self):
-        path = self.enterContext(tempfile.TemporaryDirectory()) + "/tay.sock"
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        path = folder.name + "/tay.sock"
         for name in (path, path + ".me"):
-            listener = self.enterContext(socket.socket(socket.AF_UNIX))
+            listener = socket.socket(socket.AF_UNIX)
+            self.addCleanup(listener.close)
             listener.bind(name)
             listener.listen()
         for mode, wanted in ((0o600, path), (0o660, path + ".me")):

@@ -78,7 +78,7 @@ class Arguments(unittest.TestCase):
     def test_the_type_of_the_job_may_be_imported_for_a_type_checker_alone(self) -> None:
         head = "" if sys.version_info >= (3, 14) else "from __future__ import annotations\n"
         names = {"Args": with_field(Path)}
-        exec(f"{head}def handler(args: Args, job: Job) -> numpy.ndarray: ...", names)
+        exec(f"{head}def handler(args: Args, job: Job) -> numpy.ndarray: ...", names)  # noqa: S102
         Executor().task("t")(names["handler"])
         self.assertEqual(reader_of(names["handler"])({"x": "a"}).x, Path("a"))
 
