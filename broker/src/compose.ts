@@ -87,6 +87,7 @@ export async function serveLocked(
       const next = readPolicyFile(options.policy, place.path);
       if (typeof next === 'string') return next;
       executorSockets.follow(next).catch((error: Error) => log.error({ event: 'socket.lost', reason: error.message }));
+      loginSockets?.follow(next);
       return next;
     },
   });
@@ -154,7 +155,9 @@ export async function serveLocked(
     );
   const server = serverAt(place.path);
   const loginSocket = process.env[LOGIN_SOCKET_VARIABLE];
-  const loginSockets = loginSocket ? new LoginSockets(loginSocket, place.path, serverAt, log) : undefined;
+  const loginSockets: LoginSockets | undefined = loginSocket
+    ? new LoginSockets(loginSocket, place.path, serverAt, log)
+    : undefined;
   const isLocked = (): boolean => locks[0]?.inPlace === true;
   const executorSockets = new ExecutorSockets((path, privacy) => serverAt(path, path, privacy), isLocked, log);
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
@@ -216,7 +219,7 @@ export async function serveLocked(
     await executorSockets.follow(policy);
     await server.listen();
     if (!options.borrow) noteAddress(stateDirectory, place.path, loginSocket, log);
-    await loginSockets?.listen();
+    await loginSockets?.listen(policy);
     journal.onGrown = () => void walWatch.run();
     journalGuard.noteUse();
     housekeeping.start(chores);

@@ -61,3 +61,21 @@ test('it starts without a login, and leaves the socket of another broker alone',
   expect(await answerAt(afterLogout)).toBe('theirs');
   expect(log.warn.mock.calls).toMatchObject([[{ event: 'socket.not_bound', path: afterLogout }]]);
 });
+
+test('it leaves the path of another broker free while that one is stopped', async () => {
+  const { sockets, afterLogout, logOut } = desktop();
+  writeFileSync(`${afterLogout}.lock`, '');
+  logOut();
+  await sockets.listen();
+  expect(existsSync(afterLogout)).toBe(false);
+});
+
+test("an executor's socket is in the runtime directory too, at each login", async () => {
+  const { sockets, inLogin, afterLogout, logIn } = desktop();
+  logIn();
+  await sockets.listen({ executors: { stt: { socket: join(afterLogout, '../stt') } } });
+  expect(await answerAt(join(inLogin, '../stt'))).toBe('ours');
+  logIn();
+  sockets.run();
+  expect(await answerAt(join(inLogin, '../stt'))).toBe('ours');
+});

@@ -1,14 +1,17 @@
 /**
  * The places where Tay's discovery looks for a broker whose main socket is a lasting one. That is the socket in
  * `XDG_RUNTIME_DIR` while its owner is logged in, and from the first logout also `tay.sock` beside the main socket.
- * Neither is ever taken from another broker.
+ * Neither is ever taken from another broker. During a login, each executor's socket has a second path there too.
  */
-import { type FSWatcher, watch } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { existsSync, type FSWatcher, watch } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
+import { socketBeside } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import type { HostPolicy } from '@reelhost/protocol';
 import type { Chore } from '../guards/housekeeping.js';
+import { ExecutorSockets, type Privacy } from '../policy-file.js';
 import { takeLock } from '../state/locks.js';
 import { prepareSocketDirectory, type SocketServer } from './server.js';
 
@@ -20,19 +23,32 @@ export class LoginSockets implements Chore {
   readonly #runtimeDir: string;
   readonly #inLogin: ExtraSocket;
   readonly #afterLogout: ExtraSocket;
+  readonly #executors: ExecutorSockets;
+  #policy: HostPolicy = {};
   #hasLoggedOut = false;
   #isClosed = false;
   #watcher: FSWatcher | undefined;
   #checks = Promise.resolve();
 
-  constructor(loginSocket: string, mainSocket: string, serverAt: (path: string) => SocketServer, log: Logger) {
+  constructor(
+    loginSocket: string,
+    mainSocket: string,
+    serverAt: (path: string, executorSocket?: string, privacy?: Privacy) => SocketServer,
+    private readonly log: Logger,
+  ) {
     this.#runtimeDir = dirname(dirname(loginSocket));
-    this.#inLogin = new ExtraSocket(loginSocket, serverAt, log);
-    this.#afterLogout = new ExtraSocket(join(dirname(mainSocket), basename(loginSocket)), serverAt, log);
+    this.#inLogin = new ExtraSocket(loginSocket, 'own', serverAt, log);
+    this.#afterLogout = new ExtraSocket(socketBeside(mainSocket, loginSocket), 'borrowed', serverAt, log);
+    this.#executors = new ExecutorSockets(
+      (path, privacy) => serverAt(socketBeside(loginSocket, path), path, privacy),
+      () => this.#inLogin.inPlace,
+      log,
+    );
   }
 
   /** @throws LockedError, Refusal if the owner is logged in, and the socket there is taken or unsafe */
-  async listen(): Promise<void> {
+  async listen(policy: HostPolicy = {}): Promise<void> {
+    this.#policy = policy;
     if (this.#hasRuntimeDir()) await this.#inLogin.bind();
     await this.#check();
     try {
@@ -46,6 +62,11 @@ export class LoginSockets implements Chore {
     }
   }
 
+  follow(policy: HostPolicy): void {
+    this.#policy = policy;
+    this.run();
+  }
+
   run(): void {
     this.#checks = this.#checks.then(() => this.#check());
   }
@@ -53,6 +74,7 @@ export class LoginSockets implements Chore {
   close(): void {
     this.#isClosed = true;
     this.#watcher?.close();
+    this.#executors.close();
     this.#inLogin.close();
     this.#afterLogout.close();
   }
@@ -74,13 +96,20 @@ export class LoginSockets implements Chore {
       this.#inLogin.close();
       this.#hasLoggedOut = true;
     }
+    this.#executors.run();
+    await this.#executors
+      .follow(this.#inLogin.inPlace ? this.#policy : {})
+      .catch((error: Error) => this.log.warn({ event: 'socket.not_bound', reason: error.message }));
     // It stays after the next login, because a Tay client looks its path up only once.
     if (this.#hasLoggedOut) await this.#afterLogout.keep();
     if (this.#isClosed) this.close();
   }
 }
 
-/** A socket with its lock, without which the broker can work. Open connections outlast its file. */
+/**
+ * A socket without which the broker can work. Open connections outlast its file. A borrowed path gets no lock, so a lock
+ * file there means that it is another broker's, even while that one is stopped.
+ */
 class ExtraSocket {
   #lock: LifeLock | undefined;
   #server: SocketServer | undefined;
@@ -88,15 +117,25 @@ class ExtraSocket {
 
   constructor(
     private readonly path: string,
+    private readonly claim: 'own' | 'borrowed',
     private readonly serverAt: (path: string) => SocketServer,
     private readonly log: Logger,
   ) {}
+
+  get inPlace(): boolean {
+    try {
+      return this.#server?.inPlace === true && (this.#lock?.inPlace ?? !existsSync(`${this.path}.lock`));
+    } catch {
+      return false;
+    }
+  }
 
   async bind(): Promise<void> {
     const { path } = this;
     makePrivateFolder(dirname(path), { flush: false });
     prepareSocketDirectory({ path, automatic: false });
-    this.#lock = takeLock(`${path}.lock`);
+    if (this.claim === 'own') this.#lock = takeLock(`${path}.lock`);
+    else if (existsSync(`${path}.lock`)) throw new Error(`another broker uses it; if none does, remove ${path}.lock`);
     this.#server = this.serverAt(path);
     await this.#server.listen();
   }
@@ -104,7 +143,7 @@ class ExtraSocket {
   /** Binds unless it is in place. Logs each problem once. */
   async keep(): Promise<void> {
     try {
-      if (this.#lock?.inPlace && this.#server?.inPlace) return await this.#server.followMode();
+      if (this.inPlace) return await this.#server?.followMode();
       this.close();
       await this.bind();
       this.#problem = undefined;

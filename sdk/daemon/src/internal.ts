@@ -6,7 +6,7 @@ export * from './contracts/fault-retry.js';
 export * from './contracts/gateway-contact.js';
 export * from './contracts/gateway-outage.js';
 export * from './contracts/job-placeholders.js';
-export { LOGIN_SOCKET_VARIABLE } from './contracts/login-socket.js';
+export { LOGIN_SOCKET_VARIABLE, socketBeside } from './contracts/login-socket.js';
 export { NO_JOB_MARKER } from './contracts/no-job-marker.js';
 export * from './contracts/offers.js';
 export * from './contracts/order-claims.js';
@@ -23,7 +23,7 @@ export * from './contracts/task-sandbox.js';
 export { isBackup, keepBackups, keptResultsText, nameBeforeBackup } from './fs/backups.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
-export { claimPrivateFolder, scratchFolder } from './fs/temporary-folder.js';
+export { claimPrivateFolder, hasRoom, lastingSocketFolder, scratchFolder } from './fs/temporary-folder.js';
 export { walkOwnTree } from './fs/tree-walk.js';
 export { temporaryName } from './fs/whole-file.js';
 export {

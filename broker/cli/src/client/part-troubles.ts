@@ -9,7 +9,7 @@ import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from './sta
 import type { Trouble } from './trouble.js';
 
 /** An executor that needs longer may never connect. */
-const LOADS_WITHIN_MS = 60_000;
+export const LOADS_WITHIN_MS = 60_000;
 
 /** Parts that do not run, and executors that have not connected since a crash. */
 export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
@@ -103,7 +103,10 @@ export function awaitsFirstStart(part: UpPartStatus, { connected }: Pick<BrokerS
 }
 
 /** Whether the broker has a connection of this executor. */
-export function isConnected({ executor, pid }: UpPartStatus, { connected }: Pick<BrokerStatus, 'connected'>): boolean {
+export function isConnected(
+  { executor, pid }: Pick<UpPartStatus, 'executor' | 'pid'>,
+  { connected }: Pick<BrokerStatus, 'connected'>,
+): boolean {
   return connected.some((each) => {
     if (each.standby !== undefined) return false;
     const name = each.name ?? each.runtimeId;

@@ -43,6 +43,8 @@ export interface PartPlan {
   readonly executor?: string;
   /** What the broker enforces for it. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
+  /** For an executor that is not ours: its socket's second path, which a logout removes. */
+  readonly loginSocket?: string;
   /** Those of `pass_env` and `allow_env`. */
   readonly variables?: readonly PartVariable[];
 }
@@ -63,6 +65,8 @@ export const OFFER_PARTS = { offers: 'task:reelhost.offers.v1', transfers: 'task
 /** A part as others see it. */
 export interface PartView extends PartPlan {
   readonly state: PartState;
+  /** If its socket has two paths: the one that its latest process got. */
+  readonly socket?: string | undefined;
   /** Set for a resident executor. */
   readonly ids?: Pick<ExecutorPolicy, 'resident_id' | 'start_id'>;
 }

@@ -4,7 +4,7 @@
  */
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host-files';
 import { processMark } from '@reelhost/daemon/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
@@ -70,7 +70,7 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   const noted = notedAddress(stateDirPath(options.stateDir, env));
   const places = hostPaths(isNamed ? options : { ...options, socket: noted?.socket }, env);
   const wanted = places.socket;
-  const socket = wanted === noted?.socket ? bestSocket(noted) : wanted;
+  const socket = wanted === noted?.socket ? bestSocket(noted) : visibleSocket(wanted, noted);
   const publicSocket = wanted === noted?.lasting?.socket ? noted.socket : wanted;
   const user = env['SUDO_USER'];
   const isElsewhere = user !== undefined && isSystem() && !existsSync(places.stateDir);
@@ -78,14 +78,23 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   return { ...places, socket, publicSocket, hint };
 }
 
-/** Another broker may have followed the one that wrote the note, and this process may have a `/tmp` of its own. */
+/** Another broker may have followed the one that wrote the note. */
 function bestSocket({ socket, lasting }: BrokerAddressFile): string {
-  return lasting && existsSync(lasting.socket) && processMark(lasting.pid) === lasting.mark ? lasting.socket : socket;
+  if (!lasting || !existsSync(lasting.socket) || processMark(lasting.pid) !== lasting.mark) return socket;
+  try {
+    // If the broker has a `/tmp` of its own, ours may hold the dead socket of an earlier host.
+    const [ours, its] = [statSync(lasting.socket), statSync(`/proc/${lasting.pid}/root${lasting.socket}`)];
+    return ours.dev === its.dev && ours.ino === its.ino ? lasting.socket : socket;
+  } catch {
+    return existsSync(socket) ? socket : lasting.socket;
+  }
 }
 
-/** The usual folder of the sockets that outlast a login. Tay's discovery ends there. */
-export function lastingSocketFolder(): string {
-  return `/tmp/tay-${process.getuid?.()}`;
+/** A job inherits one path of its executor's socket. After a logout, or with its own `/tmp`, only the other one is there. */
+function visibleSocket(socket: string, noted: BrokerAddressFile | null): string {
+  const folders = noted?.lasting ? [dirname(noted.socket), dirname(noted.lasting.socket)] : [];
+  if (!folders.includes(dirname(socket)) || socket.endsWith('.sock') || existsSync(socket)) return socket;
+  return folders.map((folder) => join(folder, basename(socket))).find((path) => existsSync(path)) ?? socket;
 }
 
 /** Whether a broker has ever run on this state directory. */

@@ -2,8 +2,15 @@
 import { realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { grantProblem, type HostPlaces, scratchFolder, type TaskSandbox } from '@reelhost/daemon/internal';
-import { expandHome, lastingSocketFolder } from './paths.js';
+import {
+  grantProblem,
+  type HostPlaces,
+  isWithin,
+  lastingSocketFolder,
+  scratchFolder,
+  type TaskSandbox,
+} from '@reelhost/daemon/internal';
+import { expandHome } from './paths.js';
 import type { TaskConfig } from './work-tables.js';
 
 /** It is below `/etc`, which every sandbox shows. */
@@ -66,6 +73,13 @@ export function grantProblems(host: SandboxHost): string[] {
       return problem === undefined ? [] : `task[${at}].${key}: ${problem}`;
     });
   });
+}
+
+/** Whether `read` or `working_dir` shows this path to the sandbox of any task. */
+export function isGranted(path: string, host: SandboxHost): boolean {
+  return host.task
+    .flatMap((block) => (block.sandbox ? readPaths(block, host).concat(block.working_dir ?? []) : []))
+    .some((grant) => isWithin(real(path), real(grant)));
 }
 
 function readPaths({ sandbox }: TaskConfig, host: SandboxHost): string[] {

@@ -64,7 +64,7 @@ export class ExecutorLimits {
       const pid = pidOf(part);
       if (executor === undefined || maxMemoryGib === undefined || pid === null) continue;
       let watched = this.#memories.get(executor);
-      if (watched?.memory.pid !== pid) watched = { memory: new ExecutorMemory(pid, rules?.socket) };
+      if (watched?.memory.pid !== pid) watched = { memory: new ExecutorMemory(pid, part.socket ?? rules?.socket) };
       this.#memories.set(executor, watched);
       const limitBytes = maxMemoryGib * 1024 ** 3;
       const bytes = watched.cause === undefined ? watched.memory.above(limitBytes) : undefined;

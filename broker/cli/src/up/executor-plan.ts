@@ -12,6 +12,7 @@ import {
   type Offer,
   RETRY_FAULTS_VARIABLE,
   SECRET_FILES_VARIABLE,
+  socketBeside,
   TOKEN_FILE_VARIABLE,
 } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
@@ -235,7 +236,9 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   };
   if (command !== undefined) {
     const [file = '', ...args] = [...command, ...block.args];
-    return { ...part, file, args, isOurs: false, cpuPriority: block.cpu_priority ?? config.guest.priority };
+    const loginSocket = config.loginSocket && rules.socket && socketBeside(config.loginSocket, rules.socket);
+    const cpuPriority = block.cpu_priority ?? config.guest.priority;
+    return { ...part, file, args, isOurs: false, cpuPriority, ...(loginSocket && { loginSocket }) };
   }
   const args = [
     ...builtIn(block.name, block, rules.socket, host),
@@ -350,8 +353,8 @@ function planProcess(
 }
 
 /** Without one, the broker recognises the executor by the name that our SDKs announce. */
-function socketOf(executor: string, { socket, broker }: UpConfig): string | undefined {
-  const own = join(dirname(socket), digestOf(`${socket} ${executor}`).slice(0, 8));
+function socketOf(executor: string, { socket, loginSocket, broker }: UpConfig): string | undefined {
+  const own = join(dirname(socket), digestOf(`${loginSocket ?? socket} ${executor}`).slice(0, 8));
   return broker.enabled && Buffer.byteLength(own) <= MAX_SOCKET_PATH_BYTES ? own : undefined;
 }
 

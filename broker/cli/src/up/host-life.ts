@@ -24,6 +24,7 @@ import { version } from '../version.js';
 import { BrokerLink } from './broker-link.js';
 import { checkReload, partsNamed } from './changes.js';
 import { ExecutorLimits } from './executor-limits.js';
+import { watchExecutorSockets } from './executor-sockets.js';
 import { HostParts, type HostPlan } from './host-parts.js';
 import type { UpOutput } from './log.js';
 import { watchNpm } from './npm-watch.js';
@@ -188,7 +189,9 @@ export async function runHost(
   const endSignals = onStopSignal((signal) => stop(signal, signal === 'SIGINT' ? 'unrepeatable' : 'none'));
   // It outlasts the others: a stop must not wait for ever for the job of a frozen executor.
   let endSilenceWatch = watchSilence(socket, first.config.restart.silent_sec * 1_000, supervisor);
+  const restart = (name: string): void => void host.replace(name, 'none');
   const stopWatches = [
+    ...(first.config.loginSocket ? [watchExecutorSockets(socket, () => supervisor.parts, restart, log)] : []),
     watchNpm(() => stop('its parent npm process has exited', 'none')),
     ...(file === LOCAL_HOST ? [watchIdle(socket, stopIdle)] : []),
   ];

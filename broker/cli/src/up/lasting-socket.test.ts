@@ -48,3 +48,10 @@ test('a command uses the lasting socket only while it can see that socket and it
   note({ lasting: { ...lasting, mark: 'of another machine' } });
   expect(runningHost({ stateDir }, {}).socket).toBe(socket);
 });
+
+test("a job's command finds its executor's socket after a logout", () => {
+  const { stateDir, socket, lasting, note } = host();
+  note({ lasting });
+  writeFileSync(join(stateDir, 'stt'), '');
+  expect(runningHost({ stateDir }, { TAY_SOCKET_PATH: join(socket, '../stt') }).socket).toBe(join(stateDir, 'stt'));
+});

@@ -4,16 +4,19 @@
  */
 import { existsSync, mkdtempSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { claimPrivateFolder } from '@reelhost/daemon/internal';
+import { claimPrivateFolder, hasRoom, lastingSocketFolder } from '@reelhost/daemon/internal';
 import { ownUser } from '@reelhost/protocol';
 import type { UpConfig } from '../config/config.js';
 import { digestOf } from '../config/config-source.js';
-import { lastingSocketFolder, notedAddress } from '../config/paths.js';
+import { notedAddress } from '../config/paths.js';
+import { isGranted } from '../config/task-sandbox.js';
 
-/** Makes its folder. Undefined if the configured socket lasts, or `/tmp` cannot be written. */
+/** Makes its folder. Undefined if the configured socket lasts, or `/tmp` is no place for one. */
 export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string | undefined {
   if (!config.broker.enabled || !belongsToLogin(config, env)) return undefined;
   const usual = lastingSocketFolder();
+  // A running sandbox would see the sockets that the broker makes again after somebody has emptied `/tmp`.
+  if (!hasRoom(dirname(usual)) || isGranted(usual, config)) return undefined;
   // If another user has taken the usual name, the last host's folder is where waiting commands reconnect.
   const last = notedAddress(config.stateDir)?.lasting?.socket;
   const folders = last === undefined ? [usual] : [usual, dirname(last)];

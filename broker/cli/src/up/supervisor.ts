@@ -22,6 +22,7 @@ import {
   type WorkAtExit,
 } from '../core/supervision.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';
+import { chooseSocket } from './executor-sockets.js';
 import { SHARED_PART, type UpOutput } from './log.js';
 import { ownNode } from './own-node.js';
 import { type LoadView, OVERDUE_TEXT, ResidentProcess } from './resident-process.js';
@@ -54,6 +55,7 @@ interface Part {
   state: PartState;
   timer: NodeJS.Timeout | undefined;
   resident?: ResidentProcess;
+  socket?: string | undefined;
   isHurried?: boolean;
   /** The process that serves it now, if it is a task. */
   shared?: SharedProcess | undefined;
@@ -264,10 +266,11 @@ export class Supervisor {
     const plan = part.resident?.fill(part.plan) ?? part.plan;
     // A built-in executor has absolute paths, and works in any folder.
     const isFolderGone = RETRY_FAULTS_VARIABLE in plan.env && !isFolder(plan.workingDir ?? '.');
+    part.socket = chooseSocket(plan);
     const child = spawn(...commandOf(plan.isOurs ? { ...plan, file: ownNode() } : plan), {
       cwd: isFolderGone ? '/' : plan.workingDir,
       detached: true,
-      env: { ...plan.env },
+      env: { ...plan.env, ...(part.socket && { TAY_SOCKET_PATH: part.socket }) },
       // The end of standard input means that `up` is gone, see parent-pipe.ts. Both outputs go to the log.
       stdio: 'pipe',
     });
@@ -407,8 +410,8 @@ export class Supervisor {
   }
 }
 
-function viewOf({ plan, state, resident }: Part): PartView {
-  return { ...plan, state, ...(resident && { ids: resident.idsIn(state) }) };
+function viewOf({ plan, state, socket, resident }: Part): PartView {
+  return { ...plan, state, socket, ...(resident && { ids: resident.idsIn(state) }) };
 }
 
 function terminate({ plan, shared }: Part, pid: number): void {

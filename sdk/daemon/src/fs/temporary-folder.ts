@@ -1,8 +1,28 @@
 /** Private folders below a shared one such as `/tmp`, where another user can take a name first. */
-import { accessSync, constants, lstatSync, mkdirSync } from 'node:fs';
+import { accessSync, constants, lstatSync, mkdirSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ownUser } from '@reelhost/protocol';
+
+/** Enough for the locks of sockets and the scratch files of executors. */
+const NEEDED_BYTES = 1024 * 1024;
+
+/** The usual folder of the sockets that outlast a login. Tay's discovery ends there. */
+export function lastingSocketFolder(): string {
+  return `/tmp/tay-${ownUser()}`;
+}
+
+/** Whether this user can put small files there. */
+export function hasRoom(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK | constants.X_OK);
+    const { blocks, bavail, bsize } = statfsSync(folder);
+    // A file system without a limit reports no blocks.
+    return blocks === 0 || bavail * bsize >= NEEDED_BYTES;
+  } catch {
+    return false;
+  }
+}
 
 /** Where executors keep their small files. */
 export function scratchFolder(): string {

@@ -4,7 +4,14 @@
  */
 import { dirname, isAbsolute } from 'node:path';
 import { parseArgument } from '@reelhost/daemon/command-task';
-import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/internal';
+import {
+  claimPrivateFolder,
+  grantProblem,
+  type HostPlaces,
+  lastingSocketFolder,
+  scratchFolder,
+  type TaskSandbox,
+} from '@reelhost/daemon/internal';
 import type { CommandTemplate } from '../program/launch.js';
 import { installationOf } from './installation.js';
 import { Layout } from './layout.js';
@@ -76,6 +83,9 @@ export async function taskView(
 
 /** reelhost's own files and folders, the outer ones first. */
 export async function hiddenRoutes({ sandbox: { places, secrets } }: SandboxedTask): Promise<Route[]> {
+  // Only what exists can be covered, and an executor or another host may make these while the job runs.
+  for (const folder of [lastingSocketFolder(), scratchFolder()])
+    if (secrets.includes(folder)) claimPrivateFolder([folder]);
   const routes = await routesOf(
     [places.configuration, places.state, places.socket, ...secrets].flatMap((path) => path ?? []),
   );

@@ -3,12 +3,17 @@
  * enter, so no other user can put anything there. A killed executor leaves its folder behind; the next one
  * in the same PID namespace removes it.
  */
-import { accessSync, constants } from 'node:fs';
 import { mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { claimPrivateFolder, isOtherPidNamespace, pidNamespace, scratchFolder } from '@reelhost/daemon/internal';
+import {
+  claimPrivateFolder,
+  hasRoom,
+  isOtherPidNamespace,
+  pidNamespace,
+  scratchFolder,
+} from '@reelhost/daemon/internal';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
 
@@ -28,20 +33,11 @@ export async function openScratch(
   );
 }
 
-/** A logout removes `XDG_RUNTIME_DIR`, so that is only for a host whose temporary folder cannot be written. */
+/** A logout removes `XDG_RUNTIME_DIR`, so that is only for a host whose temporary folder is full or read-only. */
 function privateBase(variables: Readonly<Record<string, string | undefined>>): string | undefined {
   const runtime = variables['XDG_RUNTIME_DIR'] ?? '';
-  const needsRuntime = runtime.startsWith('/') && !isWritable(tmpdir());
-  return claimPrivateFolder([needsRuntime ? join(runtime, 'reelhost') : scratchFolder()]);
-}
-
-function isWritable(folder: string): boolean {
-  try {
-    accessSync(folder, constants.W_OK | constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
+  const needsRuntime = runtime.startsWith('/') && !hasRoom(tmpdir());
+  return claimPrivateFolder([...(needsRuntime ? [join(runtime, 'reelhost')] : []), scratchFolder()]);
 }
 
 async function sweepScratch(base: string, executor: string): Promise<void> {
