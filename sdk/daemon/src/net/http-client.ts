@@ -125,7 +125,8 @@ async function fetchOrDial(url: string, init: PlainInit): Promise<Response> {
 
 /** The error with which Node reports that no address of a name could be reached. */
 function failedAddressesOf(error: unknown): AggregateError | undefined {
-  return [error, (error as Error | undefined)?.cause].find((each) => each instanceof AggregateError);
+  if (error instanceof AggregateError) return error;
+  return error instanceof Error ? failedAddressesOf(error.cause) : undefined;
 }
 
 function dial(agent: Agent | undefined, url: string, { method, headers, body, signal }: PlainInit): Promise<Response> {
