@@ -1,19 +1,26 @@
 /**
- * Deals with a granted folder that the stand-in for outputs covers. Its entries can be mounted one by one, except
- * those that the program may make again. A program can succeed without a hidden file, so the job warns of them.
+ * Deals with a granted folder that the stand-in for outputs covers. The program gets private copies of its entries, and
+ * read-only mounts of those that cannot be copied. Names that it may make again stay hidden, because programs such as
+ * ffmpeg and mkdir refuse to overwrite them. A program can succeed without a hidden file, so the job warns of them.
  */
 import { createReadStream, type Dirent } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { isWithin } from '@reelhost/daemon/internal';
+import { isBackup, isWithin } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { entryAt } from '../files/output-moves.js';
 import { shortList } from '../files/output-rule.js';
 import { type JobView, openExactly, pathOf, type StandIn } from './job-view.js';
+import { isCovered, PrivateCopies } from './private-copies.js';
 
 /** Each takes a descriptor and a mount. */
-const MAX_COVERED_ENTRIES = 500;
+const MAX_MOUNTED_ENTRIES = 500;
+/**
+ * The statistics of x264 and x265 outgrow any limit for copies. Nothing can be renamed over a mount, and x264 then
+ * succeeds with the old file. Other files stay mounts, because tar and cp -a would store a link without its data.
+ */
+const ENCODER_STATISTICS = /\.(?:mb|cu)tree$/;
 const SQLITE_HEADER = 'SQLite format 3\0';
 const ADVICE = 'choose another folder for out';
 
@@ -30,32 +37,34 @@ export interface CoverRequest {
 export class FolderCover {
   private constructor(
     private readonly standIn: StandIn,
-    /** Empty for a folder that only collects results, which is not even listed. */
+    readonly copies: PrivateCopies,
     private readonly hidden: ReadonlySet<string>,
   ) {}
 
   /** Call it when the stand-in is in the view. @throws TaskError `invalid_args` */
   static async open(view: JobView, standIn: StandIn, request: CoverRequest): Promise<FolderCover> {
     const { folder } = standIn;
-    const { layout } = view;
+    // A folder that only collects results gets no mounts, which would slow each job and block large scratch files.
     const isRead = [request.grant, ...basesOf(request)].some((base) => isWithin(base, folder));
-    const entries = (isRead ? await readdir(standIn.to, { withFileTypes: true }) : []).filter(({ name }) => {
-      const path = `${folder}/${name}`;
-      // A mask stays a mask.
-      return !name.startsWith('.reelhost-') && !layout.has(path) && layout.mountOf(path)?.path !== path;
-    });
-    const others = entries.filter(({ name }) => !name.startsWith(request.out));
-    const hidden = new Set(entries.map(({ name }) => name));
-    if (others.length <= MAX_COVERED_ENTRIES) {
+    const listing = await readdir(standIn.to, { withFileTypes: true }).catch((error: unknown) =>
+      isRead ? Promise.reject(error) : [],
+    );
+    const entries = listing.filter(({ name }) => isCovered(view.layout, folder, name));
+    const neighbours = entries.filter(({ name }) => !name.startsWith(request.out));
+    const copies = new PrivateCopies(standIn, view.layout);
+    const copied = await copies.make(namesOf(neighbours), namesOf(listing));
+    const hidden = new Set(namesOf(entries).filter((name) => !copied.has(name)));
+    const others = isRead ? neighbours.filter(({ name }) => hidden.has(name)) : [];
+    if (others.length <= MAX_MOUNTED_ENTRIES) {
       for (const entry of others) {
         // Another job may replace the entry in this very moment.
         if ((await tryShow(view, folder, entry)) || (await tryShow(view, folder, entry))) hidden.delete(entry.name);
       }
     } else if (folder === request.grant) {
-      const problem = `out lies in ${folder}, which the task reads, and which has over ${MAX_COVERED_ENTRIES} entries`;
+      const problem = `out lies in ${folder}, which the task reads, and which has over ${MAX_MOUNTED_ENTRIES} entries`;
       throw new TaskError('invalid_args', `${problem}; ${ADVICE}`);
     }
-    return new FolderCover(standIn, hidden);
+    return new FolderCover(standIn, copies, hidden);
   }
 
   /**
@@ -75,10 +84,14 @@ export class FolderCover {
         throw new TaskError('output_blocked', `${problem}; ${ADVICE}`, { final: true });
       }
     }
-    const unseen = [...this.hidden].filter((name) => !written.has(name)).sort();
+    const unseen = [...this.hidden].filter((name) => !written.has(name) && !isBackup(name)).sort();
     if (unseen.length === 0) return [];
     return [`the program could not see ${shortList(unseen).join(', ')} in ${folder}; if it reads that, ${ADVICE}`];
   }
+}
+
+function namesOf(entries: readonly Dirent[]): string[] {
+  return entries.map(({ name }) => name);
 }
 
 /** Where a program's relative paths start. */
@@ -90,6 +103,7 @@ async function tryShow(view: JobView, folder: string, entry: Dirent): Promise<bo
   const path = `${folder}/${entry.name}`;
   try {
     if (entry.isSymbolicLink()) view.layout.lead({ links: [{ path, target: await readlink(path) }], detours: [] });
+    else if (entry.isFile() && ENCODER_STATISTICS.test(path)) await view.showBehindLink(path);
     else await view.show(path, false);
     return true;
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Where a sandboxed job's files go, and what it says about those that it drops. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, symlinkSync, truncateSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';
@@ -32,7 +32,7 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     ['paper-1.png', 'paper', 'docs/a', 0, 'paper-1.png'],
     ['paper_files/b.png', 'paper', 'docs', 0, 'paper_files'],
     ['my paper 1.png', 'my paper', 'link', 0, 'my paper 1.png'],
-    ['logo.png', 'paper', 'docs', 600, 'logo.png'],
+    ['logo.png', 'paper', 'docs', 1_000, 'logo.png'],
     ['logo.png', '../a', 'docs', 0, 'a in'],
   ])('warns of a hidden %s (out=%s, read %s, %d more files)', async (name, out, grant, more, named) => {
     const desk = await makeDesk();
@@ -80,6 +80,8 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     const desk = await makeDesk();
     const move = `mv ${desk.write('next', 'new')} ${desk.write('work/logo', 'old')} 2>/dev/null`;
     desk.write('late/bwrap', `#!/bin/sh\n[ "$1" = --help ] || ${move}\nexec /usr/bin/bwrap "$@"\n`, 0o755);
+    // A smaller file would be copied before.
+    truncateSync(desk.path('work/logo'), 2 ** 27);
     const { result } = await desk.run(sh('cat logo', '{out}'), {
       args: { out: 'a' },
       flags: ['--working-dir', desk.path('work')],

@@ -13,6 +13,8 @@ import { type Pruned, prune } from './stand-in.js';
 export interface Committed extends Pruned {
   /** Where the program has seen the names in `ignored`. */
   readonly folder: string;
+  /** What the program has written into its copies of subfolders. */
+  readonly strays: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -53,6 +55,7 @@ export class JobOutputs {
   async commit(mustFlush: boolean, signal: AbortSignal): Promise<Committed> {
     const { folder, from, path } = this.standIn;
     const scaffold = new Set([...this.layout.scaffoldIn(folder)].map((each) => relative(folder, each)));
+    const strays = (await this.cover?.copies.remove()) ?? [];
     const { hasOutputs, ignored } = await prune(`${from}/.`, this.name, scaffold);
     if (!(await isAt(from, path)))
       throw new TaskError(
@@ -64,7 +67,7 @@ export class JobOutputs {
       await flushTree(path, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true).catch(flushFailed);
     signal.throwIfAborted();
     const replaced = hasOutputs ? await this.delivery.commit(this.standIn) : [];
-    return { hasOutputs, ignored, folder, warnings: [...unseen, ...replaced] };
+    return { hasOutputs, ignored, folder, strays, warnings: [...unseen, ...replaced] };
   }
 
   /** Call it while the view is open. Never rejects. */

@@ -28,6 +28,7 @@ import { surveyOf } from './survey.js';
 import { ownersPaths, type SandboxedTask, type TaskView, taskView } from './task-view.js';
 import { type AccountFile, accountFiles } from './user-account.js';
 import { fontPaths, type Touch } from './user-fonts.js';
+import { makeFontsWritable } from './writable-fonts.js';
 
 /** The kernel's limit only stops a fork bomb between two polls. It is higher, so that the watch can name the key. */
 const KERNEL_PROCESS_FACTOR = 2;
@@ -53,6 +54,8 @@ interface Parts {
   readonly inputs: ShownInputs;
   readonly outputs: JobOutputs | undefined;
   readonly dropped: DroppedFiles;
+  /** The size of the fonts' copies, which do not count towards the job's memory. */
+  readonly fontBytes: number;
 }
 
 export class JobSandbox {
@@ -91,8 +94,9 @@ export class JobSandbox {
       }
       const workingDir = await view.addWorkingDir(cwd, inMemory);
       if (workingDir === undefined) return await release({ view, outputs });
+      const fontBytes = await makeFontsWritable(view, common.fonts, inMemory, limits.memoryBytes);
       const dropped = new DroppedFiles(view.layout, inputs, workingDir, (await routeOf(env['HOME'] ?? '/'))?.real);
-      return new JobSandbox(request, { env, mechanism, common, account, view, inputs, outputs, dropped });
+      return new JobSandbox(request, { env, mechanism, common, account, view, inputs, outputs, dropped, fontBytes });
     } catch (error) {
       await release({ view, outputs });
       throw fileError(error);
@@ -129,7 +133,7 @@ export class JobSandbox {
   }
 
   /** The size of the sandbox's files in memory. */
-  readonly fileBytes = (): number => this.#start.fileBytes();
+  readonly fileBytes = (): number => Math.max(0, this.#start.fileBytes() - this.parts.fontBytes);
 
   /** Until then, all output is bubblewrap's. */
   get isBuilt(): boolean {
@@ -157,7 +161,7 @@ export class JobSandbox {
     return {
       hasOutputs: committed?.hasOutputs ?? false,
       leftovers: shortList([...besideOut, ...(await dropped.likelyResults(this.#start))]),
-      strays: shortList(await dropped.elsewhereInHome(this.#start)),
+      strays: shortList([...(committed?.strays ?? []), ...(await dropped.elsewhereInHome(this.#start))]),
       warnings: committed?.warnings ?? [],
     };
   }
@@ -180,7 +184,7 @@ export class JobSandbox {
   /** What the error of a failed program says about its sandbox. */
   describe(stderr: string): string {
     // Many programs remove their temporary files before they exit.
-    if (this.fileBytes() >= this.request.limits.memoryBytes || stderr.includes('No space left on device'))
+    if (this.#start.fileBytes() >= this.request.limits.memoryBytes || stderr.includes('No space left on device'))
       return "it ran in a sandbox, where files in /tmp and the home count towards the task's max_memory_gib";
     const [folder] = this.parts.inputs.readOnly;
     if (folder === undefined) return 'it ran in a sandbox';

@@ -14,6 +14,8 @@ import type { MemoryFolder } from './task-view.js';
 
 /** Linux's flag for a descriptor that only names a file. */
 const O_PATH = 0o10000000;
+/** What the program finds as a link is mounted read-only below this folder, under its own path. */
+export const ORIGINALS = '/reelhost/originals';
 
 /** Its `from` and `to` lead through descriptors, so they stay true whatever others rename in the folder of `out`. */
 export interface StandIn extends Places {
@@ -56,6 +58,12 @@ export class JobView {
   /** Shows a real path, read-only. Call it once for each. @throws TaskError `invalid_args` */
   async show(real: string, mustBeFile: boolean, path = real): Promise<void> {
     if (!(await this.#pin(real, real, 'shown', mustBeFile))) throw swapped(path, 'show it');
+  }
+
+  /** Shows a real file in a writable folder as a link, which the program can replace. @throws TaskError `invalid_args` */
+  async showBehindLink(real: string): Promise<void> {
+    if (!(await this.#pin(real, ORIGINALS + real, 'shown', true))) throw swapped(real, 'show it');
+    this.layout.lead({ links: [{ path: real, target: ORIGINALS + real }], detours: [] });
   }
 
   /** Shows a real folder, in which the program can write without changing it. */
@@ -115,6 +123,11 @@ export class JobView {
     return path;
   }
 
+  /** Takes over an open file. @returns the descriptor under which bubblewrap finds it */
+  pass(handle: FileHandle): string {
+    return String(SANDBOX_FDS.files + this.handles.push(handle) - 1);
+  }
+
   /** Whether a file has been replaced, moved or removed since it was opened. bubblewrap refuses to mount it then. */
   async isOutdated(): Promise<boolean> {
     const found = await Promise.all([...this.#sources].map(([handle, source]) => isAt(pathOf(handle), source)));
@@ -130,8 +143,7 @@ export class JobView {
     const handle = await openExactly(source, mustBeFile);
     if (handle === undefined) return undefined;
     this.#sources.set(handle, source);
-    const fd = String(SANDBOX_FDS.files + this.handles.push(handle) - 1);
-    const words = [kind === 'shown' ? '--ro-bind-fd' : '--bind-fd', fd, path];
+    const words = [kind === 'shown' ? '--ro-bind-fd' : '--bind-fd', this.pass(handle), path];
     this.layout.mount({ path, kind, words, isPinned: true });
     return handle;
   }

@@ -21,8 +21,9 @@ export interface Mount {
 
 export class Layout {
   readonly #mounts = new Map<string, Mount>();
-  /** The options that make links and empty folders, by path. */
+  /** The options that make links, copies and empty folders, by path. */
   readonly #entries = new Map<string, readonly string[]>();
+  readonly #rebuilt: string[] = [];
 
   /** Replaces an earlier mount at the same path. */
   mount(mount: Mount): void {
@@ -45,6 +46,21 @@ export class Layout {
     if (path !== '/') this.#entries.set(path, ['--dir', path]);
   }
 
+  /** bubblewrap fills the file from a descriptor. */
+  addCopy(path: string, fd: string): void {
+    this.#entries.set(path, ['--file', fd, path]);
+  }
+
+  /** Drops the mount of a shown path, which the caller builds from folders, copies and links instead. */
+  rebuild(path: string): void {
+    this.#mounts.delete(path);
+    this.#rebuilt.push(path);
+  }
+
+  hasMountBelow(folder: string): boolean {
+    return [...this.#mounts.keys()].some((path) => path !== folder && isWithin(path, folder));
+  }
+
   /** The innermost mount that holds this real path. */
   mountOf(path: string): Mount | undefined {
     for (let at = path; at !== '/'; at = dirname(at)) {
@@ -56,6 +72,7 @@ export class Layout {
 
   /** Whether the program finds this file, folder or link as it is on the host. */
   has(path: string): boolean {
+    if (this.#rebuilt.some((top) => isWithin(path, top))) return true;
     return this.mountOf(path)?.kind === 'shown' || this.#entries.get(path)?.[0] === '--symlink';
   }
 

@@ -1,13 +1,13 @@
 /** What a sandbox takes from the owner's home without a grant, and how it tells the owner what is missing. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, test } from 'vitest';
 import { checkSandbox } from '../task/host-checks.js';
 import { makeDesk, SYSTEM_PATH, sh } from './task.test-kit.js';
 
 describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000 }, () => {
-  test('shows fonts read-only, also behind links and settings, but no documents', async () => {
+  test('shows copies of fonts, also behind links and settings, but no documents', async () => {
     const desk = await makeDesk();
     const shown = ['.local/share/fonts/a/a.ttf', '.fonts/b.otf', 'Downloads/c.ttf', 'sync/Fonts/d.ttf', '.fonts.conf'];
     const hidden = ['Downloads/tax', 'design/offer', 'old-fonts/e.ttf', '.config/token', '.local/share/keyring'];
@@ -18,9 +18,10 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     symlinkSync('../Downloads/c.ttf', desk.path('.fonts/c.ttf'));
     symlinkSync('.', desk.path('.fonts/loop'));
     const before = readdirSync(desk.home);
-    const script = 'echo >"$1"; shift; cd; echo >.fonts/b.otf; cat "$@" .config/fontconfig/fonts.conf; :';
+    const script = 'echo >"$1"; shift; cd; cat "$@" .config/fontconfig/fonts.conf; echo >.fonts/b.otf';
     const { result } = await desk.run(sh(script, '{out}', ...shown, ...hidden), { args: { out: desk.path('x') } });
     expect(result.stdout).toBe([...shown, settings].join('\n'));
+    expect(readFileSync(desk.path('.fonts/b.otf'), 'utf8')).toBe('.fonts/b.otf\n');
     expect(result).not.toHaveProperty('warnings');
     expect(readdirSync(desk.home)).toEqual([...before, 'x']);
   });

@@ -35,6 +35,8 @@ export interface TaskView {
   readonly home: string;
   /** What is shown for the program and its fonts, although the owner has not named it. */
   readonly inferred: readonly Route[];
+  /** The fonts and their settings that no grant names. The layout shows them read-only. */
+  readonly fonts: readonly Route[];
   readonly otherFonts: readonly string[];
   /** The real paths of the single files that `read` and `command` name. */
   readonly files: readonly string[];
@@ -78,7 +80,8 @@ export async function taskView(
   for (const route of [...system, ...inferred, ...grants, ...files]) if (route) layout.show(route);
   maskAll(layout, secrets, memoryFolder);
   const single = [...grants, ...files].flatMap((route) => (route?.stats.isFile() ? [route.real] : []));
-  return { layout, home: places.home, inferred, otherFonts: fonts.others, files: single };
+  const ungranted = fonts.routes.filter(({ real }) => ![...grants, ...files].some((route) => route?.real === real));
+  return { layout, home: places.home, inferred, fonts: ungranted, otherFonts: fonts.others, files: single };
 }
 
 /** reelhost's own files and folders, the outer ones first. */

@@ -1,0 +1,196 @@
+/**
+ * Copies the small entries of a covered folder into its stand-in, so that a program can change them as it would by hand.
+ * A copy never has the name of an output, so it never leaves the sandbox. Others may write to the real folder, so no
+ * link is followed. docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this is no overlay.
+ */
+import type { Stats } from 'node:fs';
+import { chmod, constants, copyFile, lstat, mkdir, readdir, readlink, statfs, utimes } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { removeTree } from '@reelhost/daemon/folder-tree';
+import { openExactly, pathOf, type StandIn } from './job-view.js';
+import type { Layout } from './layout.js';
+import type { Link } from './route.js';
+import { smallestWithin } from './smallest.js';
+
+const MAX_COPIED_ENTRIES = 1_000;
+const MAX_COPIED_BYTES = 64 * 2 ** 20;
+/** One large subfolder, such as `.git`, must not use up the limit. */
+const MAX_SUBFOLDER_ENTRIES = 200;
+/** The outputs need the same disk. */
+const MAX_SHARE_OF_FREE_SPACE = 0.1;
+const ENTRIES_AT_ONCE = 32;
+const DATABASE_LOG = /(?:-wal|-shm|-journal|\.wal)$/;
+
+interface Original {
+  /** Its path from the covered folder. */
+  readonly name: string;
+  readonly stats: Stats;
+}
+
+/** An entry of the covered folder with all that it holds, outer ones first. It is copied whole or not at all. */
+interface Tree {
+  readonly name: string;
+  readonly members: readonly Original[];
+  readonly bytes: number;
+}
+
+/** Whether the program would miss this entry of a covered folder. A mask stays a mask. */
+export function isCovered(layout: Layout, folder: string, name: string): boolean {
+  const path = `${folder}/${name}`;
+  return !name.startsWith('.reelhost-') && !layout.has(path) && layout.mountOf(path)?.path !== path;
+}
+
+export class PrivateCopies {
+  /** Each copy as it was made, by its path from the stand-in. */
+  readonly #made = new Map<string, Stats>();
+
+  constructor(
+    private readonly standIn: StandIn,
+    private readonly layout: Layout,
+  ) {}
+
+  /** @param listing all names in the folder @returns those of `names` that are copied */
+  async make(names: readonly string[], listing: readonly string[]): Promise<Set<string>> {
+    const copied = new Set<string>();
+    if (names.length === 0 || names.length > MAX_COPIED_ENTRIES) return copied;
+    const live = liveDatabases(listing);
+    const trees = await this.#treesOf(names.filter((name) => !live.has(name)));
+    await forEach(smallestWithin(trees, await this.#room()), async ({ name, members }) => {
+      if (await this.#copyTree(members).catch(() => false)) return void copied.add(name);
+      for (const member of members) this.#made.delete(member.name);
+      await removeTree(`${this.standIn.from}/${name}`);
+    });
+    return copied;
+  }
+
+  /**
+   * Removes the copies, except the files that the program has changed in the stand-in itself: those count as new ones.
+   * Call it only when the sandbox's processes are gone.
+   * @returns what the program has written into subfolders
+   */
+  async remove(): Promise<string[]> {
+    const { folder, from } = this.standIn;
+    const scaffold = this.layout.scaffoldIn(folder);
+    const writtenAt = async (name: string): Promise<string[]> => {
+      const made = this.#made.get(name);
+      if (made === undefined) return scaffold.has(`${folder}/${name}`) ? [] : [name];
+      const now = await lstat(`${from}/${name}`).catch(() => undefined);
+      if (!now?.isDirectory() || !made.isDirectory()) return now && isUnchanged(made, now) ? [] : [name];
+      const inner = await readdir(`${from}/${name}`).catch(() => []);
+      return (await Promise.all(inner.map((each) => writtenAt(`${name}/${each}`)))).flat();
+    };
+    const dropped: string[] = [];
+    const left = (await readdir(from).catch(() => [])).filter((name) => this.#made.has(name));
+    await forEach(left, async (name) => {
+      const written = await writtenAt(name);
+      if (written.includes(name)) return;
+      dropped.push(...written);
+      await removeTree(`${from}/${name}`);
+    });
+    return dropped.sort();
+  }
+
+  async #room(): Promise<number> {
+    const disk = await statfs(this.standIn.from).catch(() => undefined);
+    // Some network file systems report no size.
+    if (disk === undefined || disk.blocks === 0) return MAX_COPIED_BYTES;
+    return Math.min(MAX_COPIED_BYTES, disk.bavail * disk.bsize * MAX_SHARE_OF_FREE_SPACE);
+  }
+
+  async #treesOf(names: readonly string[]): Promise<Tree[]> {
+    const trees: Tree[] = [];
+    let spare = MAX_COPIED_ENTRIES - names.length;
+    for (const top of await this.#originals(names)) {
+      const most = Math.min(spare, MAX_SUBFOLDER_ENTRIES);
+      const inner = top.stats.isDirectory() ? await this.#namesBelow(top.name, most).catch(() => undefined) : [];
+      if (inner === undefined || liveDatabases(inner).size > 0) continue;
+      spare -= inner.length;
+      const members = [top, ...(await this.#originals(inner))];
+      const bytes = members.reduce((sum, { stats }) => sum + stats.size, 0);
+      if (members.length === inner.length + 1) trees.push({ name: top.name, members, bytes });
+    }
+    return trees;
+  }
+
+  /** Leaves out what is gone, and what no copy can stand for, such as a socket. */
+  async #originals(names: readonly string[]): Promise<Original[]> {
+    const found = names.map(async (name) => {
+      const stats = await lstat(`${this.standIn.folder}/${name}`).catch(() => undefined);
+      return stats?.isFile() || stats?.isDirectory() || stats?.isSymbolicLink() ? [{ name, stats }] : [];
+    });
+    return (await Promise.all(found)).flat();
+  }
+
+  /** Undefined if there are more than `most`. */
+  async #namesBelow(top: string, most: number): Promise<string[] | undefined> {
+    const names: string[] = [];
+    const folders = [top];
+    for (const inner of folders) {
+      const real = `${this.standIn.folder}/${inner}`;
+      for (const entry of await through(real, false, (path) => readdir(path, { withFileTypes: true }))) {
+        if (!isCovered(this.layout, real, entry.name)) continue;
+        if (names.push(`${inner}/${entry.name}`) > most) return undefined;
+        if (entry.isDirectory()) folders.push(`${inner}/${entry.name}`);
+      }
+    }
+    return names;
+  }
+
+  /** @returns false if a file has changed meanwhile, so that its copy may be torn */
+  async #copyTree(members: readonly Original[]): Promise<boolean> {
+    const { folder, from } = this.standIn;
+    const links: Link[] = [];
+    for (const { name, stats } of members) {
+      const [path, copy] = [`${folder}/${name}`, `${from}/${name}`];
+      if (stats.isSymbolicLink()) {
+        const target = await through(dirname(path), false, (parent) => readlink(`${parent}/${basename(path)}`));
+        links.push({ path, target });
+      } else if (stats.isDirectory()) await mkdir(copy);
+      else {
+        await through(path, true, (file) => copyFile(file, copy, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE));
+        if (!isUnchanged(stats, await lstat(path))) return false;
+      }
+    }
+    for (const { name, stats } of members.filter((member) => !member.stats.isSymbolicLink())) {
+      const copy = `${from}/${name}`;
+      // bubblewrap may have to make links and mount points in it.
+      if (stats.isDirectory()) await chmod(copy, stats.mode | constants.S_IRWXU);
+      // Programs such as make compare these times.
+      await utimes(copy, stats.atimeMs / 1_000, stats.mtimeMs / 1_000);
+      this.#made.set(name, await lstat(copy));
+    }
+    // bubblewrap makes them after all mounts, which therefore follow none.
+    this.layout.lead({ links, detours: [] });
+    return true;
+  }
+}
+
+/** Databases and their logs. Their readers must share the writer's locks, which copies would not. */
+function liveDatabases(names: readonly string[]): Set<string> {
+  return new Set(
+    names.filter((name) => DATABASE_LOG.test(name)).flatMap((log) => [log, log.replace(DATABASE_LOG, '')]),
+  );
+}
+
+function isUnchanged(before: Stats, now: Stats): boolean {
+  return before.size === now.size && before.mtimeMs === now.mtimeMs;
+}
+
+/** Gives `use` a path that no rename can redirect. @throws if a link has got into `real` */
+async function through<Result>(
+  real: string,
+  mustBeFile: boolean,
+  use: (path: string) => Promise<Result>,
+): Promise<Result> {
+  const handle = await openExactly(real, mustBeFile);
+  if (handle === undefined) throw new Error(`${real} has been replaced`);
+  return use(pathOf(handle)).finally(() => handle.close());
+}
+
+/** No work goes on after a failure, because the caller then closes the descriptors in these paths. */
+async function forEach<Item>(items: readonly Item[], work: (item: Item) => Promise<void>): Promise<void> {
+  for (let at = 0; at < items.length; at += ENTRIES_AT_ONCE) {
+    const results = await Promise.allSettled(items.slice(at, at + ENTRIES_AT_ONCE).map(work));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+}

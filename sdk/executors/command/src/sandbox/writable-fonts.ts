@@ -1,0 +1,115 @@
+/**
+ * Keeps a sandbox's home writable although it shows the user's fonts. Each font folder is built again in memory: small
+ * files are private copies, and the others are links to a read-only mount. It shows nothing that was not shown before.
+ */
+import type { Stats } from 'node:fs';
+import { constants, lstat, open, readdir, readlink } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { type JobView, ORIGINALS } from './job-view.js';
+import type { Layout } from './layout.js';
+import { type Route, routeOf } from './route.js';
+import { smallestWithin } from './smallest.js';
+import type { MemoryFolder } from './task-view.js';
+
+/** Every job pays for the copies, and each takes a descriptor. */
+const MAX_COPIED_FONTS = 100;
+const MAX_COPIED_FONT_BYTES = 16 * 2 ** 20;
+/** The copies lie in the home, whose size is the job's memory limit. */
+const MAX_SHARE_OF_MEMORY = 1 / 32;
+/** Each takes three of bubblewrap's 9,000 arguments. */
+const MAX_REBUILT_ENTRIES = 1_000;
+
+/** A file, or a subfolder with too many entries. */
+interface Leaf {
+  readonly path: string;
+  readonly bytes: number;
+  /** The shown path that it is, or lies in. */
+  readonly top: string;
+}
+
+/** Call it when all else is in the view, so that it covers no grant or input. @returns the size of the copies */
+export async function makeFontsWritable(
+  view: JobView,
+  fonts: readonly Route[],
+  inMemory: MemoryFolder,
+  memoryBytes: number,
+): Promise<number> {
+  const { layout } = view;
+  const addMemory = (path: string): void => layout.mount({ path, kind: 'memory', words: inMemory(path) });
+  // A link such as ~/.config would otherwise lead into the sandbox's read-only root.
+  for (const link of fonts.flatMap(({ links }) => links)) {
+    const end = await routeOf(link.path);
+    if (end?.stats.isDirectory() && end.real !== '/' && layout.mountOf(end.real) === undefined) addMemory(end.real);
+  }
+  const tree = new FontTree(layout);
+  for (const { real, stats } of fonts) {
+    if (!isShownAlone(layout, real)) continue;
+    const isInMemory = layout.mountOf(dirname(real))?.kind === 'memory';
+    if (stats.isFile() && isInMemory) tree.leaves.push({ path: real, bytes: stats.size, top: real });
+    else if (!(await tree.addFolder(real, real))) continue;
+    layout.rebuild(real);
+    if (!isInMemory) addMemory(real);
+  }
+  await tree.addSubfolders();
+  return addLeaves(view, tree.leaves, Math.min(MAX_COPIED_FONT_BYTES, memoryBytes * MAX_SHARE_OF_MEMORY));
+}
+
+/** Whether it has nothing to do with a grant, an input or a mask, which a second mount of it would not keep. */
+function isShownAlone(layout: Layout, real: string): boolean {
+  const mount = layout.mountOf(real);
+  if (mount?.path !== real || mount.kind !== 'shown' || mount.isPinned === true) return false;
+  return layout.mountOf(dirname(real))?.kind !== 'shown' && !layout.hasMountBelow(real);
+}
+
+/** Adds folders and their links to a layout, the outer ones first, and collects what remains. */
+class FontTree {
+  readonly leaves: Leaf[] = [];
+  readonly #subfolders: Leaf[] = [];
+  #spare = MAX_REBUILT_ENTRIES;
+
+  constructor(private readonly layout: Layout) {}
+
+  /** @returns false if it has too many entries, or cannot be listed */
+  async addFolder(folder: string, top: string): Promise<boolean> {
+    const names = await readdir(folder).catch(() => undefined);
+    if (names === undefined || names.length > this.#spare) return false;
+    const entries = await Promise.all(names.map((name) => entryOf(`${folder}/${name}`))).catch(() => undefined);
+    if (entries === undefined) return false;
+    this.#spare -= names.length;
+    this.layout.addFolder(folder);
+    for (const { path, stats, target } of entries) {
+      const leaf = { path, top, bytes: stats.isFile() ? stats.size : Number.POSITIVE_INFINITY };
+      if (target !== undefined) this.layout.lead({ links: [{ path, target }], detours: [] });
+      else (stats.isDirectory() ? this.#subfolders : this.leaves).push(leaf);
+    }
+    return true;
+  }
+
+  async addSubfolders(): Promise<void> {
+    // The loop also visits what it adds.
+    for (const each of this.#subfolders) if (!(await this.addFolder(each.path, each.top))) this.leaves.push(each);
+  }
+}
+
+async function entryOf(path: string): Promise<{ path: string; stats: Stats; target: string | undefined }> {
+  const stats = await lstat(path);
+  return { path, stats, target: stats.isSymbolicLink() ? await readlink(path) : undefined };
+}
+
+async function addLeaves(view: JobView, leaves: readonly Leaf[], room: number): Promise<number> {
+  const { layout } = view;
+  const small = new Set(smallestWithin(leaves, room).slice(0, MAX_COPIED_FONTS));
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const sizes = leaves.map(async (leaf) => {
+    const { path, top, bytes } = leaf;
+    const handle = small.has(leaf) ? await open(path, flags).catch(() => undefined) : undefined;
+    if (handle !== undefined) {
+      layout.addCopy(path, view.pass(handle));
+      return bytes;
+    }
+    layout.mount({ path: ORIGINALS + top, kind: 'shown', words: ['--ro-bind', top, ORIGINALS + top] });
+    layout.lead({ links: [{ path, target: ORIGINALS + path }], detours: [] });
+    return 0;
+  });
+  return (await Promise.all(sizes)).reduce((sum, bytes) => sum + bytes, 0);
+}
