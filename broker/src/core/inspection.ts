@@ -205,8 +205,9 @@ function statsText(core: Core): string {
   const jobs: Record<string, number> = { ...finished };
   const steps: Record<string, number> = { ...finishedSteps };
   const awaited = new Set<string>();
-  const needed = countNeededJobs(core);
   const stuck = stuckWork(core);
+  const needed = countNeededJobs(core, core.policy.startsOwnJobs);
+  const neededByDrain = countNeededJobs(core, true);
   let waitingParts = 0;
   for (const { state, definition, step } of core.jobs.values()) {
     if (state !== 'executing' && !isFinal(state) && wholeOfQueue(definition.queue) !== undefined) waitingParts++;
@@ -233,6 +234,7 @@ function statsText(core: Core): string {
     awaited_tasks: [...awaited],
     ...(waitingParts > 0 && { waiting_parts: waitingParts }),
     ...(needed > 0 && { needed_jobs: needed }),
+    ...(neededByDrain > 0 && { needed_by_drain: neededByDrain }),
     sessions_open: core.sessions.size,
     counters: core.counters,
     steps: { jobs: steps, counters: core.stepCounters },

@@ -105,6 +105,40 @@ describe.each([
   });
 });
 
+describe("a passive wait for a script's own jobs", () => {
+  const submitFrom = (h: SharedHost, script: string): string => h.enqueue(h.client({ from_job: script }), 'work');
+  const drainFully = (h: SharedHost): void => h.reload({ draining: true, starts_own_jobs: true });
+
+  it('starts them only with starts_own_jobs, also on a paused host, and says so before', () => {
+    const { h, script } = running();
+    pause(h);
+    const [other, , own] = [h.submit('work'), submitFrom(h, script), submitFrom(h, script)];
+    wait(h, script, own, PASSIVE);
+    const { needed_jobs, needed_by_drain } = h.ask('inspect', { what: 'stats' }).data;
+    expect([needed_jobs, needed_by_drain, heldJobs(h)[0].awaits_own]).toEqual([undefined, 1, true]);
+    drain(h);
+    expect(h.started()).toEqual([]);
+    drainFully(h);
+    expect([h.started(), heldJobs(h)[0].awaits_queue]).toEqual([[own], undefined]);
+    wait(h, script, other, PASSIVE);
+    expect([h.started(), heldJobs(h)[0].awaits_queue, heldJobs(h)[0].awaits_own]).toEqual([[], true, undefined]);
+  });
+
+  it("starts a job that the script has retried, but not another script's job", () => {
+    const { h, script } = running();
+    const second = h.submit('script');
+    h.started();
+    drainFully(h);
+    const id = submitFrom(h, second);
+    wait(h, script, id, PASSIVE);
+    expect(h.started()).toEqual([]);
+    h.ask('cancel', { job_id: id });
+    h.request(h.client({ within_job: script }), 'retry', { job_id: id });
+    wait(h, script, id, PASSIVE);
+    expect(h.started()).toEqual([id]);
+  });
+});
+
 it('holds the job of a suspended script until that continues, but not that of another script', () => {
   const { h, script } = running();
   const other = h.submit('script');

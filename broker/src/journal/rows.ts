@@ -26,6 +26,7 @@ type StoredTerms = Pick<
     readonly spent: number;
     readonly newPriority?: number | undefined;
     readonly cancelId?: string | undefined;
+    readonly fromJob?: string | undefined;
     readonly foreign?: NonNullable<Job['foreign']> | undefined;
     /** Absent before 0.5.0. */
     readonly submitter?: Submitter;
@@ -104,7 +105,7 @@ export function termsText(job: Job): string | null {
     // A program's plain job is read back as such, and keeps the cheaper row.
     origin.submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
-    (newPriority ?? job.cancelId ?? foreign ?? suspension ?? step ?? undeliveredStep) === null &&
+    (newPriority ?? job.cancelId ?? job.fromJob ?? foreign ?? suspension ?? step ?? undeliveredStep) === null &&
     Object.values(labelsOf(origin)).every((label) => label === undefined) &&
     (hasTaskRetries ?? availabilityKey) === undefined
   )
@@ -121,6 +122,7 @@ export function termsText(job: Job): string | null {
     spent,
     newPriority: newPriority ?? undefined,
     cancelId: job.cancelId ?? undefined,
+    fromJob: job.fromJob ?? undefined,
     foreign: foreign ?? undefined,
     suspension: suspension ?? undefined,
     ...origin,
@@ -160,6 +162,7 @@ export function jobOf(row: JobRow): Job {
   job.spentAttempts = spent;
   job.newPriority = newPriority;
   job.cancelId = terms.cancelId ?? null;
+  job.fromJob = terms.fromJob ?? null;
   job.foreign = foreign;
   job.suspension = suspension;
   job.step = step;

@@ -89,6 +89,8 @@ export interface HostPolicy {
   readonly executors?: Readonly<Record<string, ExecutorPolicy>> | undefined;
   /** Drains all executors. */
   readonly draining?: boolean | undefined;
+  /** Even a passive wait starts the jobs that the waiting job has submitted itself. */
+  readonly starts_own_jobs?: boolean | undefined;
 }
 
 function isTable(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -201,7 +203,7 @@ export function readPolicy(value: unknown): HostPolicy | string {
   const policy = value as HostPolicy;
   const sockets = Object.values(policy.executors ?? {}).flatMap(({ socket }) => socket ?? []);
   if (new Set(sockets).size < sockets.length) return 'two executors have the same socket';
-  return rulesFault(rest, ['draining'], resources) ?? policy;
+  return rulesFault(rest, ['draining', 'starts_own_jobs'], resources) ?? policy;
 }
 
 function rulesFault(rules: unknown, keys: readonly string[], resources: ResourceCounts): string | undefined {

@@ -174,6 +174,8 @@ const stats = object(
     waiting_parts: number,
     /** Queued jobs that start even during a pause or a stop, for a running job. Absent if there are none. */
     needed_jobs: number,
+    /** The same for `stop --drain`, which also starts a script's own batch. Absent if there are none. */
+    needed_by_drain: number,
     /** The share of steps in `journal.jobs` and `counters`. */
     steps: object({ jobs: record(number), counters: record(number) }),
     /** Work that should have stopped, and is overdue or blocks other jobs. Absent if there is none. */
@@ -217,7 +219,14 @@ const runtime = object(
     jobs: list(
       object(
         { job_id: text, task: text, repeatable: flag },
-        { awaited: flag, awaited_by: list(text), stalled: flag, awaits_queue: flag, awaits_resume: flag },
+        {
+          awaited: flag,
+          awaited_by: list(text),
+          stalled: flag,
+          awaits_queue: flag,
+          awaits_own: flag,
+          awaits_resume: flag,
+        },
       ),
     ),
   },

@@ -53,6 +53,8 @@ export interface Hello extends Base<'hello'> {
   readonly timed_wait?: boolean;
   /** That wait starts no job during a pause or a stop. */
   readonly passive_wait?: boolean;
+  /** The running job for which this client enqueues and retries jobs, even if it does not wait. Default: `within_job`. */
+  readonly from_job?: string;
   /** The client's parent process, if that is a shell. */
   readonly shell_pid?: number;
   readonly resume?: readonly ResumeEntry[];

@@ -90,10 +90,11 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
   const afterResults = envelope.value('after_results') ?? false;
   if (typeof afterResults !== 'boolean') return invalidHello('after_results must be a boolean');
   if (afterResults) hello.after_results = true;
-  const withinJob = envelope.value('within_job') ?? null;
-  if (withinJob !== null) {
-    if (!isJobId(withinJob)) return invalidHello('within_job must be a job id');
-    hello.within_job = withinJob;
+  for (const name of ['within_job', 'from_job'] as const) {
+    const id = envelope.value(name) ?? null;
+    if (id === null) continue;
+    if (!isJobId(id)) return invalidHello(`${name} must be a job id`);
+    hello[name] = id;
   }
   for (const name of ['timed_wait', 'passive_wait'] as const) {
     const value = envelope.value(name) ?? false;

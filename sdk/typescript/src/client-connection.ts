@@ -22,6 +22,7 @@ export interface ConnectionOptions {
   readonly software: string | undefined;
   readonly withinJob: string | undefined;
   readonly timedWait?: boolean | undefined;
+  readonly fromJob?: string | undefined;
   readonly passiveWait?: boolean | undefined;
   readonly shellPid?: number | undefined;
   readonly requestTimeoutMs: number;
@@ -178,12 +179,13 @@ export class ClientConnection implements LinkOwner {
 
   greet(): void {
     this.#helloId = this.#requestId();
-    const { runtimeId, software, withinJob, timedWait, passiveWait, shellPid } = this.#options;
+    const { runtimeId, software, withinJob, fromJob, timedWait, passiveWait, shellPid } = this.#options;
     const extended = {
       extensions: [EXTENSION],
       pid: process.pid,
       software,
       within_job: withinJob,
+      from_job: fromJob,
       timed_wait: timedWait,
       passive_wait: passiveWait,
       shell_pid: shellPid,

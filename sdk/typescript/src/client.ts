@@ -62,6 +62,8 @@ export interface ClientOptions {
   readonly timedWait?: boolean | undefined;
   /** The wait of `withinJob` starts no job during a pause or a stop. A broker before 0.8.0 ignores it. */
   readonly passiveWait?: boolean | undefined;
+  /** The running job that submits through this client. `stop --drain` finishes those jobs if it waits for them. Default: `withinJob`. */
+  readonly fromJob?: string | undefined;
   /** The parent process, if it is a shell of `withinJob`. A broker before 0.8.0 ignores it. */
   readonly shellPid?: number | undefined;
   /** Default: a line on standard error when no executor serves the task of a job. */
@@ -163,6 +165,7 @@ export class BrokerClient implements ConnectionOwner {
       withinJob: options.withinJob,
       timedWait: options.timedWait,
       passiveWait: options.passiveWait,
+      fromJob: options.fromJob,
       shellPid: options.shellPid,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
     };

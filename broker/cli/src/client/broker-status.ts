@@ -19,6 +19,8 @@ export interface HeldJob {
   readonly stalled?: true;
   /** It cannot end before a queued job that a stop would not start. */
   readonly awaitsQueue?: true;
+  /** `stop --drain` would start those jobs, because the waiting script has submitted them itself. */
+  readonly awaitsOwn?: true;
   /** It cannot end before a queued job that the present pause holds. */
   readonly awaitsResume?: true;
 }
@@ -205,6 +207,7 @@ export function readExecutor(runtime: RuntimeView): ExecutorStatus {
       ...(awaitedBy && { awaitedBy }),
       ...(stalled && { stalled }),
       ...(job.awaits_queue && { awaitsQueue: true }),
+      ...(job.awaits_own && { awaitsOwn: true }),
       ...(job.awaits_resume && { awaitsResume: true }),
     })),
     runtimeId: runtime.runtime_id,

@@ -56,7 +56,7 @@ export interface HostChoice extends PathOptions {
   /** With either, the command waits for its jobs. The broker must know that if the command is part of a job. */
   readonly wait?: boolean | undefined;
   readonly follow?: boolean | undefined;
-  /** The command queues a list of jobs, which a pause or a stop holds even if a job waits for them. */
+  /** The command queues a list of jobs, which a pause or a plain stop holds even if a job waits for them. */
   readonly isBatch?: boolean;
 }
 
@@ -93,7 +93,10 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   const up = readUpStatus(host.stateDir);
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
-  if (isStopping(up) && !isOwnWorkOfJob(options)) note('the host is stopping; new jobs wait for its next start');
+  if (isStopping(up) && !isOwnWorkOfJob(options)) {
+    const unless = enclosingJob() === undefined ? '' : ', unless it drains and this script waits for them';
+    note(`the host is stopping; new jobs wait for its next start${unless}`);
+  }
   const connection = await reachBroker(attempt);
   return connection && (await reachExecutor(attempt, connection));
 }
@@ -261,6 +264,7 @@ async function tryConnect(socketPath: string, options: HostChoice): Promise<Conn
     const client = await connect(socketPath, options.isWatch === true ? 'watch' : 'run', {
       runtimeId: `reelhost-run-${process.pid}`,
       connectOnce: true,
+      fromJob: enclosingJob(),
       ...(withinJob !== undefined && { withinJob, passiveWait: !isOwnWorkOfJob(options) }),
       onEvent: (event) => event === 'client.disconnected' && lose(),
     });

@@ -130,14 +130,16 @@ async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): P
   const nested = local.filter(({ id }) => mayEndWithScript(broker, id, finishing));
   const cancellable = nested.filter(({ id }) => finishing.some(({ jobId }) => jobId === id)).length;
   const outer = finishing.filter(({ jobId }) => local.some((job) => job.id === jobId && !nested.includes(job)));
+  const drains = patience === 'all' && !isUpStopping(up);
+  const held = outer.filter(({ awaitsQueue, awaitsOwn }) => awaitsQueue && !(drains && awaitsOwn));
   return {
     awaited: awaited.length,
     outerIds: awaited.filter((job) => !nested.includes(job)).map(({ id }) => id),
     outages: outageLines(awaited),
     cancellable,
-    stalled: outer.filter(({ stalled, awaitsQueue }) => stalled && !awaitsQueue).length,
-    held: outer.filter(({ awaitsQueue }) => awaitsQueue),
-    toStart: broker.stats?.needed_jobs ?? 0,
+    stalled: outer.filter((job) => job.stalled && !held.includes(job)).length,
+    held,
+    toStart: (drains ? broker.stats?.needed_by_drain : undefined) ?? broker.stats?.needed_jobs ?? 0,
     limited: Math.max(0, jobsOf('all').length - awaited.length - (nested.length - cancellable)),
     hasSteps,
     stopSec,

@@ -395,6 +395,7 @@ export class HostParts {
       ),
       executors: Object.fromEntries(executors),
       draining: this.isStopping,
+      ...(this.#stopPatience === 'all' && { starts_own_jobs: true }),
     };
   }
 }

@@ -9,11 +9,13 @@ import { runsBehind } from '../steps/deadlock.js';
 import { isPausedFor } from './placement.js';
 
 export function heldWaiters(core: Core): HeldWaiters {
-  const behind = (isHeld: (job: Job) => boolean): ReadonlySet<Execution> =>
-    runsBehind(core, [...withEnclosingRuns(core, passiveWaiters(core, isHeld))]);
+  const behind = (
+    isHeld: (job: Job) => boolean,
+    withOwn: boolean = core.policy.startsOwnJobs,
+  ): ReadonlySet<Execution> => runsBehind(core, [...withEnclosingRuns(core, passiveWaiters(core, isHeld, withOwn))]);
   const isPaused = (job: Job): boolean =>
     isPausedFor(core, job, null) && serversOf(core, job).every((peer) => isPausedFor(core, job, peer));
-  return { byStop: behind(() => true), byPause: behind(isPaused) };
+  return { byStop: behind(() => true), byDrain: behind(() => true, true), byPause: behind(isPaused) };
 }
 
 /** Call it after a change of the policy. By the time that a script is interrupted, its waiting command is gone. */

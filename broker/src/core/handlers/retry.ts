@@ -15,6 +15,7 @@ import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { refuseNewWork } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
+import { scriptOf } from '../sharing/nested-waits.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { admit, createJob } from './submission.js';
 
@@ -38,8 +39,9 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const { maxLiveJobs } = core.settings;
   if (core.jobs.size >= maxLiveJobs)
     return refuseFull(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
-  const job = replace(core, old);
-  const revived = reviveDependents(core, id);
+  const script = scriptOf(core, peer);
+  const job = replace(core, old, script);
+  const revived = reviveDependents(core, id, script);
   log(core, 'info', 'job.retried', { jobId: id, revived: revived.length });
   const listed = revived.slice(
     0,
@@ -84,7 +86,7 @@ function firstWithOrder(core: Core, rootId: string): string | undefined {
   return undefined;
 }
 
-function reviveDependents(core: Core, rootId: string): string[] {
+function reviveDependents(core: Core, rootId: string, script: string | null): string[] {
   const dependentsOf = dependentsFinder(core);
   const ids = [rootId];
   for (const parentId of ids) {
@@ -95,13 +97,13 @@ function reviveDependents(core: Core, rootId: string): string[] {
         // A revived job that is skipped has that outcome already.
         if (job.blockers === 0 && isNeedless(core, job)) conclude(core, job, SKIPPED);
       } else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
-        ids.push(replace(core, job).id);
+        ids.push(replace(core, job, script).id);
     }
   }
   return ids.slice(1);
 }
 
-function replace(core: Core, old: Job): Job {
+function replace(core: Core, old: Job, script: string | null): Job {
   flushOutcome(core, old.id);
   core.recent.delete(old.id);
   core.records.jobs.delete(old);
@@ -111,6 +113,7 @@ function replace(core: Core, old: Job): Job {
   job.dueAt = core.now.wall;
   job.newPriority = old.newPriority;
   job.cancelId = old.cancelId;
+  job.fromJob = script ?? old.fromJob;
   job.foreign = foreignAfterRetry(old);
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;

@@ -33,6 +33,7 @@ import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
 import { refuseNewWork, refuseUnstorable } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
+import { scriptOf } from '../sharing/nested-waits.js';
 import { type Core, log, loggedIds, refuse, refuseFull, reply } from '../state.js';
 import { addStep, askForStep } from '../steps/step-requests.js';
 
@@ -72,6 +73,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   const job = createJob(core, id, withTaskRetries(core, definition, options), origin, args, secrets);
   if (isForeignSubmitter(core, peer, id)) job.foreign = 'submitted';
   if (step !== undefined) addStep(core, job, step);
+  else job.fromJob = scriptOf(core, peer);
   if (session !== null) session.running = job;
   core.counters.enqueued++;
   if (job.step !== null) core.stepCounters.enqueued++;

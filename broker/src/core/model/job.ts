@@ -202,6 +202,8 @@ export class Job {
   cancelId: string | null = null;
   /** See ownership.ts. */
   foreign: ForeignPart | null = null;
+  /** The outermost job of the script that has submitted or last retried it. */
+  fromJob: string | null = null;
   /** Null unless it is a step of another job. */
   step: StepTerms | null = null;
   /** Its own unfinished steps. */

@@ -60,15 +60,24 @@ export class Policy {
   readonly resources: ResourceCounts;
   readonly units: ReadonlyMap<string, readonly string[]>;
   readonly draining: boolean;
+  readonly startsOwnJobs: boolean;
   readonly tasks: ReadonlyMap<string, Rules>;
   readonly executors: ReadonlyMap<string, Rules>;
   /** The names of the resident ones. */
   readonly residents: readonly string[];
 
-  constructor({ resources, units = {}, draining = false, tasks = {}, executors = {} }: HostPolicy) {
+  constructor({
+    resources,
+    units = {},
+    draining = false,
+    starts_own_jobs = false,
+    tasks = {},
+    executors = {},
+  }: HostPolicy) {
     this.resources = capacityOf({ resources, units });
     this.units = new Map(Object.entries(units));
     this.draining = draining;
+    this.startsOwnJobs = starts_own_jobs;
     this.tasks = rulesByName(tasks);
     this.executors = rulesByName(executors);
     this.residents = Object.keys(executors).filter((name) => executors[name]?.resident_id !== undefined);

@@ -65,6 +65,8 @@ export class Peer {
   hasTimedWait = false;
   /** That wait starts no job during a pause or a stop. */
   hasPassiveWait = false;
+  /** The running job for which it submits jobs. */
+  fromJob: string | null = null;
   /** Its parent process, if that is a shell. */
   shellPid: number | undefined = undefined;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */

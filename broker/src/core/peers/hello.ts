@@ -40,6 +40,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.silenceMs = request.max_silence_ms ?? 0;
   peer.wantsResults = request.after_results === true;
   peer.withinJob = request.within_job ?? null;
+  peer.fromJob = request.from_job ?? peer.withinJob;
   peer.hasTimedWait = request.timed_wait === true;
   peer.hasPassiveWait = request.passive_wait === true;
   peer.shellPid = request.shell_pid;

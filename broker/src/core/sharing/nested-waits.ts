@@ -2,7 +2,8 @@
  * Which running jobs wait for an independent job, as a script does for its plain `reelhost run`. The fact comes from the
  * waiting client: it names its job in `within_job`, and watches the other one. An awaited job is part of the work that
  * has begun, so a pause or a stop that lets its waiter finish must let it start. A job that was only queued is not,
- * and neither is that of a passive wait, which may cover a whole queue.
+ * and neither is that of a passive wait, which may cover a whole queue. Only `stop --drain` also starts a passive waiter's
+ * own jobs, because an interrupted script would submit the finished ones again.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
@@ -19,6 +20,8 @@ const MAX_EXAMINED = 1_024;
 export interface HeldWaiters {
   /** Also before the stop has begun. */
   readonly byStop: ReadonlySet<Execution>;
+  /** Those of them that `stop --drain` holds too. */
+  readonly byDrain: ReadonlySet<Execution>;
   /** Empty unless the host is paused. */
   readonly byPause: ReadonlySet<Execution>;
 }
@@ -31,9 +34,24 @@ export function waitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(core, job, () => true);
 }
 
-/** The waiters for whose sake a job starts during a pause or a stop. A passive one gets only the parts of a running job. */
+/** The waiters for whose sake a job starts during a pause or a stop. A passive one always gets the parts of a running job. */
 export function activeWaitersOf(core: Core, job: Job): Execution[] {
-  return findWaiters(core, job, (client, watched) => !client.hasPassiveWait || watched.state === 'executing');
+  return findWaiters(
+    core,
+    job,
+    (client, watched) => watched.state === 'executing' || starts(core, client, watched, core.policy.startsOwnJobs),
+  );
+}
+
+/** The outermost job for which a client works, so that a script and its steps own the same jobs. */
+export function scriptOf(core: Core, { fromJob, isForeign }: Peer): string | null {
+  const job = fromJob === null || isForeign ? undefined : core.jobs.get(fromJob);
+  return job?.step?.root ?? job?.id ?? null;
+}
+
+/** Whether a client's wait starts a job that it watches, although the host takes no new work. */
+function starts(core: Core, client: Peer, { fromJob }: Job, withOwn: boolean): boolean {
+  return !client.hasPassiveWait || (withOwn && fromJob !== null && fromJob === scriptOf(core, client));
 }
 
 function findWaiters(core: Core, job: Job, counts: (client: Peer, watched: Job) => boolean): Execution[] {
@@ -60,22 +78,21 @@ export function dueAwaitedJobs(core: Core): Job[] {
 }
 
 /** How many queued jobs would start during a pause or a stop, because a running job waits for them. */
-export function countNeededJobs(core: Core): number {
-  return neededJobs(core).filter((job) => isQueued(job) && !cannotStart(core, job)).length;
+export function countNeededJobs(core: Core, withOwn: boolean): number {
+  return neededJobs(core, withOwn).filter((job) => isQueued(job) && !cannotStart(core, job)).length;
 }
 
 /** The executions that wait passively for a queued job which `isHeld` accepts, and which no other wait would start. */
-export function passiveWaiters(core: Core, isHeld: (job: Job) => boolean): Execution[] {
-  const needed = new Set(neededJobs(core));
+export function passiveWaiters(core: Core, isHeld: (job: Job) => boolean, withOwn: boolean): Execution[] {
+  const needed = new Set(neededJobs(core, withOwn));
   const stays = (job: Job): boolean => isQueued(job) && !needed.has(job) && isHeld(job);
   return waitingClients(core)
     .filter((client) => client.hasPassiveWait && awaitedJobs(core, [client]).some(stays))
     .flatMap((client) => enclosingRun(core, client) ?? []);
 }
 
-function neededJobs(core: Core): Job[] {
-  const active = waitingClients(core).filter(({ hasPassiveWait }) => !hasPassiveWait);
-  return awaitedJobs(core, active);
+function neededJobs(core: Core, withOwn: boolean): Job[] {
+  return awaitedJobs(core, waitingClients(core), (client, job) => starts(core, client, job, withOwn));
 }
 
 /** A reserved job has begun, and so has any job of an open session. */
@@ -90,12 +107,17 @@ function cannotStart(core: Core, job: Job): boolean {
 }
 
 /** The unfinished ones. Parts are left out: each job's parts have a lane to themselves. */
-function awaitedJobs(core: Core, clients: readonly Peer[] = waitingClients(core)): Job[] {
+function awaitedJobs(
+  core: Core,
+  clients: readonly Peer[] = waitingClients(core),
+  counts: (client: Peer, watched: Job) => boolean = () => true,
+): Job[] {
   const ids = new Set<string>();
-  for (const { watches } of clients) {
+  for (const client of clients) {
     let left = MAX_EXAMINED;
-    for (const id of watches) {
-      ids.add(id);
+    for (const id of client.watches) {
+      const job = core.jobs.get(id);
+      if (job !== undefined && counts(client, job)) ids.add(id);
       if (--left === 0) break;
     }
   }

@@ -141,6 +141,7 @@ function jobsText(core: Core, peer: Peer, held: HeldWaiters): string {
       ...(waiters.length > 0 && { awaited_by: waiters.map(({ job }) => job.id) }),
       ...(stalled?.has(each) === true && { stalled: true }),
       ...(held.byStop.has(each) && { awaits_queue: true }),
+      ...(held.byStop.has(each) && !held.byDrain.has(each) && { awaits_own: true }),
       ...(held.byPause.has(each) && { awaits_resume: true }),
     };
   });
