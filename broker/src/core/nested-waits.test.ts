@@ -124,6 +124,18 @@ describe("a passive wait for a script's own jobs", () => {
     expect([h.started(), heldJobs(h)[0].awaits_queue, heldJobs(h)[0].awaits_own]).toEqual([[], true, undefined]);
   });
 
+  it('starts them after a crash of the broker', () => {
+    const h = new SharedHost();
+    const script = h.submit('script');
+    const own = submitFrom(h, script);
+    h.crash();
+    h.executor('script');
+    h.policy = { draining: true, starts_own_jobs: true };
+    h.request(wait(h, script, own, PASSIVE), 'reload_policy');
+    h.executor('work');
+    expect(h.started()).toEqual([script, own]);
+  });
+
   it("starts a job that the script has retried, but not another script's job", () => {
     const { h, script } = running();
     const second = h.submit('script');
