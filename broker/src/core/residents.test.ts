@@ -153,6 +153,20 @@ describe('a load', () => {
     expect(h.job(job)).toMatchObject({ state: 'completed', attempt: 1 });
   });
 
+  it('ends with a pause if it only serves to learn the tasks, but not if a job has asked for it', () => {
+    const first = new ResidentHost({ a: {} });
+    first.pause(true);
+    expect([first.states, first.exit('a'), first.states]).toEqual(['a unloading', [], '']);
+    first.pause(false);
+    expect(first.states).toBe('a loading');
+
+    const h = twoModels();
+    const job = h.submit('a');
+    h.exit('b');
+    h.pause(true);
+    expect(h.load('a')).toEqual([job]);
+  });
+
   it('is ended after five minutes, and tried again behind the waiting jobs', () => {
     const h = twoModels();
     h.submit('a', { priority: 1 });

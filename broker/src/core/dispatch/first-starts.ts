@@ -7,7 +7,7 @@ import { processNeeds, type Resident } from '../model/resident.js';
 import { Budget } from '../sharing/budget.js';
 import { budgetAt, dropPlaces, lastPlace } from '../sharing/hold-places.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
-import { beginLoad, mayLoad, rulesOf } from '../sharing/residents.js';
+import { beginLoad, mayLoad, rulesOf, unload } from '../sharing/residents.js';
 import { makeRoom, residentsInWay } from '../sharing/room.js';
 import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
@@ -22,7 +22,11 @@ export function queueFirstStarts(core: Core): void {
     if (needs.shared !== undefined && !core.residents.has(needs.shared.executor)) dropPlaces(core, key);
   for (const resident of core.residents.values()) {
     const key = keyOf(resident);
-    if (!wantsFirstStart(core, resident)) {
+    const isWanted = wantsFirstStart(core, resident);
+    // No job waits for this load, and the owner wants the memory back.
+    if (!isWanted && core.isPaused && resident.record.registration === null && resident.load?.state === 'loading')
+      unload(core, resident);
+    if (!isWanted || !mayLoad(core, resident)) {
       dropPlaces(core, key);
       continue;
     }
@@ -50,7 +54,7 @@ export function beginFirstStarts(core: Core): boolean {
 }
 
 function wantsFirstStart(core: Core, resident: Resident): boolean {
-  if (resident.record.registration !== null || !mayLoad(core, resident)) return false;
+  if (resident.record.registration !== null) return false;
   const isHeld = core.policy.draining || (core.isPaused && rulesOf(core, resident).ignore_pause !== true);
   return !isHeld || hasUnservedWork(core);
 }
