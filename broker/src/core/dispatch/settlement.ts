@@ -36,11 +36,11 @@ import {
 } from '../model/job.js';
 import { meansOutage } from '../model/outages.js';
 import type { Route } from '../model/ready-lanes.js';
-import { timeoutOf } from '../model/run-limit.js';
+import { isOverdue, timeoutOf } from '../model/run-limit.js';
 import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
-import { after, type Core, log, loggedIds } from '../state.js';
+import { after, type Core, hostTime, log, loggedIds } from '../state.js';
 import { placeGiver } from '../steps/lending.js';
 import { recordStepEnd } from '../steps/step-replay.js';
 
@@ -348,7 +348,9 @@ export function interruptedFate(core: Core, execution: Execution): Fate {
   const { job, phase, runtimeId } = execution;
   core.counters.interrupted++;
   log(core, 'warn', 'job.interrupted', { ...loggedIds(core, job), task: job.definition.task, runtimeId });
-  return phase === 'stopping' ? afterTimeout(core, execution) : afterInterruption(core, execution);
+  // After a restart of the broker, no timer runs for an executor that is too blocked to reconnect.
+  const isLate = execution.cause !== null && isOverdue(execution, hostTime(core));
+  return phase === 'stopping' || isLate ? afterTimeout(core, execution) : afterInterruption(core, execution);
 }
 
 /** Whether an interruption costs the job no attempt. Only `max_interruptions` then limits how often it runs. */

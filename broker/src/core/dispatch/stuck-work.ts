@@ -6,7 +6,7 @@ import type { StatsView } from '@reelhost/protocol/internal';
 import { type Hold, NO_JOB } from '../model/hold.js';
 import type { Job, StoredExecution } from '../model/job.js';
 import { countOf, mergeNeeds } from '../model/needs.js';
-import { usedMs } from '../model/run-clock.js';
+import { isOverdue } from '../model/run-limit.js';
 import { serversOf } from '../sharing/servers.js';
 import { type Core, hostTime, isDead } from '../state.js';
 import { stoppingDependency } from './placement.js';
@@ -24,7 +24,7 @@ export function stuckWork(core: Core): StuckWork[] {
     const detached = leftover !== undefined;
     const stoppingMs = detached ? core.now.mono - (leftover.leftAt ?? core.startedAt) : 0;
     const blocking = detached && stoppingMs >= STOPS_WITHIN_MS && blocksJobs(core, leftover);
-    const overdue = isOverdue(core, run, stoppingMs);
+    const overdue = isOverdue(run, hostTime(core), stoppingMs);
     if ((overdue || blocking) && !isDead(core, pid, terms.mark))
       found.push({ job_id, execution_id, task, executor: terms.name ?? runtimeId, detached, overdue, blocking });
   };
@@ -34,13 +34,6 @@ export function stuckWork(core: Core): StuckWork[] {
     if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB) add(hold.run, hold.jobId, hold.task, hold);
   }
   return found;
-}
-
-function isOverdue(core: Core, { clock, terms: { limit } }: StoredExecution, stoppingMs: number): boolean {
-  if (limit === undefined || clock === null) return false;
-  // Nothing restarts the clock of work that was held when its job ended.
-  const ranMs = usedMs(clock, hostTime(core)) + (clock.heldAt === null ? 0 : stoppingMs);
-  return ranMs >= limit.timeoutMs + limit.stopMs;
 }
 
 function blocksJobs(core: Core, hold: Hold): boolean {

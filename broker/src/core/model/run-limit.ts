@@ -1,6 +1,7 @@
 /** The owner's cap on the time of an executor's jobs. A run keeps the limit with which it has started. */
-import type { ExecutionTerms, Job } from './job.js';
+import type { ExecutionTerms, Job, StoredExecution } from './job.js';
 import type { Rules } from './needs.js';
+import { usedMs } from './run-clock.js';
 
 export function limitOf(job: Job, { timeout_ms: capMs, stop_ms: stopMs = 0 }: Rules): ExecutionTerms['limit'] {
   return capMs === undefined ? undefined : { timeoutMs: Math.min(capMs, job.definition.timeoutMs), stopMs };
@@ -9,4 +10,12 @@ export function limitOf(job: Job, { timeout_ms: capMs, stop_ms: stopMs = 0 }: Ru
 /** The timeout of one run, in ms. */
 export function timeoutOf({ job, terms }: { readonly job: Job; readonly terms: ExecutionTerms }): number {
   return terms.limit?.timeoutMs ?? job.definition.timeoutMs;
+}
+
+/** Whether a run has outlasted its timeout and its time to stop. `stoppingMs`: how long ago its job went on without it. */
+export function isOverdue({ clock, terms: { limit } }: StoredExecution, hostNow: number, stoppingMs = 0): boolean {
+  if (limit === undefined || clock === null) return false;
+  // Nothing restarts the clock of work that was held when its job ended.
+  const ranMs = usedMs(clock, hostNow) + (clock.heldAt === null ? 0 : stoppingMs);
+  return ranMs >= limit.timeoutMs + limit.stopMs;
 }
