@@ -33,6 +33,7 @@ describe("an executor's timeout", () => {
   it.each<[string, (run: Running) => unknown]>([
     ['ignores its timeout', () => undefined],
     ['ignores a cancel', ({ h, id }) => h.ask('cancel', { job_id: id })],
+    ['goes on after its outcome', ({ h, id }) => h.finish(id, 'succeeded', { working: true })],
     ['outlasts a reload', ({ h }) => h.reload({ executors: { model: GPU } })],
     ['blocks its process through a restart of the broker', ({ h }) => h.crash(0)],
     [
@@ -53,6 +54,25 @@ describe("an executor's timeout", () => {
     expect(stuck()).toMatchObject([{ job_id: id, executor: 'model', overdue: true }]);
     h.alive.delete(7);
     expect(stuck()).toBeUndefined();
+  });
+
+  it.each([
+    [LIMITED, [5_000, true]],
+    [{}, [600_000, undefined]],
+  ])('reaches the executor only if it is set: %j', (rules, told) => {
+    const h = new SharedHost({}, { executors: { model: rules } });
+    const model = h.executor('model');
+    h.submit('model', { timeout_ms: 600_000 });
+    const { timeout_ms, timeout_enforced } = h.take(model, 'execute');
+    expect([timeout_ms, timeout_enforced]).toEqual(told);
+  });
+
+  it('does not blame a job for the time in which its host was down', () => {
+    const { h, id } = running(LIMITED);
+    h.alive.delete(7);
+    h.crash(100_000);
+    h.pass(1_000);
+    expect(h.job(id).state).toBe('available');
   });
 
   it('does not count held time, unless the job has ended', () => {

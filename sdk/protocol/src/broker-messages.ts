@@ -230,6 +230,8 @@ export interface Execute extends Base<'execute'> {
   readonly timeout_ms: number;
   /** The job's timeout, if `timeout_ms` was cut to fit a 32-bit timer. `readPush` puts it in that place. */
   readonly full_timeout_ms?: number;
+  /** A supervisor replaces the process if work outlasts the timeout, so that work should keep its slot. */
+  readonly timeout_enforced?: boolean;
   readonly attempt?: number;
   readonly queue?: string;
   /** Absent for 0. */

@@ -119,6 +119,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(Array.isArray(after) ? { after: after.map(readDependency) } : {}),
         ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
         ...(envelope.value('foreign') === true ? { foreign: true } : {}),
+        ...(envelope.value('timeout_enforced') === true ? { timeout_enforced: true } : {}),
         ...(envelope.value('may_pin') === true ? { may_pin: true } : {}),
         ...(isObject(stepRules) ? { step_rules: readStepRules(stepRules) } : {}),
       };

@@ -275,6 +275,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   );
   let tail = `,"timeout_ms":${toldMs}`;
   if (extension) {
+    if (limit !== undefined) tail += ',"timeout_enforced":true';
     if (toldMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
     if (units !== undefined) tail += jobMembers({ units });

@@ -570,6 +570,8 @@ class ExecutorCore(Link):
 
 def _releasable(execution: _Execution) -> Report | None:
     """The outcome, if the remaining work loses its slot at a timeout or a stop. That of a failed holder is stuck."""
+    if execution.order.message.fields.get("timeout_enforced") is True:
+        return None  # The supervisor ends that work, by replacing this process.
     report = execution.report
     return None if report is None or (report.type == "failed" and execution.order.holds_resources) else report
 
