@@ -296,6 +296,26 @@ class Work(BrokerCase):
             executor.stop(0)
         self.assertEqual(job.outcome(20).result, "fallback")
 
+    def test_a_signal_frees_the_resources_of_a_thread_that_was_given_up_only_with_its_process(self) -> None:
+        source = """import asyncio, contextlib
+reelhost.protocol.executor.LAST_GRACE = 0.1
+@executor.task("hangs")
+async def hangs(args, job):
+    with contextlib.suppress(asyncio.TimeoutError):
+        await asyncio.wait_for(asyncio.to_thread(time.sleep, 600), 1)
+    return "fallback"
+"""
+        stops = self.log().count("INFO stopped")
+        executor = self.start_executor(source)
+        self.addCleanup(executor.kill)
+        self.assertEqual(self.client().enqueue("hangs", timeout=600, exclusive=True).outcome(60).result, "fallback")
+        following = self.submit(lambda args, job: "next")
+        self.signal_twice(executor)
+        until(lambda: self.log().count("INFO stopped") > stops)
+        self.assertRaises(TimeoutError, following.outcome, 0.5)
+        self.end(executor, signal.SIGKILL)
+        self.assertEqual(following.outcome(60).result, "next")
+
     def test_a_stop_shortens_the_wait_for_a_program_that_ignores_sigterm(self) -> None:
         mock.patch("reelhost.command.KILL_AFTER", 600).start()
         mock.patch("reelhost.command.KILL_AFTER_STOPPING", 0).start()

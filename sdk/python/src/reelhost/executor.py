@@ -162,6 +162,7 @@ class Executor:
                 spawn("reelhost-stdin", lambda: stop_requests.wait_for_end(pipe) and say(stop_requests.PARENT_GONE))
             for left in stop_requests.graces(listen, host_settings.stop_grace() if grace is None else grace):
                 LOG.info("stopping, %d jobs run", len(self._jobs))
+                connection.link.is_exiting = True
                 connection.call(partial(ExecutorCore.stop, grace=left))
         self.stop()
 

@@ -158,6 +158,8 @@ class ExecutorCore(Link):
         self._on_stuck = on_stuck
         self.is_restarting = False
         """It stops because of a stuck handler. The driver must then end the process."""
+        self.is_exiting = False
+        """The process was told to end, so the broker can free the resources of remaining work when it is gone."""
         self._capacity = max_concurrency
         self._executions: dict[str, _Execution] = {}
         self._queue: deque[_Execution] = deque()
@@ -444,7 +446,8 @@ class ExecutorCore(Link):
             return
         # The process may live on without this executor. A broker without `working` has not got the outcome yet.
         report = _releasable(execution) if self.terms.accepts_working else execution.report
-        if reason == "stopping" and report is not None:
+        ends_with_process = self.is_exiting and self.terms.accepts_working and self._greeted_now
+        if reason == "stopping" and report is not None and not ends_with_process:
             self._settle(execution, report)
             return
         execution.is_stuck = True
