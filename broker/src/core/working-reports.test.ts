@@ -76,6 +76,27 @@ describe.each([false, true])('a report with working (the broker crashes: %s)', (
     expect(h.started()).toEqual([job]);
   });
 
+  it.each(['cleanup', 'next attempt'])("delays the %s of a step's parent for at most 30 s too", (what) => {
+    const { h, job: script } = running(LONG);
+    h.executor('c', { pid: 8 });
+    const step = h.submit('c', { ...GPU, parent: script, step: 'infer' });
+    expect(h.started()).toEqual([step]);
+    const rival = h.submit('b', GPU);
+    const next = what === 'cleanup' ? h.submit('b', { after: [script], run_if: 'always' }) : script;
+    h.finish(step, 'succeeded', RESULT);
+    expect(h.finish(script, 'failed', { error: ERROR.error })).toEqual([]);
+    if (next === script) h.ask('retry', { job_id: script });
+    if (crashes) {
+      h.crash();
+      h.executor('a', { pid: 7 });
+      h.executor('b');
+    }
+    h.pass(29_000);
+    expect(h.started()).toEqual([]);
+    h.pass(2_000);
+    expect([h.started(), h.job(rival).waiting.resources]).toEqual([[next], ['gpu']]);
+  });
+
   it.each(['removed', 'cancelled', 'reported with too large an error'])('keeps the GPU of a job that is %s', (what) => {
     const { h, job, restart } = running(GPU);
     const next = h.submit('b', GPU);

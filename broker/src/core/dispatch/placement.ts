@@ -7,7 +7,7 @@
 
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
 import { cleansUpAfter } from '../jobs/dependencies.js';
-import { hasStoppingSteps } from '../jobs/holds.js';
+import { delaysFollowers } from '../jobs/holds.js';
 import { mayServe } from '../jobs/ownership.js';
 import { isBehind } from '../jobs/pacing.js';
 import type { Execution } from '../model/execution.js';
@@ -180,9 +180,10 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
  */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
   let cleaned: Set<string> | undefined;
-  for (const { jobId, isLeftover, run, turnIn } of core.holds.values()) {
+  for (const hold of core.holds.values()) {
+    const { jobId, isLeftover, turnIn } = hold;
     if (jobId === job.id && turnIn !== null) return jobId;
-    if (!isLeftover || (run.terms.hasOutcome && turnIn === null && !hasStoppingSteps(core, run.executionId))) continue;
+    if (!isLeftover || !delaysFollowers(core, hold)) continue;
     cleaned ??= cleansUpAfter(core, job);
     if (jobId === job.id ? job.step !== null || countSteps(core, job) > 0 : cleaned.has(jobId)) return jobId;
   }

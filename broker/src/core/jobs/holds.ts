@@ -48,6 +48,14 @@ export function keepTurn(core: Core, hold: Hold, queue: string): void {
   });
 }
 
+/** Whether the next attempt and the cleanups of a leftover's job still wait for its own work, or for that of its steps. */
+export function delaysFollowers(core: Core, { run, turnIn, awaitsSteps }: Hold): boolean {
+  if (turnIn !== null || !(run.terms.hasOutcome || awaitsSteps)) return true;
+  return [...core.holds.values()].some(
+    (step) => step.run.terms.parent === run.executionId && delaysFollowers(core, step),
+  );
+}
+
 /** Whether a hold is that of a job's run which has yet to report. */
 export function isUnreported({ jobId, run }: Hold, id: string): boolean {
   return jobId === id && !run.terms.hasOutcome;
