@@ -39,7 +39,7 @@ it('sorts each job by what became of it', () => {
     'Stopped 1 job of Bencher, which will show as failed there.',
     '  benchmark',
     'Aborted 2 model requests.',
-    'Still stopping 1 cancelled job.',
+    'The work of 1 ended job still runs.',
     'Could not suspend 2 jobs, still running:',
     '  sudo make',
     '    no permission to suspend sudo',

@@ -214,7 +214,7 @@ export function describeEffect(
     ...section(failedAt('gateway'), (jobs) => `Stopped ${jobs} with no time left for a pause. The workflow run fails:`),
     ...section(failedAt('bencher'), (jobs) => `Stopped ${jobs} of Bencher, which will show as failed there.`),
     ...(abortedModelRequests > 0 ? [`Aborted ${count(abortedModelRequests, 'model request')}.`] : []),
-    ...(stopping > 0 ? [`Still stopping ${count(stopping, 'cancelled job')}.`] : []),
+    ...(stopping > 0 ? [`The work of ${count(stopping, 'ended job')} still runs.`] : []),
     ...section(notSuspended, (jobs) => `Could not suspend ${jobs}, still running:`),
     ...(first !== undefined && until !== null && until > first.resumeBy ? [ENDS_TOO_LATE] : []),
     ...(withSuspendLimits([...suspended, ...notSuspended])[0]?.staysInPause ? [SOME_OPS_RUN] : []),

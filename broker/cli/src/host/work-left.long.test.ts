@@ -154,7 +154,7 @@ describe.concurrent('what runs on a host', () => {
       const id = await owner.enqueue('block', { name: 'a', sleep: 600 }, { timeoutMs: 2_000 });
       await owner.ended(id);
       const { out } = await owner.run('status');
-      expect(out).toContain(`${id.slice(0, 8)}  block  told to stop, still holds its slot`);
+      expect(out).toContain(`${id.slice(0, 8)}  block  ended, but its work still holds its slot`);
       expect(out).not.toContain('no job is running');
     },
   );

@@ -87,7 +87,7 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
     (job && cut(job.name ?? job.what, TITLE_CHARS)) ??
     held[0]?.jobType ??
     unlisted[0]?.task ??
-    (stopping > 0 ? 'a cancelled job' : undefined) ??
+    (stopping > 0 ? 'the work of an ended job' : undefined) ??
     (relayed > 0 ? 'model request' : undefined);
   return {
     jobs: ids.size + unlisted.length + stopping + relayed,

@@ -20,7 +20,7 @@ const GAP = '  ';
 const MIN_WIDTH = 24;
 /** A longer name does not widen the other rows. */
 const MAX_PADDED_WIDTH = 100;
-const STOPPING = 'told to stop, still holds its slot';
+const STOPPING = 'ended, but its work still holds its slot';
 /** Jobs that have begun at the broker and have no executor yet, by its states. */
 export const WAITING_STATES = ['available', 'retryable', 'scheduled'];
 
