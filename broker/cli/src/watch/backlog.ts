@@ -188,11 +188,11 @@ export class Backlog {
   }
 
   attemptAt(film: Film): Attempt {
-    const { name } = film;
+    const { name, birth } = film;
     const identity = this.#identityOf(film);
     const known = this.#memory.of(name);
     const attempt = known?.identity === identity ? known.attempt : 0;
-    return { name, identity, attempt, results: known?.results ?? [] };
+    return { name, identity, birth, attempt, results: known?.results ?? [] };
   }
 
   /** An earlier job of the file runs again. The next watch must take its outcome, and not retry it once more. */

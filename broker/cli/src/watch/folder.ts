@@ -28,6 +28,8 @@ export interface Film {
   readonly mark: string;
   readonly inode: string;
   readonly device: string;
+  /** Its time of creation, or else its inode number, which a new file may reuse. A save in place keeps both. */
+  readonly birth: string;
   /** Unix milliseconds. */
   readonly changedAt: number;
 }
@@ -162,7 +164,8 @@ export function lookAt(folder: string, name: string): Film | undefined {
 
 function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {
   const changedAt = Math.max(Number(seen.mtimeNs), Number(seen.ctimeNs)) / 1e6;
-  return { mark: markOf(seen), inode: String(seen.ino), device: String(seen.dev), changedAt };
+  const birth = String(seen.birthtimeNs || seen.ino);
+  return { mark: markOf(seen), inode: String(seen.ino), device: String(seen.dev), birth, changedAt };
 }
 
 /** Remembers how long each film has looked the same. */

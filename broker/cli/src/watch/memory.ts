@@ -19,6 +19,8 @@ export interface Memo {
   readonly name: string;
   /** Identifies the film as it was, see identity.ts. */
   readonly identity: string;
+  /** See `Film`. Since 0.9.0. */
+  readonly birth?: string;
   /** `again`: something else than the film was the cause. */
   readonly state: 'done' | 'failed' | 'again';
   /** How often it was tried before. It is a part of the job id. */

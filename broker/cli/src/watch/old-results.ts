@@ -8,12 +8,15 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isBackup, keepBackups, keptResultsText } from '@reelhost/daemon/internal';
+import { isMedia } from './file-kinds.js';
 import { type Film, lookAt } from './folder.js';
 import type { WatchMemory } from './memory.js';
 import type { OutNames } from './out-names.js';
 import type { Setup } from './setup.js';
 
 export class OldResults {
+  #hasListed = false;
+
   constructor(
     private readonly setup: Setup,
     private readonly memory: WatchMemory,
@@ -31,6 +34,7 @@ export class OldResults {
     // A job that has outlived its watch has a claim, but no outcome.
     const claimed = this.outNames?.namesIn(this.setup.folder) ?? [];
     this.#note(films, [...this.memory.unsortedNames(), ...running, ...claimed]);
+    this.#hasListed = true;
   }
 
   /** Call it when the outcome of the file's job is remembered. */
@@ -59,10 +63,22 @@ export class OldResults {
     if (options.task !== undefined && !feed.overwrites) return;
     const listed = new Set(films.map(({ name }) => name));
     // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
-    const gone = known.filter((name) => !listed.has(name) && !this.needBackup(name) && !lookAt(folder, name));
+    const hasLeft = (name: string): boolean => (!listed.has(name) && !lookAt(folder, name)) || this.#wasExchanged(name);
+    const gone = known.filter((name) => !this.needBackup(name) && hasLeft(name));
     const back = films.filter((film) => this.needBackup(film.name) && this.#ownsResults(film));
     if (gone.length > 0) this.memory.move({ gone: [...new Set(gone)] });
     if (back.length > 0) this.memory.move({ back: back.map(({ name }) => name) });
+  }
+
+  /**
+   * Whether another recording has taken this name while no watch ran. A save by renaming looks the same, and editors
+   * and rsync save like that all the time, so other kinds of files do not count.
+   */
+  #wasExchanged(name: string): boolean {
+    if (this.#hasListed || !isMedia(name)) return false;
+    const [memo, film] = [this.memory.of(name), lookAt(this.setup.folder, name)];
+    if (memo === undefined || film === undefined) return false;
+    return memo.birth !== film.birth && memo.identity !== this.identityOf(film);
   }
 
   /** Its job has made them, or it was only away, as on a disk that is mounted late. */
