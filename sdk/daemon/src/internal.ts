@@ -39,7 +39,7 @@ export {
 export { writeReadPosition } from './output/read-position.js';
 export { LineTail, type OutputPart, OutputReader, readOutput } from './output/reader.js';
 export { freeUnreplayable, isUnreplayable } from './output/unreplayable.js';
-export { readJobWarnings, writeJobWarnings } from './output/warnings.js';
+export { readJobWarnings, WARNING_OPENINGS, writeJobWarnings } from './output/warnings.js';
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';

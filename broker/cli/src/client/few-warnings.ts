@@ -1,13 +1,16 @@
 /** Shortens the warnings of any number of jobs to a few lines. It is pure. */
+import { WARNING_OPENINGS } from '@reelhost/daemon/internal';
 import { count } from '../terminal/amounts.js';
 
 const MAX_SHOWN = 3;
+const STAYED_BEHIND = 'files that stayed behind';
 /** How the executors' texts begin, and what they are about. The first that fits counts. */
 const KINDS = [
-  [/^changed after /, 'changed inputs'],
-  [/^replaced /, 'replaced files'],
-  [/^not (?:sent back|kept):/, 'files that stayed behind'],
-  [/^/, 'other matters'],
+  [WARNING_OPENINGS.changedInputs, 'changed inputs'],
+  [WARNING_OPENINGS.replaced, 'replaced files'],
+  [WARNING_OPENINGS.notSentBack, STAYED_BEHIND],
+  [WARNING_OPENINGS.notKept, STAYED_BEHIND],
+  ['', 'other matters'],
 ] as const;
 
 /** Each text comes once. The first of each kind is always shown, so that many of one kind hide no other. */
@@ -20,7 +23,7 @@ export function fewWarnings(warnings: readonly { readonly label: string; readonl
   }
   const all = [...byText].map(([text, { label, jobs }]) => ({
     line: `warning: ${label}${jobs === 1 ? '' : ` and ${jobs - 1} more`}: ${text}`,
-    kind: KINDS.find(([start]) => start.test(text))?.[1],
+    kind: KINDS.find(([start]) => text.startsWith(start))?.[1],
   }));
   const shown = new Set(KINDS.flatMap(([, name]) => all.find(({ kind }) => kind === name) ?? []));
   for (const each of all) if (shown.size < MAX_SHOWN) shown.add(each);

@@ -9,6 +9,17 @@ import { jobFolder } from './pieces.js';
 
 const FILE = 'warnings';
 
+/**
+ * How the warnings of each kind begin. The stored list holds only texts, because released commands print every entry.
+ * So the writers and the reader that groups them share these words.
+ */
+export const WARNING_OPENINGS = {
+  changedInputs: 'changed after the job was submitted: ',
+  replaced: 'replaced ',
+  notSentBack: 'not sent back: ',
+  notKept: 'not kept: ',
+} as const;
+
 /** Replaces those of an earlier run. Call it after the warnings are in the job's output, which makes the folder. */
 export function writeJobWarnings(outputDir: string, jobId: string, warnings: readonly string[]): void {
   try {

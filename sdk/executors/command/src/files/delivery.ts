@@ -7,7 +7,7 @@ import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
 import { access, chmod, constants, readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushFolder, makeFolder } from '@reelhost/daemon/internal';
+import { flushFolder, makeFolder, WARNING_OPENINGS } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { recordOutputs } from './earlier-outputs.js';
@@ -121,7 +121,7 @@ export class Delivery {
     ];
     if (replaced.length === 0) return [];
     const advice = 'set replace = true or replace = false in the [[task]]';
-    return [`replaced ${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`];
+    return [`${WARNING_OPENINGS.replaced}${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`];
   }
 
   /** @param folder another path to the folder of `out`, from a caller that holds it open */

@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
-import { MAX_DEPTH } from '@reelhost/daemon/internal';
+import { MAX_DEPTH, WARNING_OPENINGS } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { extensionOf } from './out-name.js';
 
@@ -62,8 +62,10 @@ export interface RunFiles {
 }
 
 const LOSSES = {
-  fleet: (names: string) => `not sent back: ${names}; only files and folders whose paths begin with out are`,
-  sandbox: (names: string) => `not kept: ${names}; only files and folders whose paths begin with out leave the sandbox`,
+  fleet: (names: string) =>
+    `${WARNING_OPENINGS.notSentBack}${names}; only files and folders whose paths begin with out are`,
+  sandbox: (names: string) =>
+    `${WARNING_OPENINGS.notKept}${names}; only files and folders whose paths begin with out leave the sandbox`,
 } as const;
 
 /**

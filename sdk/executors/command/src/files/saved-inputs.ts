@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { lstat, realpath } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { isWithin } from '@reelhost/daemon/internal';
+import { isWithin, WARNING_OPENINGS } from '@reelhost/daemon/internal';
 import { OUTPUT_RECORD, withoutDelivered } from './earlier-outputs.js';
 import type { InputHistory } from './input-history.js';
 import type { FoundFile } from './input-scan.js';
@@ -57,7 +57,7 @@ export function savedWarnings(paths: readonly string[]): string[] {
   // The files of an editor or of Git must not crowd out the document.
   const sorted = [...paths].sort((a, b) => a.split('/.').length - b.split('/.').length);
   const names = shortList(sorted, MAX_NAMES_SHOWN).join(', ');
-  return [`changed after the job was submitted: ${names}; if a batch must have one version, submit it again`];
+  return [`${WARNING_OPENINGS.changedInputs}${names}; if a batch must have one version, submit it again`];
 }
 
 function realFolderOf(out: string): Promise<string> {
