@@ -51,7 +51,7 @@ export class FolderCover {
     );
     const entries = listing.filter(({ name }) => isCovered(view.layout, folder, name));
     const neighbours = entries.filter(({ name }) => !name.startsWith(request.out));
-    const copies = new PrivateCopies(standIn, view.layout);
+    const copies = new PrivateCopies(standIn, view.layout, isRead ? 'work' : 'results');
     const copied = await copies.make(namesOf(neighbours), namesOf(listing));
     const hidden = new Set(namesOf(entries).filter((name) => !copied.has(name)));
     const others = isRead ? neighbours.filter(({ name }) => hidden.has(name)) : [];

@@ -49,6 +49,17 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     expect(readFileSync(result, 'utf8')).toBe('image');
   });
 
+  test.each([
+    [3, '3\n', undefined],
+    [101, '0\n', [expect.stringContaining('could not see')]],
+  ])('copies earlier results only while they are few (%d)', async (count, stdout, warnings) => {
+    const desk = await makeDesk();
+    for (let at = 0; at < count; at += 1) desk.write(`work/results/${at}.png`);
+    const options = { args: { out: 'results/new' }, flags: ['--working-dir', desk.path('work')] };
+    const { result } = await desk.run(sh('ls results | wc -l; : >"$1"', '{out}'), options);
+    expect(result).toEqual({ exitCode: 0, stdout, stderr: '', warnings });
+  });
+
   test('accepts a document and a message that mention a hidden file', async () => {
     const text = 'The story goes on in ch10.md';
     const desk = await makeDesk();
