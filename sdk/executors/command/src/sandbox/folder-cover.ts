@@ -44,17 +44,15 @@ export class FolderCover {
   /** Call it when the stand-in is in the view. @throws TaskError `invalid_args` */
   static async open(view: JobView, standIn: StandIn, request: CoverRequest): Promise<FolderCover> {
     const { folder } = standIn;
-    // A folder that only collects results gets no mounts, which would slow each job and block large scratch files.
+    // A folder that only collects results stays empty, so that a script's `*.txt` finds no other job's files.
     const isRead = [request.grant, ...basesOf(request)].some((base) => isWithin(base, folder));
-    const listing = await readdir(standIn.to, { withFileTypes: true }).catch((error: unknown) =>
-      isRead ? Promise.reject(error) : [],
-    );
+    const listing = isRead ? await readdir(standIn.to, { withFileTypes: true }) : [];
     const entries = listing.filter(({ name }) => isCovered(view.layout, folder, name));
     const neighbours = entries.filter(({ name }) => !name.startsWith(request.out));
-    const copies = new PrivateCopies(standIn, view.layout, isRead ? 'work' : 'results');
+    const copies = new PrivateCopies(standIn, view.layout);
     const copied = await copies.make(namesOf(neighbours), namesOf(listing));
     const hidden = new Set(namesOf(entries).filter((name) => !copied.has(name)));
-    const others = isRead ? neighbours.filter(({ name }) => hidden.has(name)) : [];
+    const others = neighbours.filter(({ name }) => hidden.has(name));
     if (others.length <= MAX_MOUNTED_ENTRIES) {
       for (const entry of others) {
         // Another job may replace the entry in this very moment.

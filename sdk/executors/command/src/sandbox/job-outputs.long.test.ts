@@ -49,15 +49,13 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     expect(readFileSync(result, 'utf8')).toBe('image');
   });
 
-  test.each([
-    [3, '3\n', undefined],
-    [101, '0\n', [expect.stringContaining('could not see')]],
-  ])('copies earlier results only while they are few (%d)', async (count, stdout, warnings) => {
+  test("is empty if it only collects results, and the job does not warn of other jobs' files", async () => {
     const desk = await makeDesk();
-    for (let at = 0; at < count; at += 1) desk.write(`work/results/${at}.png`);
-    const options = { args: { out: 'results/new' }, flags: ['--working-dir', desk.path('work')] };
-    const { result } = await desk.run(sh('ls results | wc -l; : >"$1"', '{out}'), options);
-    expect(result).toEqual({ exitCode: 0, stdout, stderr: '', warnings });
+    for (const name of ['frame2.txt', 'frame10.png', 'frame1-2.png']) desk.write(`work/results/${name}`, 'other');
+    const options = { args: { out: 'results/frame1' }, flags: ['--working-dir', desk.path('work')] };
+    const script = 'cd results; ls -A; printf own >"$1.txt"; cat *.txt >"$1.pack"';
+    expect((await desk.run(sh(script, '{out}'), options)).result).toEqual({ exitCode: 0, stdout: '', stderr: '' });
+    expect(readFileSync(desk.path('work/results/frame1.pack'), 'utf8')).toBe('own');
   });
 
   test('accepts a document and a message that mention a hidden file', async () => {

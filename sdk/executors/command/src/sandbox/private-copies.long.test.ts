@@ -27,7 +27,6 @@ describe.runIf(isUsable)('the neighbours of out', SLOW, () => {
   test.each([
     ['docs/a', 'work'],
     ['docs', 'docs/a'],
-    ['docs', 'work'],
   ])('are private copies with their times and modes (read %s, start in %s)', async (grant, start) => {
     const { desk, run, read } = await makeFolder(grant, start);
     for (const name of ['gone', 'build/deep/x', 'build/same']) desk.write(`docs/a/${name}`, 'old ');
@@ -79,7 +78,7 @@ describe.runIf(isUsable)('the neighbours of out', SLOW, () => {
     for (const name of ['scratch', 'video']) truncateSync(desk.write(`docs/a/${name}`), TOO_LARGE);
     const { result } = await run('printf new >scratch; cp scratch "$1"');
     expect(read('result')).toBe('new');
-    expect(result.warnings).toContainEqual(expect.stringContaining('could not see video in'));
+    expect(result.warnings).toEqual([expect.stringMatching(/^not kept: scratch; /)]);
   });
 });
 

@@ -12,11 +12,8 @@ import type { Layout } from './layout.js';
 import type { Link } from './route.js';
 import { smallestWithin } from './smallest.js';
 
-/** In a folder that only collects results, each job of a batch would otherwise copy the results of all earlier ones. */
-const MAX_COPIED = {
-  work: { entries: 1_000, bytes: 64 * 2 ** 20 },
-  results: { entries: 100, bytes: 8 * 2 ** 20 },
-} as const;
+const MAX_COPIED_ENTRIES = 1_000;
+const MAX_COPIED_BYTES = 64 * 2 ** 20;
 /** One large subfolder, such as `.git`, must not use up the limit. */
 const MAX_SUBFOLDER_ENTRIES = 200;
 /** The outputs need the same disk. */
@@ -50,13 +47,12 @@ export class PrivateCopies {
   constructor(
     private readonly standIn: StandIn,
     private readonly layout: Layout,
-    private readonly use: keyof typeof MAX_COPIED,
   ) {}
 
   /** @param listing all names in the folder @returns those of `names` that are copied */
   async make(names: readonly string[], listing: readonly string[]): Promise<Set<string>> {
     const copied = new Set<string>();
-    if (names.length === 0 || names.length > MAX_COPIED[this.use].entries) return copied;
+    if (names.length === 0 || names.length > MAX_COPIED_ENTRIES) return copied;
     const live = liveDatabases(listing);
     const trees = await this.#treesOf(names.filter((name) => !live.has(name)));
     await forEach(smallestWithin(trees, await this.#room()), async ({ name, members }) => {
@@ -97,13 +93,13 @@ export class PrivateCopies {
   async #room(): Promise<number> {
     const disk = await statfs(this.standIn.from).catch(() => undefined);
     // Some network file systems report no size.
-    if (disk === undefined || disk.blocks === 0) return MAX_COPIED[this.use].bytes;
-    return Math.min(MAX_COPIED[this.use].bytes, disk.bavail * disk.bsize * MAX_SHARE_OF_FREE_SPACE);
+    if (disk === undefined || disk.blocks === 0) return MAX_COPIED_BYTES;
+    return Math.min(MAX_COPIED_BYTES, disk.bavail * disk.bsize * MAX_SHARE_OF_FREE_SPACE);
   }
 
   async #treesOf(names: readonly string[]): Promise<Tree[]> {
     const trees: Tree[] = [];
-    let spare = MAX_COPIED[this.use].entries - names.length;
+    let spare = MAX_COPIED_ENTRIES - names.length;
     for (const top of await this.#originals(names)) {
       const most = Math.min(spare, MAX_SUBFOLDER_ENTRIES);
       const inner = top.stats.isDirectory() ? await this.#namesBelow(top.name, most).catch(() => undefined) : [];
