@@ -4,6 +4,7 @@ import asyncio
 import ctypes
 import fcntl
 import os
+import subprocess
 import time
 from pathlib import Path
 from typing import Any
@@ -72,6 +73,11 @@ def grow(args: Args, job: reelhost.Job) -> int:
         memory = b"x" * (args["mib"] << 20)
         time.sleep(FOR_EVER_SEC)
     return len(memory)
+
+
+@executor.task("call")
+def call(args: Args, job: reelhost.Job) -> str:
+    return subprocess.check_output(args["argv"], text=True).strip()
 
 
 @executor.task("lock")

@@ -1,5 +1,5 @@
-/** What a job queues or starts through the CLI belongs to no job. With the job's markers, it would be killed as a leftover. */
-const OF_A_JOB = /^REELHOST_(?:CHILD$|OWNER$|JOB_ID$|JOB_STATE_DIR$|USES_)/;
+/** What a job queues or starts through the CLI belongs to no job or executor. With their markers, it would be killed with them. */
+const OF_A_JOB = /^REELHOST_(?:CHILD$|OWNER$|RESIDENT$|MEASURED$|JOB_ID$|JOB_STATE_DIR$|USES_)/;
 
 /** The environment without the variables that describe the calling job, if a job calls. */
 export function outsideJob<Value>(env: Readonly<Record<string, Value>>): Record<string, Value> {

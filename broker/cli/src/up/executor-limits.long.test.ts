@@ -1,8 +1,10 @@
 /** The owner's limits end a hung or growing executor, with real processes. */
+import { fileURLToPath } from 'node:url';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, python, test } from '../../tests/owner.js';
 
+const CLI = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 const ONCE = { retries: 0 };
 const GPU = 'uses = ["gpu"]\n';
 
@@ -98,5 +100,23 @@ describe.runIf(requires('python'))('max_memory_gib', () => {
     await start(owner, 'max_memory_gib = 0.001\n[restart]\nmax_deaths = 0');
     const trouble = expect.objectContaining({ code: 'part_given_up', message: expect.stringMatching(EXCESS) });
     await eventually(async () => expect((await owner.status()).troubles).toContainEqual(trouble));
+  });
+});
+
+describe.runIf(requires('python'))('a command that an executor has queued', () => {
+  const program = `import os, time
+memory = b"x" * (300 << 20)
+time.sleep(1)
+open("runs", "w").write("command")
+while not os.path.exists("go"): time.sleep(0.1)`;
+
+  test.for(['resident = true', 'max_memory_gib = 0.25'])('is none of its programs, with %s', async (key, { owner }) => {
+    await start(owner, GPU + key);
+    const argv = [process.execPath, CLI, 'submit', '--', 'python3', '-c', program];
+    const { result: id } = await run(owner, 'call', { argv });
+    await eventually(async () => expect(owner.runs()[0] ?? (await owner.inspect(id)).completed_at).not.toBeNull());
+    await owner.ok('restart', 'unruly', '--wait');
+    owner.write('go');
+    expect(await owner.ended(id)).toMatchObject({ state: 'completed', attempt: 1 });
   });
 });

@@ -8,7 +8,7 @@ import { inspect } from '../client/connection.js';
 import type { UpLog } from '../client/host-log.js';
 import { awaitedJobs, jobName } from '../client/patience.js';
 import type { PartView } from '../config/part.js';
-import { ExecutorMemory } from './executor-memory.js';
+import { ExecutorMemory, MEASURED_VARIABLE } from './executor-memory.js';
 import type { HostParts } from './host-parts.js';
 import type { Supervisor } from './supervisor.js';
 
@@ -60,11 +60,11 @@ export class ExecutorLimits {
 
   #checkMemory(): void {
     for (const part of this.supervisor.parts) {
-      const { name, executor, maxMemoryGib, rules } = part;
+      const { name, executor, maxMemoryGib, env } = part;
       const pid = pidOf(part);
       if (executor === undefined || maxMemoryGib === undefined || pid === null) continue;
       let watched = this.#memories.get(executor);
-      if (watched?.memory.pid !== pid) watched = { memory: new ExecutorMemory(pid, part.socket ?? rules?.socket) };
+      if (watched?.memory.pid !== pid) watched = { memory: new ExecutorMemory(pid, env[MEASURED_VARIABLE]) };
       this.#memories.set(executor, watched);
       const limitBytes = maxMemoryGib * 1024 ** 3;
       const bytes = watched.cause === undefined ? watched.memory.above(limitBytes) : undefined;

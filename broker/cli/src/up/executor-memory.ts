@@ -3,6 +3,9 @@ import { MemoryGauge, processesWithVariable, walkProcessTree } from '@reelhost/d
 import { processTable } from '@reelhost/daemon/platform';
 import { endGroup } from './signals.js';
 
+/** Marks an executor that has a limit. Its programs inherit this, also those that leave their group and parent. */
+export const MEASURED_VARIABLE = 'REELHOST_MEASURED';
+
 /** In looks. The others skip the processes that were unrelated twice, although their pids may have been reused. */
 const FULL_SCAN_EVERY = 240;
 
@@ -14,10 +17,10 @@ export class ExecutorMemory {
   #doubtful = new Set<number>();
   #looks = 0;
 
-  /** @param socket the executor's own. Its programs inherit the path, also those that leave their group and parent. */
+  /** @param mark its value of {@link MEASURED_VARIABLE} */
   constructor(
     readonly pid: number,
-    private readonly socket: string | undefined,
+    private readonly mark: string | undefined,
   ) {}
 
   /** The size in bytes, if that is above the limit. */
@@ -40,9 +43,7 @@ export class ExecutorMemory {
     if (own?.parent !== process.pid) return [];
     const isSkipped = (pid: number): boolean =>
       this.#seen.has(pid) || Number(table.get(pid)?.start) < Number(own.start);
-    const found = this.socket
-      ? processesWithVariable('TAY_SOCKET_PATH', this.socket, [...table.keys()], isSkipped)
-      : [];
+    const found = this.mark ? processesWithVariable(MEASURED_VARIABLE, this.mark, [...table.keys()], isSkipped) : [];
     const marked = found.map(({ pid }) => pid);
     const members = walkProcessTree({ leader: this.pid, seen: this.#seen }, table, marked);
     const others = [...table.keys()].filter((pid) => !this.#seen.has(pid));

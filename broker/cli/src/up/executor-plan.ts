@@ -29,6 +29,7 @@ import { COMMAND_PARTS, defined, flag, OFFER_PARTS, type PartPlan, withOwnNames 
 import { sandboxOf } from '../config/task-sandbox.js';
 import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../config/work-tables.js';
 import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
+import { MEASURED_VARIABLE } from './executor-memory.js';
 
 /** After its grace an SDK needs 4 s at most to end its jobs and report them. */
 const KILL_MARGIN_MS = 5_000;
@@ -232,7 +233,10 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     workingDir: block.working_dir,
     rules,
     ...(block.resident && { resident }),
-    ...(block.max_memory_gib && { maxMemoryGib: block.max_memory_gib }),
+    ...(block.max_memory_gib && {
+      maxMemoryGib: block.max_memory_gib,
+      env: { ...base.env, [MEASURED_VARIABLE]: digestOf(`${config.stateDir} ${name}`) },
+    }),
   };
   if (command !== undefined) {
     const [file = '', ...args] = [...command, ...block.args];
