@@ -132,8 +132,8 @@ export class HostParts {
   /** Notes which executors have connected, stops idle ones, and starts those on standby that are needed. */
   follow(standby: StandbyWatch): void {
     const offers = offersOf(this.#plan.config);
-    for (const load of standby.loads)
-      if (load.state !== 'loading' || !this.#hasUnheldModel()) this.#around.supervisor.followLoad(load);
+    const mayLoad = !this.#around.supervisor.stopUnheld(standby.loads) && !this.#hasUnheldModel();
+    for (const load of standby.loads) if (load.state !== 'loading' || mayLoad) this.#around.supervisor.followLoad(load);
     for (const { name, executor, isOurs, state } of this.#around.supervisor.parts) {
       if (
         executor !== undefined &&

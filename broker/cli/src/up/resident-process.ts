@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { parseVariable } from '@reelhost/daemon/command-task';
 import { processesWithVariable, readJobPlaceholder } from '@reelhost/daemon/internal';
 import { processTable } from '@reelhost/daemon/processes';
@@ -40,6 +41,11 @@ export class ResidentProcess {
   idsIn({ phase }: PartState): NonNullable<PartView['ids']> {
     const mayRun = phase !== 'waiting' && phase !== 'failed' && phase !== 'stopped';
     return { resident_id: this.#id, start_id: mayRun ? this.startId : undefined };
+  }
+
+  /** Whether the broker still has the hold with which its process has started. */
+  isHeldBy(loads: readonly LoadView[]): boolean {
+    return loads.some(({ start_id, units }) => start_id === this.startId && isDeepStrictEqual(units, this.units));
   }
 
   /** The plan of its next process. */

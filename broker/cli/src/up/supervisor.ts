@@ -155,6 +155,15 @@ export class Supervisor {
     this.#input(part, { type: 'needed' });
   }
 
+  /** Stops the resident executors whose holds were lost with a damaged journal. Returns whether one of them still runs. */
+  stopUnheld(loads: readonly LoadView[]): boolean {
+    const unheld = [...this.#parts.values()].filter(
+      ({ resident, state }) => 'pid' in state && resident?.isHeldBy(loads) === false,
+    );
+    for (const { plan } of unheld) this.standBy(plan.name, {});
+    return unheld.length > 0;
+  }
+
   /** Starts or ends the process of a resident executor, as the broker has decided. */
   followLoad({ start_id: startId, state, units }: LoadView): void {
     const part = [...this.#parts.values()].find(({ resident }) => resident?.startId === startId);
