@@ -91,8 +91,16 @@ export class BlockedTasks {
     const held = listOf(fieldsOf(await ask('resources'))['resources']).filter(
       ({ name, used }) => names.includes(name) && Number(used) > 0,
     );
-    return held.length === 0
-      ? undefined
-      : JSON.stringify(held.map(({ capacity, holders }) => [capacity, idsOf(holders)]));
+    const hasResident = held.some(({ holders }) => listOf(holders).some(({ resident }) => resident !== undefined));
+    const runtimes = hasResident ? listOf(await ask('runtimes')) : [];
+    // A resident executor keeps its hold between jobs, but is then in nobody's way.
+    const workOf = ({ job_id: id, executor, resident }: Waiting): unknown[] => {
+      if (resident === undefined) return [id];
+      if (resident === 'loading') return [executor];
+      const busy = runtimes.filter((one) => one['name'] === executor && Number(one['in_flight']) > 0);
+      return busy.map(({ jobs }) => idsOf(jobs));
+    };
+    const work = held.flatMap(({ holders }) => listOf(holders).flatMap(workOf));
+    return work.length === 0 ? undefined : JSON.stringify([held.map(({ capacity }) => capacity), work]);
   }
 }
