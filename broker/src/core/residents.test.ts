@@ -153,6 +153,19 @@ describe('a load', () => {
     expect(h.job(job)).toMatchObject({ state: 'completed', attempt: 1 });
   });
 
+  it.each([
+    ['an encode of higher priority', (h) => h.submit('other', { ...GPU, priority: 1 })],
+    ["another model's job of higher priority", (h) => h.submit('b', { priority: 1 })],
+    ['a whole-host job of higher priority', (h) => h.submit('other', { exclusive: true, priority: 1 })],
+  ])('serves the job that has asked for it, and no other, before %s', (_, submit) => {
+    const h = twoModels();
+    const [job] = [h.submit('a'), h.submit('a')];
+    h.exit('b');
+    submit(h);
+    expect([h.load('a'), h.states]).toEqual([[job], 'a loaded']);
+    expect([h.finish(job), h.states]).toEqual([[], 'a unloading']);
+  });
+
   it('ends with a pause if it only serves to learn the tasks, but not if a job has asked for it', () => {
     const first = new ResidentHost({ a: {} });
     first.pause(true);

@@ -15,7 +15,7 @@ import { inheritForeign, markForeign } from '../jobs/ownership.js';
 import { countSent, isBehind } from '../jobs/pacing.js';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
-import { type Job, moveJob, reservationOf, runsBefore, type Secrets } from '../model/job.js';
+import { type Job, moveJob, reservationOf, type Secrets } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
@@ -28,6 +28,7 @@ import { beginLoad, mayLoad, reviewResidents, unloadUnused } from '../sharing/re
 import { makeRoom, type Wish } from '../sharing/room.js';
 import { hasOwners } from '../sharing/servers.js';
 import { requestStart } from '../sharing/standby.js';
+import { orderOfRound } from '../sharing/turns.js';
 import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
 import { findDeadlock } from '../steps/deadlock.js';
@@ -50,8 +51,6 @@ type Reserved = Head & { readonly peer: Peer };
 /** How often a job that cleans up looks whether the work before it has stopped. */
 const LOOK_MS = 200;
 const DEADLOCK_CHECK_MS = 250;
-
-const isEarlier = (a: Head, b: Head): boolean => runsBefore(a.job, b.job);
 
 export function dispatch(core: Core): void {
   while (core.dispatchWanted) {
@@ -203,7 +202,8 @@ function claim(core: Core, job: Job, { obstacle, needs, peer }: Placement, budge
  * long this takes, and each turn does it once.
  */
 function servedHeads(core: Core): Heap<Head> {
-  const served = new Heap(isEarlier);
+  const isEarlier = orderOfRound(core);
+  const served = new Heap<Head>((a, b) => isEarlier(a.job, b.job));
   const { lanes } = core;
   for (const task of lanes.tasks.size < core.servers.size ? lanes.tasks.keys() : core.servers.keys()) {
     if (!core.servers.has(task)) continue;
