@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -51,11 +52,21 @@ func (c *Client) open() {
 		c.core = core.NewClient(core.Config{
 			RuntimeID: fmt.Sprintf("client-%d", os.Getpid()),
 			PID:       os.Getpid(),
+			FromJob:   enclosingJob(),
 			Random:    rand.Float64,
 		})
 		c.link = newLink(c.Socket, c.core, c.perform)
 		c.link.do(c.core.Start)
 	})
+}
+
+// enclosingJob is empty unless the variable holds a job id, because the broker refuses any other value.
+func enclosingJob() string {
+	id := os.Getenv("REELHOST_JOB_ID")
+	if len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" || strings.Trim(id, "0") == "" {
+		return ""
+	}
+	return id
 }
 
 // Close disconnects. Jobs go on, and calls that wait return an error.

@@ -8,6 +8,7 @@ import {
   DEFAULT_CLOSE_GRACE_MS,
   type Envelope,
   type Inspectable,
+  isJobId,
   type JsonValue,
   type Push,
   type RawJson,
@@ -62,7 +63,7 @@ export interface ClientOptions {
   readonly timedWait?: boolean | undefined;
   /** The wait of `withinJob` starts no job during a pause or a stop. A broker before 0.8.0 ignores it. */
   readonly passiveWait?: boolean | undefined;
-  /** The running job that submits through this client. `stop --drain` finishes those jobs if it waits for them. Default: `withinJob`. */
+  /** The running job that submits through this client. `stop --drain` finishes those jobs if it waits for them. Default: `withinJob`, else `REELHOST_JOB_ID`. */
   readonly fromJob?: string | undefined;
   /** The parent process, if it is a shell of `withinJob`. A broker before 0.8.0 ignores it. */
   readonly shellPid?: number | undefined;
@@ -165,7 +166,7 @@ export class BrokerClient implements ConnectionOwner {
       withinJob: options.withinJob,
       timedWait: options.timedWait,
       passiveWait: options.passiveWait,
-      fromJob: options.fromJob,
+      fromJob: options.fromJob ?? options.withinJob ?? [process.env['REELHOST_JOB_ID']].find(isJobId),
       shellPid: options.shellPid,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
     };

@@ -1,7 +1,7 @@
 /** Which queued jobs a stop starts for a script that waits for them. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { until } from '@reelhost/fixtures/harness';
+import { repositoryRoot, requires, until } from '@reelhost/fixtures/harness';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { User } from '../../tests/user.js';
 
@@ -17,6 +17,16 @@ outputs = []
 concurrency = 1
 `;
 const BATCH = 'seq 3 | reelhost submit --batch - item name={}';
+const NODE_CLIENT = `"${process.execPath}" --input-type=module -e '
+import { BrokerClient } from "${repositoryRoot()}/sdk/typescript/dist/index.js";
+const client = await BrokerClient.connect();
+for (const name of "123")
+  console.log((await client.enqueue({ task: "item", args: { name }, cwd: process.cwd(), timeoutMs: 600000 })).jobId);
+process.exit()'`;
+const PYTHON_CLIENT = `PYTHONPATH="${repositoryRoot()}/sdk/python/src" python3 -B -c '
+import os, reelhost
+with reelhost.Client() as client:
+    for name in "123": print(client.enqueue("item", {"name": name}, cwd=os.getcwd(), timeout=600).id)'`;
 const PATIENT = { timeoutMs: 120_000, everyMs: 1_000 };
 
 /** Stops the host while the first item runs, and while a job of the owner is queued behind the script's. */
@@ -38,10 +48,16 @@ describe('a script that waits for queued jobs', { timeout: 240_000 }, () => {
   it.each([
     ['its batch', `${BATCH} --wait`],
     ['the jobs that it has submitted before', `reelhost wait $(${BATCH})`],
+    ['the jobs of its Node client', `reelhost wait $(${NODE_CLIENT})`],
   ])('finishes %s during a drain', async (_, script) => {
     const { said, ...outcome } = await stopDuring(script, '--drain');
     expect(outcome).toEqual({ ran: ['1', '2', '3'], state: 'done' });
     expect(said).toMatch(/^2 queued jobs may still start, as part of a running script\nstopped after/);
+  });
+
+  it.runIf(requires('python'))('finishes the jobs of its Python client during a drain', async () => {
+    const outcome = await stopDuring(`reelhost wait $(${PYTHON_CLIENT})`, '--drain');
+    expect(outcome).toMatchObject({ ran: ['1', '2', '3'], state: 'done' });
   });
 
   it.each([

@@ -175,6 +175,7 @@ func (c *Client) hello() []field {
 		{"extensions", []string{Extension}},
 		{"pid", c.config.PID},
 		{"software", c.config.Software},
+		{"from_job", c.config.FromJob},
 	}
 }
 

@@ -35,6 +35,8 @@ type Config struct {
 	// PIDNamespace and InstanceID are left out of hello if they are empty.
 	PIDNamespace, InstanceID string
 	MaxSilence               time.Duration
+	// FromJob is the job as a part of which a client runs, if any.
+	FromJob string
 	// Random returns a number from 0 to 1, for the pauses between dials.
 	Random func() float64
 }

@@ -13,6 +13,7 @@ from typing import Any, Generic, Literal, TypeVar
 from .client_views import JobInfo, Outcome, ScheduleInfo, SessionInfo, job_info, outcome_of, schedule_info
 from .connection import Connection, chance, check_names
 from .errors import BrokerError
+from .host_settings import enclosing_job
 from .own_process import ProcessLock
 from .protocol import ClientCore, Message, Progress, RawJson, Reply, Settled, Unfollowed, json_text
 from .protocol.limits import DEFAULT_CLOSE_GRACE, MAX_JOB_TIMEOUT_MS_EXTENSION
@@ -43,7 +44,10 @@ class Requests(Generic[H]):
         self, socket: str | None, name: str | None, software: str | None, handle: Callable[[Followed], H]
     ) -> None:
         check_names(name, software)
-        core = ClientCore(runtime_id=name or f"client-{os.getpid()}", pid=os.getpid(), software=software, chance=chance)
+        pid = os.getpid()
+        core = ClientCore(
+            runtime_id=name or f"client-{pid}", pid=pid, software=software, chance=chance, from_job=enclosing_job()
+        )
         self._handle = handle
         self._replies: dict[int, Future[Message]] = {}
         self._jobs: dict[str, Followed] = {}

@@ -24,6 +24,12 @@ def stop_grace() -> float:
     return min(int(text) / 1000, MAX_GRACE) if re.fullmatch(r"[0-9]{1,9}", text) else STOP_GRACE
 
 
+def enclosing_job() -> str | None:
+    """The job as a part of which this process runs."""
+    text = os.environ.get("REELHOST_JOB_ID", "")
+    return text if re.fullmatch(r"(?!0{32})[0-9a-f]{32}", text) else None
+
+
 def keeps_daemons() -> bool:
     """The default of `keep_daemons` in `Job.run`. The operator sets it in the executor's `env`."""
     return os.environ.get("REELHOST_KEEP_DAEMONS") == "1"

@@ -74,9 +74,12 @@ class ClientCore(Link):
         pid: int | None = None,
         software: str | None = None,
         chance: Callable[[], float] = lambda: 0.5,
+        from_job: str | None = None,
     ) -> None:
         super().__init__(chance)
         self._identity = {"mode": "client", "runtime_id": runtime_id, "pid": pid, "software": software}
+        if from_job is not None:
+            self._identity["from_job"] = from_job
         self._requests: dict[int, Request] = {}
         self._unsent: dict[int, Request] = {}
         self._cancels: list[Request] = []
