@@ -276,8 +276,10 @@ class Work(BrokerCase):
         self.addCleanup(self.release.set)
         with executor:
             job = self.client().enqueue(self.id(), timeout=600, exclusive=True)
-            self.assertEqual(job.outcome(60).result, "started")
+            until(self.began.is_set)
+            self.assertRaises(TimeoutError, job.outcome, 0.5)
             executor.stop(0)
+        self.assertEqual(job.outcome(60).result, "started")
         self.assertEqual(self.submit(lambda args, job: "next", exclusive=True).outcome(60).result, "next")
 
     def test_a_stop_does_not_lose_a_result_that_waits_for_a_thread_that_was_given_up(self) -> None:

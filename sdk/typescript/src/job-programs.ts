@@ -60,11 +60,10 @@ export class JobPrograms {
   }
 
   /** The handler has succeeded. Waits up to `waitMs` for the programs without `keepDaemons`, and ends none. */
-  async leave(waitMs: number, onWait?: () => void): Promise<void> {
+  async leave(waitMs: number): Promise<void> {
     this.#phase = 'ending';
     if (waitMs <= 0) return;
     const awaited = () => [...this.#running].filter(([, { keepDaemons }]) => !keepDaemons);
-    if (awaited().length > 0) onWait?.();
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<'late'>((resolve) => {
       timer = setTimeout(resolve, waitMs, 'late');

@@ -121,8 +121,8 @@ export class Run {
     this.#handlerEnd = report.type;
     if (this.#cause === undefined) this.#outcome = report;
     if (this.#programs !== undefined) {
-      if (this.#hasSucceeded())
-        await this.#programs.leave(holdsResources(this.#order) ? LEFTOVER_GRACE_MS : 0, () => this.#decide());
+      // A program that was not awaited may still be writing the result.
+      if (this.#hasSucceeded()) await this.#programs.leave(holdsResources(this.#order) ? LEFTOVER_GRACE_MS : 0);
       // Whoever reacts to a failure must not meet its programs. A success may have been cancelled during its wait.
       if (!this.#hasSucceeded()) await this.#programs.end(FAILED_GRACE_MS);
     }
@@ -174,9 +174,9 @@ export class Run {
   /** Asks the handler to stop. Only the first cause counts. */
   abort(cause: AbortCause): void {
     if (this.#cause !== undefined || this.#ended) return;
+    if (!this.#isDecided && cause !== 'not_wanted') this.#decide();
     // The programs of a success may be meant to stay.
     if (this.#hasSucceeded() && (cause === 'timeout' || cause === 'not_wanted')) return;
-    if (!this.#isDecided && cause !== 'not_wanted') this.#decide();
     this.#cause = cause;
     const [code, message] = REASONS[cause];
     const graceMs = cause === 'stopping' ? Math.min(this.#graceMs, STOPPING_GRACE_MS) : this.#graceMs;

@@ -228,9 +228,11 @@ class Job:
         self, succeeded: bool, holds_resources: bool = False, report: Callable[[], None] = lambda: None
     ) -> None:
         """Waits for what the handler has left running."""
+        halfway = (time.monotonic() + self.deadline) / 2
         self._work.end(
             "stopped" if self._is_stopped else "succeeded" if succeeded else "failed",
             holds_resources,
+            lambda: not self._is_stopped and time.monotonic() < halfway,
             report,
             lambda text: self.log.warning(text),
         )

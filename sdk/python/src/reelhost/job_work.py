@@ -83,10 +83,11 @@ class JobWork:
         self,
         how: Literal["succeeded", "failed", "stopped"],
         holds_resources: bool,
+        may_delay: Callable[[], bool],
         report: Callable[[], None],
         warn: Callable[[str], None],
     ) -> None:
-        """The handler has ended. Blocks while its work keeps the slot, and calls `report` before waiting for a thread."""
+        """The handler has ended. Blocks while its work keeps the slot, and calls `report` before any long wait."""
         ended = time.monotonic()
         # Later calls belong to a task that outlives the job, and they may never stop coming.
         calls = self.calls.copy()
@@ -112,7 +113,14 @@ class JobWork:
                 call.is_overdue |= limit(call) <= now
             return any(not call.is_overdue for call in running) or (now < ended + grace and runs_programs())
 
+        def is_unawaited() -> bool:
+            callers = [one.call for one in self.programs.copy() if not one.keeps_daemons]
+            callers += [call for call in calls & self.calls.copy() if not call.is_overdue]
+            return time.monotonic() < ended + grace and any(not (call and call.is_given_up) for call in callers)
+
         if keeps_slot():
+            # What a success has neither awaited nor given up may still be writing its result.
+            _wait_while(lambda: how == "succeeded" and may_delay() and keeps_slot() and is_unawaited())
             if any(call.is_given_up or how != "succeeded" for call in calls):
                 warn("the handler has ended, and its slot waits for a call of to_thread or run_in_executor")
             report()
