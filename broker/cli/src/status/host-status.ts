@@ -5,6 +5,7 @@
 
 import type { GuestStatusFile } from '@reelhost/daemon/host-files';
 import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { isProcessAlive } from '@reelhost/daemon/processes';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/bridge-status.js';
@@ -203,7 +204,13 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   const forLoading = loading.every(({ crashed }) => crashed)
     ? `see why ${names} failed`
     : `wait for ${names} to connect`;
-  const advice = loading.length > 0 ? forLoading : 'start the executor for it';
+  // A host on demand encodes without that table, so `up` may inherit its encodes.
+  const lacksFfmpeg = up?.alive === true && !up.parts.some(({ executor }) => executor?.startsWith('ffmpeg'));
+  const forMissing =
+    lacksFfmpeg && unserved.includes(LOCAL_RUN_TASK)
+      ? 'add [[executor]] name = "ffmpeg" to the configuration and run "reelhost reload"'
+      : 'start the executor for it';
+  const advice = loading.length > 0 ? forLoading : forMissing;
   return [{ code: 'task_unserved', message, fix: `${advice}, or cancel them: reelhost jobs` }];
 }
 
