@@ -64,6 +64,28 @@ func TestTheSocketIsFoundAsEverywhereElse(t *testing.T) {
 	}
 }
 
+func TestOnlyAnExecutorsRemovedSocketIsReplaced(t *testing.T) {
+	const login, folder, lasting = "/run/user/7/tay/0123abcd", "/tmp/tay-7", "/tmp/tay-7/0123abcd"
+	for name, test := range map[string]struct {
+		path, want string
+		owners     map[string]int
+	}{
+		"logged out":     {login, lasting, map[string]int{folder: 7, lasting: 7}},
+		"logged in":      {login, login, map[string]int{login: 7, folder: 7, lasting: 7}},
+		"no host":        {login, login, map[string]int{folder: 7}},
+		"another user":   {login, login, map[string]int{folder: 8, lasting: 8}},
+		"another broker": {"/x/tay/tay.sock", "/x/tay/tay.sock", map[string]int{folder: 7, folder + "/tay.sock": 7}},
+	} {
+		host := socketHost{uid: 7, owner: func(path string) (int, bool) {
+			uid, exists := test.owners[path]
+			return uid, exists
+		}}
+		if got := lastingPath(test.path, host); got != test.want {
+			t.Errorf("%s: %s instead of %s", name, got, test.want)
+		}
+	}
+}
+
 func TestASecretDoesNotLeaveInAFailure(t *testing.T) {
 	text, err := os.ReadFile("../conformance/redaction.json")
 	if errors.Is(err, fs.ErrNotExist) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -122,6 +123,23 @@ func checkedPath(path, source string) (string, error) {
 	return filepath.Clean(path), nil
 }
 
+var executorSocket = regexp.MustCompile(`/tay/[0-9a-f]{8}$`)
+
+// lastingPath replaces an executor's socket that a logout has removed. The broker also serves it under the same name in
+// /tmp/tay-<uid>.
+func lastingPath(path string, host socketHost) string {
+	if _, exists := host.owner(path); exists || !executorSocket.MatchString(path) {
+		return path
+	}
+	folder := fmt.Sprintf("/tmp/tay-%d", host.uid)
+	lasting := filepath.Join(folder, filepath.Base(path))
+	owner, _ := host.owner(folder)
+	if _, exists := host.owner(lasting); exists && owner == host.uid {
+		return lasting
+	}
+	return path
+}
+
 // dialBroker connects to the socket if it belongs to this user or to root. The process behind it gives orders and reads
 // arguments. With /proc, the check and the connection use the same open file, so nobody can exchange the socket in between.
 func dialBroker(given string) (net.Conn, error) {
@@ -129,7 +147,7 @@ func dialBroker(given string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if path, err = ownersPath(path); err != nil {
+	if path, err = ownersPath(lastingPath(path, thisHost())); err != nil {
 		return nil, dialError(path, err)
 	}
 	address := path

@@ -4,18 +4,20 @@
  */
 import { closeSync, constants, existsSync, fstatSync, lstatSync, openSync, type Stats } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { socketFault } from '@reelhost/protocol';
+import { basename, join } from 'node:path';
+import { ownUser, socketFault } from '@reelhost/protocol';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 import { BrokerError } from './errors.js';
 
 /** Linux's O_PATH: names a file without opening it for reading. Node has no constant for it. */
 const O_PATH = 0o10000000;
 const HAS_DESCRIPTOR_PATHS = process.platform === 'linux' && existsSync('/proc/self/fd');
+const EXECUTOR_SOCKET = /\/tay\/[0-9a-f]{8}$/;
 
 /** Begins to connect. @throws BrokerError as {@link dialError} makes it */
 export function connectToBroker(named: string): Socket {
   try {
-    const path = ownersPath(named);
+    const path = ownersPath(lastingPath(named));
     if (!HAS_DESCRIPTOR_PATHS) {
       assertTrusted(path, lstatSync(path));
       // The folder is closed to others or sticky, so they cannot exchange our socket.
@@ -31,6 +33,14 @@ export function connectToBroker(named: string): Socket {
   } catch (error) {
     throw dialError(named, error);
   }
+}
+
+/** A logout removes an executor's socket. The broker also serves it under the same name in `/tmp/tay-<uid>`. */
+function lastingPath(path: string): string {
+  if (!EXECUTOR_SOCKET.test(path) || existsSync(path)) return path;
+  const folder = `/tmp/tay-${ownUser()}`;
+  const lasting = join(folder, basename(path));
+  return existsSync(lasting) && lstatSync(folder).uid === ownUser() ? lasting : path;
 }
 
 /** The broker knows its owner by the private twin of a shared socket. It makes the twin first, so that is checked last. */

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import re
 import socket
 import stat
 from collections.abc import Iterator
@@ -17,6 +18,7 @@ from .protocol.limits import MAX_SOCKET_PATH_BYTES
 
 _STICKY_FOLDER = stat.S_IFDIR | stat.S_ISVTX
 _OWNER_SUFFIX = ".me"
+_EXECUTOR_SOCKET = re.compile(r"/tay/[0-9a-f]{8}$")
 
 
 def socket_path(explicit: str | None = None) -> str:
@@ -89,7 +91,7 @@ def connect(path: str) -> socket.socket:
     link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     link.setblocking(False)
     try:
-        path = _owners_path(path)
+        path = _owners_path(_lasting_path(path))
         if not hasattr(os, "O_PATH") or not os.path.isdir("/proc/self/fd"):
             _trust(path, os.lstat(path))
             link.connect(path)
@@ -112,6 +114,15 @@ def connect(path: str) -> socket.socket:
     except BaseException:
         link.close()
         raise
+
+
+def _lasting_path(path: str) -> str:
+    """A logout removes an executor's socket. The broker also serves it under the same name in `/tmp/tay-<uid>`."""
+    if not _EXECUTOR_SOCKET.search(path) or os.path.exists(path):
+        return path
+    folder = f"/tmp/tay-{os.getuid()}"
+    lasting = os.path.join(folder, os.path.basename(path))
+    return lasting if os.path.exists(lasting) and not _is_taken(folder) else path
 
 
 def _owners_path(path: str) -> str:
