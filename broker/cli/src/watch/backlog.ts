@@ -183,8 +183,8 @@ export class Backlog {
   }
 
   /** What `{out}` is for a file, relative to the output folder. */
-  outNameOf({ path, name }: Film): string {
-    return this.#outNames?.claim(path, name) ?? stemOf(name);
+  outNameOf({ path, name, birth }: Film): string {
+    return this.#outNames?.claim(path, name, birth) ?? stemOf(name);
   }
 
   attemptAt(film: Film): Attempt {

@@ -77,7 +77,8 @@ export class OldResults {
   #wasExchanged(name: string): boolean {
     if (this.#hasListed || !isMedia(name)) return false;
     const [memo, film] = [this.memory.of(name), lookAt(this.setup.folder, name)];
-    if (memo === undefined || film === undefined) return false;
+    if (film === undefined) return false;
+    if (memo === undefined) return (this.outNames?.birthAtClaim(film.path) ?? film.birth) !== film.birth;
     return memo.birth !== film.birth && memo.identity !== this.identityOf(film);
   }
 

@@ -13,27 +13,29 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 interface Claim {
   readonly file: string;
   readonly out: string;
+  /** Of the source that has made the claim, see `Film`. Since 0.9.0. */
+  readonly birth?: string | undefined;
 }
 
 export class OutNames {
-  readonly #byFile = new Map<string, string>();
+  readonly #byFile = new Map<string, Claim>();
   readonly #taken = new Set<string>();
   #readBytes = 0;
 
   constructor(private readonly claims: string) {}
 
   /** `name` without its extension, or if another file has that, `a-docx`, `a-docx-2` and so on. */
-  claim(file: string, name: string): string {
+  claim(file: string, name: string, birth?: string): string {
     for (;;) {
       this.#readNewClaims();
       const known = this.#byFile.get(file);
-      if (known !== undefined) return known;
+      if (known !== undefined) return known.out;
       const stem = stemOf(name);
       const longer = extname(name).length > 1 ? `${stem}-${extname(name).slice(1)}` : stem;
       let out = this.#taken.has(keyOf(stem)) ? longer : stem;
       for (let number = 2; this.#taken.has(keyOf(out)); number++) out = `${longer}-${number}`;
       // Another watch may be faster, so only the file tells who has the name.
-      this.#append([{ file, out }]);
+      this.#append([{ file, out, birth }]);
     }
   }
 
@@ -48,6 +50,10 @@ export class OutNames {
   namesIn(folder: string): string[] {
     const start = join(folder, '/');
     return [...this.#byFile.keys()].filter((file) => file.startsWith(start)).map((file) => file.slice(start.length));
+  }
+
+  birthAtClaim(file: string): string | undefined {
+    return this.#byFile.get(file)?.birth;
   }
 
   #isFree({ file, out }: Claim): boolean {
@@ -75,7 +81,7 @@ export class OutNames {
       this.#readBytes = from + Math.max(0, bytes.lastIndexOf('\n'));
       for (const claim of bytes.toString().split('\n').map(parse)) {
         if (claim === undefined || !this.#isFree(claim)) continue;
-        this.#byFile.set(claim.file, claim.out);
+        this.#byFile.set(claim.file, claim);
         this.#taken.add(keyOf(claim.out));
       }
     } finally {
@@ -95,8 +101,8 @@ function keyOf(out: string): string {
 
 function parse(line: string): Claim | undefined {
   try {
-    const { file, out } = JSON.parse(line) as Partial<Claim>;
-    return typeof file === 'string' && typeof out === 'string' ? { file, out } : undefined;
+    const { file, out, birth } = JSON.parse(line) as Partial<Claim>;
+    return typeof file === 'string' && typeof out === 'string' ? { file, out, birth } : undefined;
   } catch {
     return undefined;
   }
