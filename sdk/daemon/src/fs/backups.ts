@@ -18,6 +18,8 @@ export type BackupCause = 'replaced' | 'rewritten';
 const SUFFIX = /\.~([1-9]\d{0,14})~$/;
 /** Leaves room for the suffix within the 255 bytes of a name. */
 const MAX_STEM_BYTES = 246;
+/** How the name of the first part ends for `split`, `split -d` and 7-Zip. */
+const FIRST_COUNTERS = ['aa', '00', '01'];
 const MAX_NAMES_SHOWN = 5;
 const SLASH = Buffer.from('/');
 
@@ -25,7 +27,7 @@ export function isBackup(name: string): boolean {
   return SUFFIX.test(name);
 }
 
-/** The name that a backup had before. Any other name is returned as it is. */
+/** A backup's name without its number. Any other name is returned as it is. */
 export function nameBeforeBackup(name: string): string {
   return name.replace(SUFFIX, '');
 }
@@ -34,8 +36,10 @@ export function nameBeforeBackup(name: string): string {
 export async function keepBackups(paths: readonly string[], cause: BackupCause): Promise<string[]> {
   const folders = new Map<string, ReadonlyMap<string, number>>();
   const backups: string[] = [];
-  for (const path of paths) {
-    const [folder, stem] = [dirname(path), shortened(basename(path))];
+  const parts = await Promise.all(paths.map(isPartOfSeries));
+  for (const [at, path] of paths.entries()) {
+    // A script joins parts with `cat a.txt.part-*`, which must not take in their backups.
+    const [folder, stem] = [dirname(path), shortened((parts[at] ? '.' : '') + basename(path))];
     const highest = folders.get(folder) ?? (await highestNumbers(folder));
     folders.set(folder, highest);
     const copy = cause === 'rewritten' ? join(folder, `.reelhost-${randomUUID()}.partial`) : undefined;
@@ -57,6 +61,12 @@ export async function keepBackups(paths: readonly string[], cause: BackupCause):
 export function keptResultsText(backups: readonly string[]): string {
   const more = backups.length > MAX_NAMES_SHOWN ? ` and ${backups.length - MAX_NAMES_SHOWN} more` : '';
   return `the result of an earlier file of this name is kept as ${backups.slice(0, MAX_NAMES_SHOWN).join(', ')}${more}`;
+}
+
+async function isPartOfSeries(path: string): Promise<boolean> {
+  if (basename(path).indexOf('.') < 1 || !/(?:[a-z]{2}|\d{2})$/.test(path)) return false;
+  const firsts = await Promise.allSettled(FIRST_COUNTERS.map((counter) => fs.lstat(path.slice(0, -2) + counter)));
+  return firsts.some(({ status }) => status === 'fulfilled');
 }
 
 function shortened(name: string): string {

@@ -22,7 +22,11 @@ test.each([
   const stats = fs.statSync(real, { bigint: true });
   const earlier = new EarlierOutputs({ task, out: join(folder, out) });
   // A backup counts as the file that it was.
-  for (const entries of [[{ real, stats }], [{ real: `${real}.~1~`, stats }]]) {
+  for (const entries of [
+    [{ real, stats }],
+    [{ real: `${real}.~1~`, stats }],
+    [{ real: real.replace(/[^/]+$/, '.$&.~1~'), stats }],
+  ]) {
     expect(await earlier.without(entries, new Set([folder]))).toHaveLength(inputs);
     expect(await withoutDelivered(task, entries, [join(folder, '.reelhost-outputs')])).toHaveLength(undelivered);
   }

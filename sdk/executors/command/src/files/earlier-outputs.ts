@@ -70,7 +70,7 @@ export async function withoutDelivered<Each extends Entry>(
 /** A line is written before its file arrives, so a batch searches once for each version. @param at where the name begins */
 function isDelivered(lines: ReadonlySet<string>, task: string, { real, stats }: Entry, at: number): boolean {
   const key = `${task}\0${real}\0${at} ${stats.size} ${stats.mtimeNs} ${stats.ctimeNs}`;
-  const verdict = verdicts.get(key) ?? hasLine(lines, task, real.slice(at), stats);
+  const verdict = verdicts.get(key) ?? hasLine(lines, task, unhidden(real).slice(at), stats);
   if (verdicts.size >= MAX_VERDICTS) verdicts.clear();
   verdicts.set(key, verdict);
   return verdict;
@@ -105,13 +105,16 @@ export class EarlierOutputs {
     const folder = await this.#folder;
     if (folder === undefined) return entries;
     const out = folder + outNameOf(this.work.out);
-    const mayBeOutput = ({ real, stats }: Entry): boolean => stats.isFile() && real.startsWith(out);
+    const mayBeOutput = ({ real, stats }: Entry): boolean => stats.isFile() && unhidden(real).startsWith(out);
     const first = entries.find(mayBeOutput);
     if (first === undefined) return entries;
     for (let at = dirname(first.real); at.length > out.length; at = dirname(at)) if (named.has(at)) return entries;
     await this.#read(folder + OUTPUT_RECORD).catch(() => undefined);
     const kept = entries.filter(
-      (each) => !(mayBeOutput(each) && isRecorded(this.#lines, this.work, each.real.slice(folder.length), each.stats)),
+      (each) =>
+        !(
+          mayBeOutput(each) && isRecorded(this.#lines, this.work, unhidden(each.real).slice(folder.length), each.stats)
+        ),
     );
     this.#hasLeftOut ||= kept.length < entries.length;
     return kept;
@@ -139,6 +142,11 @@ export class EarlierOutputs {
 function isRecorded(lines: ReadonlySet<string>, work: Work, name: string, stats: BigIntStats): boolean {
   const names = isBackup(name) ? [name, nameBeforeBackup(name)] : [name];
   return names.some((each) => lines.has(lineOf(work, each, stats)));
+}
+
+/** The backup of a numbered part begins with a dot, which the output's name lacks. */
+function unhidden(path: string): string {
+  return isBackup(path) ? path.replace(/\/\.(?=[^/]*$)/, '/') : path;
 }
 
 function lineOf({ task, out }: Work, name: string, { size, mtimeNs }: BigIntStats): string {
