@@ -64,9 +64,9 @@ export function keptResultsText(backups: readonly string[]): string {
 }
 
 async function isPartOfSeries(path: string): Promise<boolean> {
-  if (basename(path).indexOf('.') < 1 || !/(?:[a-z]{2}|\d{2})$/.test(path)) return false;
+  if (basename(path).startsWith('.')) return false;
   const firsts = await Promise.allSettled(FIRST_COUNTERS.map((counter) => fs.lstat(path.slice(0, -2) + counter)));
-  return firsts.some(({ status }) => status === 'fulfilled');
+  return firsts.some((first) => first.status === 'fulfilled' && first.value.isFile());
 }
 
 function shortened(name: string): string {
