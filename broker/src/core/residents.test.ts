@@ -91,6 +91,22 @@ describe('the hold of a resident executor', () => {
     expect(h.states).toBe('b unloading');
   });
 
+  it('counts as stuck while hung work keeps a restarted executor from registering the task of a job', () => {
+    const h = twoModels();
+    const stuck = (): unknown => h.ask('inspect', { what: 'stats' }).data.stuck_work;
+    const hung = h.submit('b');
+    h.started();
+    h.finish(hung, 'succeeded', { working: true });
+    const mistyped = h.submit('typo');
+    h.pass(61_000);
+    expect(stuck()).toBeUndefined();
+    h.ask('cancel', { job_id: mistyped });
+    h.setRules('a', { resident_id: h.newId() });
+    expect(stuck()).toBeUndefined();
+    h.submit('a');
+    expect(stuck()).toMatchObject([{ job_id: hung, executor: 'b', blocking: true }]);
+  });
+
   it('outlasts a pause with ignore_pause, and jobs without resources', () => {
     const h = twoModels(1, { ignore_pause: true });
     h.submit('other');

@@ -53,6 +53,13 @@ export function beginFirstStarts(core: Core): boolean {
   return isAwaited;
 }
 
+/** The resources for which first starts wait. */
+export function resourcesOfFirstStarts(core: Core): string[] {
+  return [...core.residents.values()].flatMap((each) =>
+    Object.keys(core.holdWaiters.get(keyOf(each))?.needs.uses ?? {}),
+  );
+}
+
 function wantsFirstStart(core: Core, resident: Resident): boolean {
   if (resident.record.registration !== null) return false;
   const isHeld = core.policy.draining || (core.isPaused && rulesOf(core, resident).ignore_pause !== true);

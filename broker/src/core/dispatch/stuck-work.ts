@@ -9,6 +9,7 @@ import { countOf, mergeNeeds } from '../model/needs.js';
 import { isOverdue } from '../model/run-limit.js';
 import { serversOf } from '../sharing/servers.js';
 import { type Core, hostTime, isDead } from '../state.js';
+import { resourcesOfFirstStarts } from './first-starts.js';
 import { stoppingDependency } from './placement.js';
 import { waitingView } from './waiting.js';
 
@@ -51,5 +52,7 @@ function waitsBehind(core: Core, job: Job, { jobId, run }: Hold): boolean {
   if (reason === 'slot') return serversOf(core, job).some(({ runtimeId }) => runtimeId === run.runtimeId);
   // A resident executor keeps its resources for this work.
   const held = mergeNeeds(run.terms.needs, core.policy.executors.get(run.terms.name ?? '')?.needs ?? null);
-  return jobs.includes(jobId) || resources.some((name) => countOf(held?.uses ?? {}, name) > 0);
+  // A job that nobody serves may be for a resident executor, which needs its resources to register its tasks.
+  const wanted = reason === 'executor' ? resourcesOfFirstStarts(core) : resources;
+  return jobs.includes(jobId) || wanted.some((name) => countOf(held?.uses ?? {}, name) > 0);
 }
