@@ -73,7 +73,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   const until = endOfPause(gate);
   const exempt = exemptions(host);
   if (options.json === true) {
-    if (waits) await untilNothingRuns(host);
+    if (waits) await untilNothingRuns(host, exempt);
     const { jobs, heldScripts, toStart } = await workLeft(host);
     const ofScripts = { ...(heldScripts > 0 && { heldScripts }), ...(toStart > 0 && { toStart }) };
     return answer(options, { paused: true, heard, until, running: jobs, ...ofScripts, exempt }, '');
@@ -82,7 +82,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   print(...droppedEndLines(earlier, until), ...(await workflowLines(host)));
   print(...(await sessionLines(host, gate)));
   print(...holdLines(host, gate, isPausedNow(earlier)));
-  if (waits) await untilNothingRuns(host);
+  if (waits) await untilNothingRuns(host, exempt);
   const { jobs, first, heldScripts, toStart, outages } = await workLeft(host);
   for (const line of exemptLines(exempt)) print(line);
   const what = cut(first?.what ?? '', TITLE_CHARS) + (jobs > 1 ? ` and ${jobs - 1} more` : '');

@@ -9,6 +9,7 @@ import { withoutDashes } from '../client/job-ids.js';
 import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
 import { type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { readSharing } from '../status/sharing.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
@@ -110,20 +111,35 @@ export function outageLines(running: readonly JobEntry[]): string[] {
   return [...outagesOf(jobs).map(outageText), `${count(jobs.length, 'job')} will wait for the gateway to return`];
 }
 
+/** The resident executors that a pause is about to unload. One whose script waits for the end of the pause stays. */
+async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
+  const holders = (await readSharing(host.socket)).resources.flatMap((resource) => resource.holders);
+  const loaded = new Set(holders.flatMap(({ resident, executor }) => (resident && executor) || []));
+  if (loaded.size === 0) return [];
+  const busy = (await askWhatRuns(host)).connected.filter(({ inFlight, jobs }) => inFlight + jobs.length > 0);
+  return [...loaded].filter((name) => !exempt.includes(name) && !busy.some((each) => each.name === name));
+}
+
 /** Shows how far the rest is, and returns when nothing is left. @throws CommandError if the pause ends first */
-export async function untilNothingRuns(host: RunningHost): Promise<void> {
+export async function untilNothingRuns(host: RunningHost, exempt: readonly string[]): Promise<void> {
   let line: ProgressLine | undefined;
-  let shownJobs = 0;
+  let shown = '';
   try {
     for (;;) {
       const { jobs, first } = await workLeft(host);
+      const isIdle = jobs === 0 || first === null;
+      const title = isIdle ? (await leavingResidents(host, exempt)).join(', ') : count(jobs, 'job');
       requirePaused(host);
-      if (jobs === 0 || first === null) return;
-      if (line === undefined || jobs !== shownJobs)
-        line = new ProgressLine(count(jobs, 'job'), 'Ctrl-C: do not wait', ': ');
-      shownJobs = jobs;
-      const { progress } = first;
-      line.show(progress?.percent ?? undefined, progress?.detail ?? 'still running', undefined, progress);
+      if (title === '') return;
+      if (line === undefined || title !== shown) line = new ProgressLine(title, 'Ctrl-C: do not wait', ': ');
+      shown = title;
+      const progress = first?.progress;
+      line.show(
+        progress?.percent ?? undefined,
+        progress?.detail ?? (isIdle ? 'unloading' : 'still running'),
+        undefined,
+        progress,
+      );
       await wait(LOOK_EVERY_MS);
     }
   } finally {
