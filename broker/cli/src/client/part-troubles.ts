@@ -71,6 +71,10 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
       fix,
     };
   });
+  for (const { executor } of queuedResidents(up, broker).filter(({ crashed }) => crashed !== true)) {
+    const message = `${executor}: not loaded yet; it starts when its resources are free and the host takes work`;
+    warnings.push({ code: 'executor_not_connected', message, fix: null });
+  }
   for (const { name, executor, leavesAfter } of up.parts) {
     if (leavesAfter == null || leavesAfter.length === 0) continue;
     const fix = `to interrupt it: reelhost ${up.stopping === true ? 'stop' : `restart ${executor}`} --now`;
@@ -88,7 +92,7 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
 }
 
 /** The executors that run, but that the broker does not know yet. */
-export function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] {
+function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] {
   if (!broker.answers) return [];
   const isWaking = (name: string): boolean => broker.connected.some((each) => each.name === name && each.standby);
   return parts.filter(
@@ -100,6 +104,19 @@ export function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartSt
 /** Whether it is a resident executor whose tasks the broker does not know, and which waits for its resources. */
 export function awaitsFirstStart(part: UpPartStatus, { connected }: Pick<BrokerStatus, 'connected'>): boolean {
   return part.resident === true && part.phase === 'standby' && !connected.some(({ name }) => name === part.executor);
+}
+
+/** The resident executors that wait for their first start. */
+function queuedResidents({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] {
+  return broker.answers ? parts.filter((part) => awaitsFirstStart(part, broker)) : [];
+}
+
+/** The executors that load or wait to, so that their tasks are still unknown. */
+export function expectedExecutors(
+  up: (UpStatus & { readonly alive: boolean }) | null,
+  broker: BrokerStatus,
+): UpPartStatus[] {
+  return up?.alive === true ? [...unconnected(up, broker), ...queuedResidents(up, broker)] : [];
 }
 
 /** Whether the broker has a connection of this executor. */

@@ -1,4 +1,5 @@
 import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
+import { expectedExecutors } from '../client/part-troubles.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';
 import { describeOffer, offerWarnings } from '../status/offers.js';
@@ -14,7 +15,10 @@ export function checkOffers(config: UpConfig | undefined, host: HostStatus): Che
     ...configured.map((offer) => {
       if (config?.bridge?.enabled !== true)
         return warn('offer', `task ${offer.task} is not offered: this host has no gateway`, 'reelhost join https://…');
-      const [trouble] = offerWarnings(host.offers.filter(({ task }) => task === offer.task));
+      const [trouble] = offerWarnings(
+        host.offers.filter(({ task }) => task === offer.task),
+        expectedExecutors(host.up, host.broker),
+      );
       return trouble ? warn('offer', trouble.message, trouble.fix) : pass('offer', describeOffer(offer));
     }),
     ...(config === undefined ? [] : checkCache(config)),

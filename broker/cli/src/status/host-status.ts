@@ -14,7 +14,7 @@ import { outagesOf, outageWarning } from '../client/gateway-outages.js';
 import { versionWarnings } from '../client/host-version.js';
 import { isFields, numberOf, textOf } from '../client/json-fields.js';
 import { locateHost } from '../client/locate-host.js';
-import { unconnected, upTroubles, upWarnings } from '../client/part-troubles.js';
+import { expectedExecutors, upTroubles, upWarnings } from '../client/part-troubles.js';
 import { readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -80,8 +80,9 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   ]);
   const written = readUpStatus(stateDir);
   const up = written === null ? null : { ...written, alive: isProcessAlive(written.pid) };
+  const work = readGate(stateDir);
   const found = [
-    ...brokerTroubles(broker, up),
+    ...brokerTroubles(broker, up, work),
     ...bridgeTroubles('bridge', bridge, up),
     ...bridgeTroubles('bencher', bencher, up),
     ...(up?.alive === true ? upTroubles(up, broker) : []),
@@ -101,12 +102,11 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...unservedWarnings(broker, up),
     ...sandboxWarnings(broker),
     ...modelWarnings(bridge),
-    ...offerWarnings(offers),
+    ...offerWarnings(offers, expectedExecutors(up, broker)),
     ...sourceCacheWarnings(sourceCache),
   ];
   const rules = readGuest(stateDir);
   const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake, awakeRefusal: rules.awakeRefusal ?? null };
-  const work = readGate(stateDir);
   return {
     schema: 'reelhost.status/1',
     at,
@@ -134,7 +134,7 @@ function adviceFor(part: string, up: Up, otherwise: string): string | null {
   return phase === 'failed' || up?.stopping === true ? null : 'wait a moment: reelhost up starts it again';
 }
 
-function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
+function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[] {
   if (broker.code !== null) {
     const fix = {
       broker_not_running: 'reelhost run and submit start a host on demand; with a configuration: reelhost up',
@@ -159,7 +159,9 @@ function brokerTroubles(broker: BrokerStatus, up: Up): Trouble[] {
         : 'end the process that reads or replaced broker.sqlite; see the log of the broker';
     troubles.push({ code: 'journal_degraded', message, fix });
   }
-  if (broker.executors.length === 0 && broker.faults.length === 0) {
+  // During a pause no resident executor starts, which is no fault.
+  const isPostponed = !work.isOpen && expectedExecutors(up, broker).some(({ phase }) => phase === 'standby');
+  if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
     const start =
       up?.alive === false
@@ -199,7 +201,7 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   // Without any executor there is a trouble already.
   if (unserved.length === 0 || executors.length === 0) return [];
   const message = `jobs wait for ${unserved.join(', ')}, but no connected executor serves that`;
-  const loading = up?.alive === true ? unconnected(up, broker) : [];
+  const loading = expectedExecutors(up, broker);
   const names = loading.map(({ executor }) => executor).join(', ');
   const forLoading = loading.every(({ crashed }) => crashed)
     ? `see why ${names} failed`

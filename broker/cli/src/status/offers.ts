@@ -3,6 +3,8 @@ import { describeRange, OFFERS_TASK, type OfferState } from '@reelhost/daemon/in
 import type { BridgeStatus } from '../client/bridge-status.js';
 import type { BrokerStatus } from '../client/broker-status.js';
 import { listOf } from '../client/json-fields.js';
+import { possibleServers } from '../client/part-tasks.js';
+import type { UpPartStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
 import { OFFER_PARTS } from '../config/part.js';
 import { count } from '../terminal/amounts.js';
@@ -27,10 +29,17 @@ export function readOffers({ executors }: BrokerStatus, { isOtherGateway }: Brid
   return states.map((state) => (isOtherGateway ? { ...state, problem: 'other_gateway' } : state));
 }
 
-export function offerWarnings(offers: readonly OfferStatus[]): (Trouble & { readonly fix: string })[] {
+/** `expected`: the executors whose tasks are still unknown. */
+export function offerWarnings(
+  offers: readonly OfferStatus[],
+  expected: readonly UpPartStatus[],
+): (Trouble & { readonly fix: string })[] {
   return offers.flatMap(({ task, problem }) => {
     if (problem === null) return [];
-    const [why, fix] = PROBLEMS[problem];
+    const [why, remedy] = PROBLEMS[problem];
+    const awaited = problem === 'unserved' ? possibleServers(expected, task).filter(({ crashed }) => !crashed) : [];
+    const fix =
+      awaited.length > 0 ? `wait for ${awaited.map(({ executor }) => executor).join(', ')} to connect` : remedy;
     return [{ code: 'task_not_offered', message: `task ${task} is not offered: ${why}`, fix }];
   });
 }
