@@ -36,7 +36,7 @@ export function nameBeforeBackup(name: string): string {
 export async function keepBackups(paths: readonly string[], cause: BackupCause): Promise<string[]> {
   const folders = new Map<string, ReadonlyMap<string, number>>();
   const backups: string[] = [];
-  const parts = await Promise.all(paths.map(isPartOfSeries));
+  const parts = await Promise.all(paths.map((path) => isPartOfSeries(path, cause)));
   for (const [at, path] of paths.entries()) {
     // A script joins parts with `cat a.txt.part-*`, which must not take in their backups.
     const [folder, stem] = [dirname(path), shortened((parts[at] ? '.' : '') + basename(path))];
@@ -63,7 +63,9 @@ export function keptResultsText(backups: readonly string[]): string {
   return `the result of an earlier file of this name is kept as ${backups.slice(0, MAX_NAMES_SHOWN).join(', ')}${more}`;
 }
 
-async function isPartOfSeries(path: string): Promise<boolean> {
+async function isPartOfSeries(path: string, cause: BackupCause): Promise<boolean> {
+  // A watched task's result without a dot is its whole `{out}`, such as a camera's C0001.
+  if (cause === 'rewritten' && !basename(path).includes('.')) return false;
   if (basename(path).startsWith('.')) return false;
   const firsts = await Promise.allSettled(FIRST_COUNTERS.map((counter) => fs.lstat(path.slice(0, -2) + counter)));
   return firsts.some((first) => first.status === 'fulfilled' && first.value.isFile());
