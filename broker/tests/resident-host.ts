@@ -46,6 +46,12 @@ export class ResidentHost extends SharedHost {
     return this.started();
   }
 
+  /** Its process registers one more task. Returns the jobs that start. */
+  register(name: string, task: string): string[] {
+    this.request(this.#connections.get(name) ?? 0, 'register_tasks', { tasks: [task] });
+    return this.started();
+  }
+
   /** Its process and programs are gone. Returns the jobs that start. */
   exit(name: string, rules: ExecutorPolicy = {}): string[] {
     this.disconnect(this.#connections.get(name) ?? 0);

@@ -36,6 +36,7 @@ import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../steps/le
 import { parentExecutionOf } from '../steps/step-records.js';
 import { stepRulesOf } from '../steps/step-rules.js';
 import { beginFirstStarts, queueFirstStarts } from './first-starts.js';
+import { seekLateTasks } from './late-tasks.js';
 import { awaitCopies, mayPin } from './pinned-sources.js';
 import { lackOfRoom, type Placement, place, stoppingDependency } from './placement.js';
 import { awaitSecrets, brokerError, conclude, jobDue } from './settlement.js';
@@ -64,6 +65,7 @@ export function dispatch(core: Core): void {
     if (!isOpen || core.dispatchWanted) continue;
     if (beginFirstStarts(core)) checkDeadlockSoon(core);
     for (const wish of wishes) makeRoom(core, wish);
+    seekLateTasks(core);
     unloadUnused(core);
   }
 }

@@ -25,6 +25,10 @@ export interface Load {
 export interface Registration
   extends Pick<Peer, 'runtimeId' | 'software' | 'offeredSlots' | 'extension' | 'isForeign'> {
   readonly tasks: Readonly<Record<string, Omit<TaskDeclaration, 'attributes'> & { readonly attributes: string }>>;
+  /** Those of `tasks` that only an earlier process has registered so far. */
+  readonly lateTasks?: readonly string[];
+  /** A process has run long enough to register all its tasks. */
+  readonly isComplete?: boolean | undefined;
 }
 
 /** What the journal keeps of a resident executor. */
@@ -44,6 +48,9 @@ export class Resident {
   placeholder: Peer | null = null;
   /** While it is loaded but not connected: since when, in monotonic ms. */
   awaySince: number | null = null;
+  /** Since when it could have loaded to show further tasks, in monotonic ms, and how often it has. See late-tasks.ts. */
+  soughtSince: number | null = null;
+  searches = 0;
   timer: Timer | null = null;
 
   constructor(

@@ -13,11 +13,14 @@ import type { Peer } from '../model/peer.js';
 import { type Load, Resident, type ResidentRecord } from '../model/resident.js';
 import { after, type Core, hostTime, log } from '../state.js';
 import { registryChanged, serve, withdraw } from './registry.js';
+import { serversOf } from './servers.js';
 import { placeholderFor } from './standby.js';
 import { pickUnits } from './units.js';
 
 /** A new process may register its tasks in several messages, so it stays at least this long. */
 const REGISTER_MS = 300;
+/** How long after its first task the host expects further ones. */
+export const LATE_TASK_MS = 60_000;
 
 export function rulesOf(core: Core, { name }: Resident): Rules {
   return core.policy.executors.get(name) ?? NO_RULES;
@@ -40,6 +43,7 @@ export function reviewResidents(core: Core): void {
     else if (load?.state === 'loading' && isOver(core, resident, load.since + LOAD_WITHIN_MS - hostTime(core)))
       moveLoad(core, resident, 'overdue');
     if (resident.record.id !== id) forgetTasks(core, resident, { id, hasFailed: false });
+    completeRegistration(core, resident);
     reviewPlaceholder(core, resident);
     if (id !== undefined || resident.load !== null) continue;
     core.residents.delete(name);
@@ -61,6 +65,30 @@ function forgetTasks(core: Core, resident: Resident, change: Partial<ResidentRec
   const { registration } = resident.record;
   const former = registration && { formerTasks: Object.keys(registration.tasks) };
   record(core, resident, { ...change, ...former, registration: null });
+}
+
+/** Drops the tasks that have not come again. Their jobs would otherwise ask for one load after the other. */
+function completeRegistration(core: Core, resident: Resident): void {
+  const { load, registration } = resident.record;
+  if (registration === null || load?.state !== 'loaded' || hostTime(core) < load.since + LATE_TASK_MS) return;
+  const { lateTasks = [], isComplete } = registration;
+  if (isComplete === true && lateTasks.length === 0) return;
+  const tasks = Object.fromEntries(Object.entries(registration.tasks).filter(([task]) => !lateTasks.includes(task)));
+  record(core, resident, { registration: { ...registration, tasks, lateTasks: [], isComplete: true } });
+  resident.searches = 0;
+  dropPlaceholder(core, resident);
+}
+
+/** Whether a due job of one of these tasks has no executor. */
+function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.tasks.keys()): boolean {
+  return [...tasks]
+    .flatMap((task) => [...core.lanes.of(task)].flatMap((lane) => core.lanes.peek(lane) ?? []))
+    .some((job) => serversOf(core, job).length === 0);
+}
+
+/** Whether it may have an unknown task, for which a job waits. */
+export function isSought(core: Core, { record: { registration } }: Resident): boolean {
+  return registration !== null && registration.isComplete !== true && hasUnservedJob(core);
 }
 
 /** Whether its supervisor would start a process now. */
@@ -92,9 +120,11 @@ export function residentRegistered(core: Core, peer: Peer): void {
   const declared = [...peer.tasks].map(
     ([task, each]) => [task, { ...each, attributes: each.attributes.text }] as const,
   );
-  const tasks = { ...(!isFirst && registration?.tasks), ...Object.fromEntries(declared) };
+  const tasks = { ...registration?.tasks, ...Object.fromEntries(declared) };
+  const expected = isFirst ? Object.keys(tasks) : (registration?.lateTasks ?? []);
+  const known = { ...registration, tasks, lateTasks: expected.filter((task) => !peer.tasks.has(task)) };
   const { runtimeId, software, offeredSlots, extension, isForeign } = peer;
-  record(core, resident, { registration: { runtimeId, software, offeredSlots, extension, isForeign, tasks } });
+  record(core, resident, { registration: { ...known, runtimeId, software, offeredSlots, extension, isForeign } });
   if (isFirst) moveLoad(core, resident, 'loaded', hostTime(core) - load.since);
   dropPlaceholder(core, resident);
 }
@@ -111,7 +141,8 @@ export function unload(core: Core, resident: Resident): void {
 export function mayUnload(core: Core, resident: Resident): boolean {
   const { load } = resident;
   if (load?.state !== 'loaded' || isBusy(core, resident)) return false;
-  return isOver(core, resident, load.since + REGISTER_MS - hostTime(core));
+  const stayMs = hasUnservedJob(core, resident.record.registration?.lateTasks ?? []) ? LATE_TASK_MS : REGISTER_MS;
+  return isOver(core, resident, load.since + stayMs - hostTime(core));
 }
 
 /** Unloads for a pause, after `idle_stop_ms`, and if a process does not reconnect. Call it after a whole round. */
@@ -125,7 +156,10 @@ export function unloadUnused(core: Core): void {
     if (resident.awaySince !== null) until = resident.awaySince + core.settings.resumeWindowMs;
     else if (core.claims.some(({ needs }) => needs.shared?.executor === resident.name)) continue;
     else if (core.isPaused && ignoresPause !== true) until = core.now.mono;
-    else if (idleMs !== undefined) until = Math.max(...peers.map(({ workedAt }) => workedAt)) + idleMs;
+    else if (idleMs !== undefined) {
+      const stayMs = Math.max(idleMs, isSought(core, resident) ? LATE_TASK_MS : 0);
+      until = Math.max(...peers.map(({ workedAt }) => workedAt)) + stayMs;
+    }
     if (until !== undefined && isOver(core, resident, until - core.now.mono)) unload(core, resident);
   }
 }
@@ -141,7 +175,7 @@ function connectionsOf(core: Core, { name }: Resident): Peer[] {
 }
 
 /** Whether a wait is over. If not, its end causes a round of dispatching. */
-function isOver(core: Core, resident: Resident, leftMs: number): boolean {
+export function isOver(core: Core, resident: Resident, leftMs: number): boolean {
   if (leftMs <= 0) return true;
   resident.timer ??= after(core, leftMs, () => {
     core.dispatchWanted = true;

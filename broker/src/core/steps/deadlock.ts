@@ -13,6 +13,7 @@ import { Budget, type Counts } from '../sharing/budget.js';
 import { nextPart } from '../sharing/coordinators.js';
 import { waitersOf } from '../sharing/nested-waits.js';
 import { needsOn, queueLimit } from '../sharing/policy.js';
+import { listedExecutors } from '../sharing/registry.js';
 import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, stepLack } from './lending.js';
@@ -165,7 +166,7 @@ export function whyBlocked(
   const isInSession = sessionId !== null;
   if (!isInSession && runs.filter((run) => run.job.definition.queue === queue).length >= queueLimit(core, queue))
     return `all places of queue ${queue} are held by jobs that wait for others`;
-  if (servers.length === 0) return whyNotRestarted(core, job, runs);
+  if (servers.length === 0) return whyNotStarted(core, job, runs);
   const reasons = servers.map((peer) => {
     const executor = `executor ${peer.name ?? peer.runtimeId}`;
     const taken = runs.filter(({ connection }) => connection === peer).length;
@@ -179,12 +180,19 @@ export function whyBlocked(
   return reasons.includes(undefined) ? undefined : reasons[0];
 }
 
-/** A resident executor needs its resources before it can register the job's task again. */
-function whyNotRestarted(core: Core, { definition }: Job, runs: readonly Execution[]): string | undefined {
+/** A resident executor needs its resources before it can register the job's task. */
+function whyNotStarted(core: Core, { definition }: Job, runs: readonly Execution[]): string | undefined {
+  const blocked = new Map<string, string>();
   for (const { name, needs } of core.holdWaiters.values()) {
-    const tasks = core.residents.get(needs.shared?.executor ?? '')?.record.formerTasks;
-    if (tasks?.includes(definition.task) && new Budget(core, among(runs)).lack(needs) !== null)
-      return `the resources of ${name} are held by jobs that wait for others`;
+    const resident = core.residents.get(needs.shared?.executor ?? '');
+    if (resident === undefined || new Budget(core, among(runs)).lack(needs) === null) continue;
+    const why = `the resources of ${name} are held by jobs that wait for others`;
+    if (resident.record.formerTasks?.includes(definition.task)) return why;
+    blocked.set(resident.name, why);
   }
-  return undefined;
+  if (blocked.size === 0) return undefined;
+  // The task is unknown, so any other executor that is still to come may have it.
+  const present = listedExecutors(core).flatMap(({ name, tasks }) => (tasks.size > 0 ? name : []));
+  if ([...core.policy.executors.keys()].some((name) => !blocked.has(name) && !present.includes(name))) return undefined;
+  return `no executor serves ${definition.task}, and ${[...blocked.values()][0]}`;
 }
