@@ -38,9 +38,12 @@ export default class ClosingLine implements Reporter {
     const record = this.#record;
     const file = module.relativeModuleId;
     const failedBefore = record.failed.length;
+    const { testNamePattern } = module.project.globalConfig;
     for (const test of module.children.allTests()) {
       const name = `${file} > ${test.fullName}`;
       const { state, errors } = test.result();
+      // Vitest reports the tests that `-t` leaves out as skipped. It joins their names with spaces to match them.
+      if (state === 'skipped' && testNamePattern?.test(test.fullName.replaceAll(' > ', ' ')) === false) continue;
       this.#noteError(name, errors?.[0]);
       record[state === 'pending' ? 'failed' : state].push(name);
       if (state === 'skipped' && module.ok() && !this.#modulesWithNotice.has(module.id)) record.unexplained.push(name);
