@@ -1,6 +1,6 @@
 /**
  * A resident executor may have made way before it had registered all its tasks, so a job that nobody serves has it loaded
- * again. The task's name may as well be mistyped. So this uses only idle resources, and keeps them from nobody.
+ * again. The task's name may as well be mistyped. So this uses only idle resources, and makes way once it has loaded.
  */
 import { processNeeds } from '../model/resident.js';
 import { budgetAt } from '../sharing/hold-places.js';
