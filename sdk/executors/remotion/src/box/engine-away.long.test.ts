@@ -38,6 +38,8 @@ describeWithEngine('an engine that goes away and comes back', () => {
 
   it('keeps ops waiting until it is proven again', async () => {
     const workspace = await kit.open();
+    // The engine selects events by whole seconds, and earlier containers must not count.
+    await sleep(1_000);
     const since = Math.floor(Date.now() / 1_000);
     await gate.goAway();
     const looked = workspace.look('package.json');
