@@ -1,7 +1,7 @@
 /** A broker that is started for one command leaves to the next host what depends on that host's limits. */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { processesWithVariable } from '@reelhost/daemon/internal';
+import { processTable } from '@reelhost/daemon/platform';
 import { processMark } from '@reelhost/daemon/processes';
 import { until } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
@@ -25,7 +25,7 @@ const PATIENTLY = { timeoutMs: 90_000 };
 
 let user: User;
 let places: { stateDir: string; socket: string };
-let killed: number[];
+let orphans: number[];
 
 afterEach(() => {
   user.write('end');
@@ -46,7 +46,7 @@ async function interruptedJob(times: number, task = 'again'): Promise<string> {
     const processes = [up, ...up.parts].filter(({ pid }) => pid !== null);
     // Tasks share a process, which may be gone before a second SIGKILL.
     const pids = new Set(processes.map(({ pid }) => pid));
-    killed = [...pids];
+    orphans = [...processTable()].filter(([, { parent }]) => pids.has(parent)).map(([pid]) => pid);
     for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of pids) process.kill(pid, signal);
     await until(() => processes.every(({ pid, mark }) => processMark(pid) !== mark), PATIENTLY);
   }
@@ -77,8 +77,8 @@ it('an interrupted job that may not run again has failed, and can be retried', a
   expect(await user.job(id)).toMatchObject({ state: 'failed' });
   expect(await user.run('wait', id)).toMatchObject({ code: 1, err: expect.stringContaining('executor_lost') });
   user.write('end');
-  // The program has outlived its host, and a retry is refused until it has ended.
-  await until(() => killed.every((pid) => processesWithVariable('REELHOST_CHILD', `${pid}:`).length === 0), PATIENTLY);
+  // A retry is refused while the executor's guard runs, which lasts until init has reaped the killed program.
+  await until(() => orphans.every((pid) => processMark(pid) === null), PATIENTLY);
   await user.ok('retry', '--failed', '--wait');
   expect(readFileSync(`${user.dir}/runs`, 'utf8')).toBe('\n'.repeat(2));
 }, 180_000);
