@@ -53,7 +53,11 @@ export class OldResults {
       .filter((entry) => entry.isFile() || entry.isDirectory())
       .filter(({ name }) => `${name}.`.startsWith(`${stem}.`) && !isBackup(name))
       .map(({ name }) => join(folder, name));
-    const backups = await keepBackups(results, 'rewritten');
+    const backups = await keepBackups(
+      results,
+      'rewritten',
+      results.map(() => stem),
+    );
     if (backups.length > 0) this.setup.voice.tell({ event: 'warning', file, job, message: keptResultsText(backups) });
     this.memory.move({ back: [file] });
   }

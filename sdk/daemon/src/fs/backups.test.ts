@@ -43,24 +43,3 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
     expect(fs.readdirSync(dir).sort()).toEqual(['a', 'a.~1~', 'a.~2~']);
   });
 });
-
-test('hides the backups of numbered parts from the pattern that joins them, and no others', async ({
-  onTestFinished,
-}) => {
-  vi.mocked(link).mockImplementation(fs.promises.link);
-  const folder = fs.mkdtempSync(join(tmpdir(), 'parts-'));
-  onTestFinished(() => fs.rmSync(folder, { recursive: true }));
-  const [parts, others] = [
-    ['a.part-ab', 'a.7z.001', 'b.txt00', 'b.txt0a'],
-    ['C0001', 'C0001.mp3', 'C0001.mp4', 'a.gz', 'a.xz'],
-  ];
-  for (const name of ['a.part-aa', ...parts, ...others, 'dump_aa', 'dump_01'])
-    fs.writeFileSync(join(folder, name), name);
-  const paths = [...parts, ...others].map((name) => join(folder, name));
-  for (const name of ['dump_aa', 'dump_01'])
-    expect(await keepBackups([join(folder, name)], 'replaced')).toEqual([join(folder, `.${name}.~1~`)]);
-  for (const number of [1, 2])
-    expect(await keepBackups(paths, 'rewritten')).toEqual(
-      [...parts.map((name) => `.${name}`), ...others].map((name) => join(folder, `${name}.~${number}~`)),
-    );
-});

@@ -7,6 +7,7 @@ import * as fs from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { flushFile, flushFolder } from '../platform/flush.js';
 import { removeTree } from './folder-tree.js';
+import { isNumberedPart } from './numbered-parts.js';
 
 /**
  * What will happen to the originals.
@@ -15,11 +16,15 @@ import { removeTree } from './folder-tree.js';
  */
 export type BackupCause = 'replaced' | 'rewritten';
 
+interface Listing {
+  readonly names: ReadonlySet<string>;
+  /** The number of each name's latest backup. */
+  readonly highest: ReadonlyMap<string, number>;
+}
+
 const SUFFIX = /\.~([1-9]\d{0,14})~$/;
 /** Leaves room for the suffix within the 255 bytes of a name. */
 const MAX_STEM_BYTES = 246;
-/** How the name of the first part ends for `split`, `split -d` and 7-Zip. */
-const FIRST_COUNTERS = ['aa', '00', '01'];
 const MAX_NAMES_SHOWN = 5;
 const SLASH = Buffer.from('/');
 
@@ -32,16 +37,24 @@ export function nameBeforeBackup(name: string): string {
   return name.replace(SUFFIX, '');
 }
 
-/** @returns the path of each backup @throws the error of the file system */
-export async function keepBackups(paths: readonly string[], cause: BackupCause): Promise<string[]> {
-  const folders = new Map<string, ReadonlyMap<string, number>>();
+/**
+ * @param stems for each path, the start of its name that the user chose. The program has added the rest
+ * @returns the path of each backup @throws the error of the file system
+ */
+export async function keepBackups(
+  paths: readonly string[],
+  cause: BackupCause,
+  stems: readonly string[] = [],
+): Promise<string[]> {
+  const folders = new Map<string, Listing>();
   const backups: string[] = [];
-  const parts = await Promise.all(paths.map((path) => isPartOfSeries(path, cause)));
   for (const [at, path] of paths.entries()) {
+    const [folder, name] = [dirname(path), basename(path)];
+    const { names, highest } = folders.get(folder) ?? (await listingOf(folder));
+    folders.set(folder, { names, highest });
     // A script joins parts with `cat a.txt.part-*`, which must not take in their backups.
-    const [folder, stem] = [dirname(path), shortened((parts[at] ? '.' : '') + basename(path))];
-    const highest = folders.get(folder) ?? (await highestNumbers(folder));
-    folders.set(folder, highest);
+    const mustHide = isNumberedPart(name, stems[at] ?? name, names);
+    const stem = shortened(mustHide ? `.${name}` : name);
     const copy = cause === 'rewritten' ? join(folder, `.reelhost-${randomUUID()}.partial`) : undefined;
     try {
       if (copy !== undefined) await copyDurably(Buffer.from(path), Buffer.from(copy));
@@ -63,27 +76,20 @@ export function keptResultsText(backups: readonly string[]): string {
   return `the result of an earlier file of this name is kept as ${backups.slice(0, MAX_NAMES_SHOWN).join(', ')}${more}`;
 }
 
-async function isPartOfSeries(path: string, cause: BackupCause): Promise<boolean> {
-  // A watched task's result without a dot is its whole `{out}`, such as a camera's C0001.
-  if (cause === 'rewritten' && !basename(path).includes('.')) return false;
-  if (basename(path).startsWith('.')) return false;
-  const firsts = await Promise.allSettled(FIRST_COUNTERS.map((counter) => fs.lstat(path.slice(0, -2) + counter)));
-  return firsts.some((first) => first.status === 'fulfilled' && first.value.isFile());
-}
-
 function shortened(name: string): string {
   const { read } = new TextEncoder().encodeInto(name, new Uint8Array(MAX_STEM_BYTES));
   return name.slice(0, read);
 }
 
-/** The number of each name's latest backup. In a folder that cannot be listed, the first free number has to do. */
-async function highestNumbers(folder: string): Promise<Map<string, number>> {
+/** In a folder that cannot be listed, the first free number has to do. */
+async function listingOf(folder: string): Promise<Listing> {
+  const names = await fs.readdir(folder).catch(() => []);
   const highest = new Map<string, number>();
-  for (const name of (await fs.readdir(folder).catch(() => [])).filter(isBackup)) {
+  for (const name of names.filter(isBackup)) {
     const stem = nameBeforeBackup(name);
     highest.set(stem, Math.max(highest.get(stem) ?? 0, Number(SUFFIX.exec(name)?.[1])));
   }
-  return highest;
+  return { names: new Set(names), highest };
 }
 
 /** It copies a link as a link, and leaves out sockets and pipes, which hold no data. A name need not be UTF-8. */

@@ -74,6 +74,34 @@ test('replace = true needs no backup of a file that is named after the input', a
   expect(read()).toEqual({ 'shop.db': 'db', 'shop.db.gz': 'new' });
 });
 
+test.each([
+  ['hidden', '.part-aa .part-ab .part-ba'],
+  ['hidden', '.s-aa.csv .s-ab.csv .s-ac.csv'],
+  ['hidden', '.s-aa.csv'],
+  ['hidden', '_aarows _abrows _barows'],
+  ['hidden', '.a .b .c'],
+  ['hidden', '00 01 0a 1f'],
+  ['hidden', '.7z.001'],
+  ['hidden', '.z01 .z02 .z10'],
+  ['hidden', '.part1.rar .part2.rar .part10.rar'],
+  ['hidden', '-5.png -6.png'],
+  ['visible', '.gz .xz .bz2 .7z .sha1 .sha256 .mp3 .mp4 .aac .720p.webm -small.jpg'],
+])('the backups are %s for the endings %s', async (kind, endings) => {
+  const input = 'day-01.2026.txt';
+  const names = endings.split(' ').map((ending) => input + ending);
+  const filled = (list: string[], text: string) => Object.fromEntries(list.map((name) => [name, text]));
+  const backups = (number: number) => names.map((name) => `${kind === 'hidden' ? '.' : ''}${name}.~${number}~`);
+  const { deliver, read } = folderWith({ [input]: 'in', ...filled(names, '1') });
+  await deliver(input, filled(names, '2'), undefined, input);
+  await deliver('day', filled(names, '3'), undefined, input);
+  expect(read()).toEqual({
+    [input]: 'in',
+    ...filled(backups(1), '1'),
+    ...filled(backups(2), '2'),
+    ...filled(names, '3'),
+  });
+});
+
 test('an output that has the name of a new backup does not destroy it', async () => {
   const { deliver, read } = folderWith({ 'shop.db': 'db', 'shop.db.gz': 'old' });
   const outputs = { 'shop.db.gz': 'new', 'shop.db.gz.~1~': 'other' };

@@ -52,6 +52,12 @@ export function fateOf(existing: ExistingFile, output: NewOutput, rules: Replace
   return { action: isProtected ? 'backUp' : 'replaceAndWarn' };
 }
 
+/** The start of an output's name that comes from an input or from `out`. If none does, it is the whole name. */
+export function stemOf(path: string, rules: ReplaceRules): string {
+  const nameAt = path.lastIndexOf('/') + 1;
+  return (inputsExtendedBy(path, rules).at(-1) ?? rules.out).slice(nameAt) || path.slice(nameAt);
+}
+
 /** The mode of an output, without the rights that the replaced file denied to its group and to others. */
 export function narrowedMode(mode: number, replaced: number, isSameGroup: boolean): number {
   // With another group, any user may change from one of the two classes to the other.

@@ -7,7 +7,7 @@ import { chmod, constants, type FileHandle, lchown, lstat, open, readdir, rename
 import { basename } from 'node:path';
 import { keepBackups } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules } from './existing-file.js';
+import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
 
 const COMPARED_BYTES = 256 * 1024;
@@ -57,8 +57,10 @@ export class OutputMoves {
 
   /** All backups come first, so that no output moves if one of them fails. */
   async #withBackups(moves: readonly Move[]): Promise<Move[]> {
-    const paths = moves.filter(({ action }) => action === 'backUp').map(({ name }) => this.places.to + name);
-    const backups = (await keepBackups(paths, 'replaced')).map((path) => basename(path));
+    const names = moves.filter(({ action }) => action === 'backUp').map(({ name }) => name);
+    const paths = names.map((name) => this.places.to + name);
+    const stems = names.map((name) => stemOf(this.folder + name, this.rules));
+    const backups = (await keepBackups(paths, 'replaced', stems)).map((path) => basename(path));
     return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
   }
 

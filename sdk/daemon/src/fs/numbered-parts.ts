@@ -1,0 +1,28 @@
+/** Recognises the parts that `split`, archivers and page renderers make. It is pure. */
+
+/** A number that stands alone, as in `-7.png`, or the counter of a first part, which may be the only one. */
+const EVIDENT_COUNTER = /(?:(?<![a-z\d])\d+|aa|00|01)(?![a-z\d~])/i;
+/** Where a counter may stand, and how it reads in the first two parts. */
+const COUNTERS: readonly (readonly [place: RegExp, first: string, second: string])[] = [
+  [/(?=(\w))/g, 'a', 'b'],
+  [/(?=(\w\w))/g, 'aa', 'ab'],
+  [/(?=(\w\w))/g, '00', '01'],
+  [/(?=(\d\d))/g, '01', '02'],
+  [/(\d+)/g, '1', '2'],
+];
+
+/**
+ * @param stem the start of the name that the user chose, whose digits are no counter
+ * @param neighbours the names in its folder
+ */
+export function isNumberedPart(name: string, stem: string, neighbours: ReadonlySet<string>): boolean {
+  const ending = name.slice(stem.length);
+  if (EVIDENT_COUNTER.test(ending)) return true;
+  return COUNTERS.some(([place, ...firstTwo]) =>
+    [...ending.matchAll(place)].some(({ index, 1: counter = '' }) =>
+      firstTwo.every((each) =>
+        neighbours.has(stem + ending.slice(0, index) + each + ending.slice(index + counter.length)),
+      ),
+    ),
+  );
+}
