@@ -9,6 +9,7 @@ import { dirname, join, sep } from 'node:path';
 import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
 import { boundedLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { reclaimSocket } from '@reelhost/daemon/internal';
 import { type LifeLock, LockedError } from '@reelhost/daemon/life-lock';
 import { tryNativeModule } from '@reelhost/daemon/native-module';
 import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
@@ -83,6 +84,7 @@ async function serve(options: BrokerOptions, log: Logger, parentGone: Promise<vo
   const stateDirectory = takeStateFolder(options.stateDir);
   prepareSocketDirectory(place);
   refuseSocketInState(place, stateDirectory);
+  reclaimSocket(place.path);
   const stopRequested = stopSignal();
   const endCrashWatch = exitOnCrash('broker');
   if (options.borrow) registerBorrower(stateDirectory);

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } f
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { reclaimSocket } from '@reelhost/daemon/internal';
 import { until } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LoginSockets } from './login-sockets.js';
@@ -60,6 +61,30 @@ test('it starts without a login, and leaves the socket of another broker alone',
   sockets.close();
   expect(await answerAt(afterLogout)).toBe('theirs');
   expect(log.warn.mock.calls).toMatchObject([[{ event: 'socket.not_bound', path: afterLogout }]]);
+});
+
+test('it leaves the path of a Tay server free while that one restarts', async () => {
+  const { sockets, afterLogout, logOut } = desktop();
+  const other = createServer((socket) => socket.destroy()).listen(afterLogout);
+  logOut();
+  await sockets.listen();
+  reclaimSocket(afterLogout);
+  expect(existsSync(afterLogout)).toBe(true);
+  await once(other.close(), 'close');
+  await sockets.listen();
+  expect(existsSync(afterLogout)).toBe(false);
+});
+
+test('a broker that starts after the logout takes the borrowed path, and keeps it', async () => {
+  const { sockets, afterLogout, logOut } = desktop();
+  logOut();
+  await sockets.listen();
+  reclaimSocket(afterLogout);
+  const other = createServer((socket) => socket.end('theirs')).listen(afterLogout);
+  onTestFinished(() => void other.close());
+  await sockets.listen();
+  sockets.close();
+  expect(await answerAt(afterLogout)).toBe('theirs');
 });
 
 test('it leaves the path of another broker free while that one is stopped', async () => {

@@ -6,7 +6,7 @@
 import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
-import { socketBeside } from '@reelhost/daemon/internal';
+import { markSocketBorrowed, socketBeside } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import type { HostPolicy } from '@reelhost/protocol';
@@ -114,6 +114,7 @@ class ExtraSocket {
   #lock: LifeLock | undefined;
   #server: SocketServer | undefined;
   #problem: string | undefined;
+  #isGivenUp = false;
 
   constructor(
     private readonly path: string,
@@ -138,10 +139,12 @@ class ExtraSocket {
     else if (existsSync(`${path}.lock`)) throw new Error(`another broker uses it; if none does, remove ${path}.lock`);
     this.#server = this.serverAt(path);
     await this.#server.listen();
+    if (this.claim === 'borrowed') markSocketBorrowed(path);
   }
 
   /** Binds unless it is in place. Logs each problem once. */
   async keep(): Promise<void> {
+    if (this.#isGivenUp) return;
     try {
       if (this.inPlace) return await this.#server?.followMode();
       this.close();
@@ -149,7 +152,9 @@ class ExtraSocket {
       this.#problem = undefined;
       this.log.info({ event: 'socket.bound', path: this.path });
     } catch (error) {
-      const { message } = error as Error;
+      const { code, message } = error as NodeJS.ErrnoException;
+      // A Tay server has no lock file, and needs its path again after a restart.
+      this.#isGivenUp = this.claim === 'borrowed' && code === 'socket_path_in_use';
       if (message !== this.#problem) this.log.warn({ event: 'socket.not_bound', path: this.path, reason: message });
       this.#problem = message;
     }

@@ -32,6 +32,8 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     inJob === true && code === ExitCode.tryAgain
       ? `${part} asks for a restart, to end a job that does not stop`
       : `${part} ended unexpectedly (${signal ?? `exit code ${code}`})`,
+  'up.part_changes_socket': ({ part }) => `a login or logout has left ${part} without a connection; restarting it`,
+  'socket.bound': ({ path }) => `the broker also listens at ${path}`,
   'up.part_renews': ({ part }) => `${part} has exited after its jobs; starting it again`,
   'up.part_restarts': ({ part, pauseMs }) => `restarting ${part} in ${seconds(pauseMs)}`,
   'up.part_silent': ({ part, silentMs }) => `${part} has not answered for ${seconds(silentMs)}; restarting it`,

@@ -3,7 +3,7 @@
  * the socket already.
  */
 import { dirname } from 'node:path';
-import { programProblem } from '@reelhost/daemon/internal';
+import { programProblem, reclaimSocket } from '@reelhost/daemon/internal';
 import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { readConfig, type UpConfig } from '../config/config.js';
@@ -71,7 +71,10 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
   const output = upOutput(config.stateDir, stream, options.logLevel ?? config.log_level);
   const lock = await takeOver(config, output.log);
   try {
-    if (config.broker.enabled) await refuseUsedSocket(config.socket);
+    if (config.broker.enabled) {
+      reclaimSocket(config.socket);
+      await refuseUsedSocket(config.socket);
+    }
     const lasting = lastingSocket(config, env);
     // The broker makes only the folder of its default socket.
     if (lasting === undefined) makeFolder('socket', dirname(config.socket), makePrivateFolder);
