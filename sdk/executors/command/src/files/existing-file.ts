@@ -27,7 +27,7 @@ export type Fate =
   | { readonly action: 'block'; readonly reason: string };
 
 /** What SQLite and DuckDB add to a database's path. A backup would not do: a database loses rows when its log moves. */
-const COMPANION_ENDINGS = ['-wal', '-shm', '-journal', '.wal'];
+export const COMPANION_ENDINGS: readonly string[] = ['-wal', '-shm', '-journal', '.wal'];
 
 export function fateOf(existing: ExistingFile, output: NewOutput, rules: ReplaceRules): Fate {
   if (existing.kind === 'link') return block('it is a link');

@@ -7,6 +7,7 @@ import type { Stats } from 'node:fs';
 import { chmod, constants, copyFile, lstat, mkdir, readdir, readlink, statfs, utimes } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { COMPANION_ENDINGS } from '../files/existing-file.js';
 import { openExactly, pathOf, type StandIn } from './job-view.js';
 import type { Layout } from './layout.js';
 import type { Link } from './route.js';
@@ -19,7 +20,6 @@ const MAX_SUBFOLDER_ENTRIES = 200;
 /** The outputs need the same disk. */
 const MAX_SHARE_OF_FREE_SPACE = 0.1;
 const ENTRIES_AT_ONCE = 32;
-const DATABASE_LOG = /(?:-wal|-shm|-journal|\.wal)$/;
 
 interface Original {
   /** Its path from the covered folder. */
@@ -168,7 +168,9 @@ export class PrivateCopies {
 /** Databases and their logs. Their readers must share the writer's locks, which copies would not. */
 function liveDatabases(names: readonly string[]): Set<string> {
   return new Set(
-    names.filter((name) => DATABASE_LOG.test(name)).flatMap((log) => [log, log.replace(DATABASE_LOG, '')]),
+    COMPANION_ENDINGS.flatMap((ending) =>
+      names.filter((name) => name.endsWith(ending)).flatMap((log) => [log, log.slice(0, -ending.length)]),
+    ),
   );
 }
 
