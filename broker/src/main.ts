@@ -84,7 +84,6 @@ async function serve(options: BrokerOptions, log: Logger, parentGone: Promise<vo
   const stateDirectory = takeStateFolder(options.stateDir);
   prepareSocketDirectory(place);
   refuseSocketInState(place, stateDirectory);
-  reclaimSocket(place.path);
   const stopRequested = stopSignal();
   const endCrashWatch = exitOnCrash('broker');
   if (options.borrow) registerBorrower(stateDirectory);
@@ -116,12 +115,14 @@ function refuseSocketInState(place: SocketPlace, stateDirectory: string): void {
   }
 }
 
+/** The state comes first: a broker that is refused there must leave the running host its borrowed socket. */
 function takeLocks(stateDirectory: string, socketPath: string): LifeLock[] {
-  const socketLock = takeLock(`${socketPath}.lock`);
+  const stateLock = takeLock(join(stateDirectory, 'broker.lock'));
   try {
-    return [socketLock, takeLock(join(stateDirectory, 'broker.lock'))];
+    reclaimSocket(socketPath);
+    return [takeLock(`${socketPath}.lock`), stateLock];
   } catch (error) {
-    socketLock.release();
+    stateLock.release();
     throw error;
   }
 }

@@ -21,7 +21,7 @@ export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-di
 export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';
 export * from './contracts/task-sandbox.js';
 export { isBackup, keepBackups, keptResultsText, nameBeforeBackup } from './fs/backups.js';
-export { markSocketBorrowed, reclaimSocket } from './fs/borrowed-socket.js';
+export { isSocketBorrowed, markSocketBorrowed, reclaimSocket } from './fs/borrowed-socket.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { claimPrivateFolder, hasRoom, lastingSocketFolder, scratchFolder } from './fs/temporary-folder.js';

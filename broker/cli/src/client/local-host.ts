@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { NO_JOB_MARKER, reclaimSocket } from '@reelhost/daemon/internal';
+import { NO_JOB_MARKER } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { processMark } from '@reelhost/daemon/processes';
@@ -90,7 +90,6 @@ interface Attempt {
 async function tryHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient | undefined> {
   const host = runningHost(options);
   const attempt: Attempt = { options, note, host, askedAt: Date.now(), ownHost: 'none' };
-  if (options.attached !== true && choosesHostByState(options)) reclaimSocket(host.socket);
   const up = readUpStatus(host.stateDir);
   // The user did not start this host, and so cannot be expected to reload it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
@@ -100,12 +99,6 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   }
   const connection = await reachBroker(attempt);
   return connection && (await reachExecutor(attempt, connection));
-}
-
-/** Such a command means the host of its state directory, and not one that a logout has brought to its default socket. */
-function choosesHostByState({ socket, stateDir }: PathOptions): boolean {
-  const { TAY_SOCKET_PATH, REELHOST_STATE_DIR, XDG_STATE_HOME } = process.env;
-  return !(socket || TAY_SOCKET_PATH) && Boolean(stateDir || REELHOST_STATE_DIR || XDG_STATE_HOME);
 }
 
 /** The job that waits for what this command submits. */

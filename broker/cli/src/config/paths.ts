@@ -6,6 +6,7 @@ import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host-files';
+import { isSocketBorrowed } from '@reelhost/daemon/internal';
 import { processMark } from '@reelhost/daemon/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -75,7 +76,9 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   const user = env['SUDO_USER'];
   const isElsewhere = user !== undefined && isSystem() && !existsSync(places.stateDir);
   const hint = isElsewhere ? `root has no host; to reach that of ${user}, run this without sudo` : null;
-  return { ...places, socket, publicSocket, hint };
+  // A second host has no socket yet while a logout has lent its path to the first, which must not answer for it.
+  const isLent = !isNamed && isSocketBorrowed(socket) && places.stateDir !== defaultStateDir({});
+  return { ...places, socket: isLent ? `${socket}.none` : socket, publicSocket, hint };
 }
 
 /** Another broker may have followed the one that wrote the note. */

@@ -9,16 +9,22 @@ export function markSocketBorrowed(socket: string): void {
   writeFileSync(`${socket}.borrowed`, identityOf(socket), { mode: 0o600 });
 }
 
+/** False for another user's socket. */
+export function isSocketBorrowed(socket: string): boolean {
+  try {
+    return readFileSync(`${socket}.borrowed`, 'utf8') === identityOf(socket);
+  } catch {
+    return false;
+  }
+}
+
 /** Frees the path if it is borrowed. The other host keeps its open connections. */
 export function reclaimSocket(socket: string): void {
-  try {
-    if (readFileSync(`${socket}.borrowed`, 'utf8') !== identityOf(socket)) return;
-    // A host borrows no path that has a lock file.
-    writeFileSync(`${socket}.lock`, '', { flag: 'a', mode: 0o600 });
-    for (const ending of ['.borrowed', OWNER_SOCKET_SUFFIX, '']) rmSync(socket + ending, { force: true });
-  } catch {
-    // It is not borrowed, or not this user's.
-  }
+  if (!isSocketBorrowed(socket)) return;
+  // A host borrows no path that has a lock file.
+  writeFileSync(`${socket}.lock`, '', { flag: 'a', mode: 0o600 });
+  // The mark goes last, so that a command which waits for the new host never connects to the other one.
+  for (const ending of [OWNER_SOCKET_SUFFIX, '', '.borrowed']) rmSync(socket + ending, { force: true });
 }
 
 function identityOf(socket: string): string {
