@@ -3,14 +3,19 @@ import { BaseSequencer, type TestSpecification, type TestUserConfig } from 'vite
 import { AREAS, LEFT_OUT } from './test-areas.ts';
 import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
-/** Files that take about a minute or more in CI. They start first, so that none is left to run alone at the end. */
+/** Files that take 40 seconds or more in CI. They start first, so that none is left to run alone at the end. */
 const SLOW = `
-  linuxes packed-install chunk-recipe real-media remotion task-sandbox workflow demo parity inputs grammar workspace-session large-transfers
-  fleet-day fleet-guide fleet-round fleet-tasks real-ffmpeg fleet race engine-encode chunks engine-fleet corpus engine-preset soak deploy-compose
-  hosted-postgres chunks-resume crash-matrix deaths engine-restart escape host-deaths host-faults pid-namespaces
-  power-cuts random-host outputs disks preset-results replica-deaths sandbox-corpus slow-upload random-pauses paused-workflow remotion-own-project
-  soak-sizes slow-line fleet-placement fleet-inputs fleet-results fleet-values render-farm gateway-guides host-guides local-guides
-  owner-pause engine-restarts many-cpus macos-readme`
+  bencher/commands benchmark-endings benchmark-jobs chunk-recipe chunks chunks-resume clock-changes command-line compile
+  crash-matrix death-stages demo deploy-compose disks drained-script engine-encode engine-fleet engine-restart
+  engine-restarts engine-round escape executor-limits file-systems fleet-day fleet-guide fleet-inputs fleet-placement
+  fleet-results fleet-round fleet-tasks fleet/senders git-install gpu-desktops grammar home-network host-deaths
+  host-faults host-guides hosted-sdks inputs job-outcomes join joining kept-files linuxes local-guides logout
+  macos-programs macos-readme many-cpus mistakes nested-work only-desktop/standby outputs own-executor own-executors
+  owner-pause packed-install pairing parity pause-now paused-workflow pid-namespaces power-cuts preset-results presets
+  programs python race random-host/random-host random-pauses real-ffmpeg real-media reelbolt-media/corpus
+  reelbolt/source-cache remotion remotion-own-project render-farm replica-deaths residents runner sandbox-corpus
+  script-steps session-move shared-socket-owner slow-line slow-upload soak soak-sizes step-replay step-small-disk
+  submit-step task-sandbox tasks tasks/guide upgrade waiting workflow workspace-session wrappers`
   .trim()
   .split(/\s+/);
 
