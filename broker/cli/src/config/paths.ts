@@ -77,7 +77,7 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   const isElsewhere = user !== undefined && isSystem() && !existsSync(places.stateDir);
   const hint = isElsewhere ? `root has no host; to reach that of ${user}, run this without sudo` : null;
   // A second host has no socket yet while a logout has lent its path to the first, which must not answer for it.
-  const isLent = !isNamed && isSocketBorrowed(socket) && places.stateDir !== defaultStateDir({});
+  const isLent = !isNamed && isSocketBorrowed(socket) && (noted !== null || places.stateDir !== defaultStateDir({}));
   return { ...places, socket: isLent ? `${socket}.none` : socket, publicSocket, hint };
 }
 
