@@ -86,14 +86,16 @@ test.each([
   ['hidden', '.part1.rar .part2.rar .part10.rar'],
   ['hidden', '-5.png -6.png'],
   ['visible', '.gz .xz .bz2 .7z .sha1 .sha256 .mp3 .mp4 .aac .720p.webm -small.jpg'],
-])('the backups are %s for the endings %s', async (kind, endings) => {
+])("the backup of a job's only output is %s for the endings %s", async (kind, endings) => {
   const input = 'day-01.2026.txt';
   const names = endings.split(' ').map((ending) => input + ending);
   const filled = (list: string[], text: string) => Object.fromEntries(list.map((name) => [name, text]));
   const backups = (number: number) => names.map((name) => `${kind === 'hidden' ? '.' : ''}${name}.~${number}~`);
   const { deliver, read } = folderWith({ [input]: 'in', ...filled(names, '1') });
-  await deliver(input, filled(names, '2'), undefined, input);
-  await deliver('day', filled(names, '3'), undefined, input);
+  for (const name of names) {
+    await deliver(input, { [name]: '2' }, undefined, input);
+    await deliver('day', { [name]: '3' }, undefined, input);
+  }
   expect(read()).toEqual({
     [input]: 'in',
     ...filled(backups(1), '1'),
@@ -102,11 +104,19 @@ test.each([
   });
 });
 
+test('a pattern for several outputs matches no backup, even if only one of them has changed', async () => {
+  const before = { 'shop.db': 'db', 'shop.db.north': 'old', 'shop.db.south': 'same' };
+  const { deliver, read } = folderWith(before);
+  const outputs = { 'shop.db.north': 'new', 'shop.db.south': 'same' };
+  expect(await deliver('shop.db', outputs)).toEqual([expect.stringContaining('(backup: .shop.db.north.~1~)')]);
+  expect(read()).toEqual({ ...before, ...outputs, '.shop.db.north.~1~': 'old' });
+});
+
 test('an output that has the name of a new backup does not destroy it', async () => {
   const { deliver, read } = folderWith({ 'shop.db': 'db', 'shop.db.gz': 'old' });
-  const outputs = { 'shop.db.gz': 'new', 'shop.db.gz.~1~': 'other' };
-  await deliver('shop.db', outputs);
-  expect(read()).toEqual({ 'shop.db': 'db', ...outputs, 'shop.db.gz.~1~.~1~': 'old' });
+  const outputs = { 'shop.db.gz': 'new', '.shop.db.gz.~1~': 'other' };
+  await deliver('./', outputs);
+  expect(read()).toEqual({ 'shop.db': 'db', ...outputs, '.shop.db.gz.~1~.~1~': 'old' });
 });
 
 test('an out that is longer than the input replaces its file, which stays private', async () => {

@@ -1,4 +1,5 @@
 /** Decides what happens to a file that is in the place of an output. It is pure. docs/reference/task-sandbox.md, Existing files. */
+import { isBackup } from '@reelhost/daemon/internal';
 
 export interface ExistingFile {
   /** Its folder has no link. */
@@ -49,7 +50,7 @@ export function fateOf(existing: ExistingFile, output: NewOutput, rules: Replace
     return block('it is read-only; make it writable, remove it, or choose another out');
   if (rules.replace === false) return block('the task has replace = false; remove the file, or choose another out');
   if (rules.replace === true) return { action: 'replace' };
-  return { action: isProtected ? 'backUp' : 'replaceAndWarn' };
+  return { action: isProtected || isBackup(existing.path) ? 'backUp' : 'replaceAndWarn' };
 }
 
 /** The start of an output's name that comes from an input or from `out`. If none does, it is the whole name. */

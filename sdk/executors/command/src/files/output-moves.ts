@@ -4,7 +4,7 @@
  */
 import type { Stats } from 'node:fs';
 import { chmod, constants, type FileHandle, lchown, lstat, open, readdir, rename } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { keepBackups } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
@@ -60,7 +60,9 @@ export class OutputMoves {
     const names = moves.filter(({ action }) => action === 'backUp').map(({ name }) => name);
     const paths = names.map((name) => this.places.to + name);
     const stems = names.map((name) => stemOf(this.folder + name, this.rules));
-    const backups = (await keepBackups(paths, 'replaced', stems)).map((path) => basename(path));
+    // A script may read several outputs, or a folder of them, with a pattern.
+    const areParts = moves.length > 1 || names.some((name) => dirname(name) !== '/');
+    const backups = (await keepBackups(paths, 'replaced', stems, areParts)).map((path) => basename(path));
     return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
   }
 
