@@ -144,7 +144,7 @@ function isRecorded(lines: ReadonlySet<string>, work: Work, name: string, stats:
   return names.some((each) => lines.has(lineOf(work, each, stats)));
 }
 
-/** The backup of a numbered part begins with a dot, which the output's name lacks. */
+/** A hidden backup begins with a dot, which the output's name lacks. */
 function unhidden(path: string): string {
   return isBackup(path) ? path.replace(/\/\.(?=[^/]*$)/, '/') : path;
 }

@@ -49,6 +49,20 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     expect(readFileSync(result, 'utf8')).toBe('image');
   });
 
+  test.each([
+    [1, '.a.txt.north.~1~\na.txt\nb.txt.gz.~1~\nlogo.png\n'],
+    [501, 'a.txt\nlogo.png\n'],
+  ])('shows its files beside the backups of %d earlier runs', async (runs, stdout) => {
+    const desk = await makeDesk();
+    desk.write('docs/logo.png');
+    for (let run = 1; run <= runs; run += 1)
+      for (const name of ['.a.txt.north', 'b.txt.gz']) desk.write(`docs/${name}.~${run}~`);
+    const file = desk.write('docs/a.txt');
+    const options = { args: { file, out: file }, flags: ['--working-dir', desk.path('docs')] };
+    const { result } = await desk.run(sh('LC_ALL=C ls -A; echo >"$2.north"', '{file}', '{out}'), options);
+    expect(result).toEqual({ exitCode: 0, stdout, stderr: '' });
+  });
+
   test("is empty if it only collects results, and the job does not warn of other jobs' files", async () => {
     const desk = await makeDesk();
     for (const name of ['frame2.txt', 'frame10.png', 'frame1-2.png']) desk.write(`work/results/${name}`, 'other');
