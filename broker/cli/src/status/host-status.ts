@@ -68,11 +68,13 @@ const WAL_WARNING_SHARE = 1 / 4;
 /** Asks all sources. Missing parts do not throw. */
 export async function readHostStatus(options: PathOptions): Promise<HostStatus> {
   const { socket, publicSocket } = runningHost(options);
-  const [broker, sharing, located] = await Promise.all([
+  const [answer, sharing, located] = await Promise.all([
     readBrokerStatus(socket),
     readSharing(socket),
     locateHost(options),
   ]);
+  const isAbsent = answer.code === 'broker_not_running' && socket !== publicSocket;
+  const broker = isAbsent ? { ...answer, reason: `this host does not listen on ${publicSocket}` } : answer;
   const { stateDir, hint } = runningHost(located);
   const [bridge, bencher] = await Promise.all([
     readBridgeStatus(stateDir),
