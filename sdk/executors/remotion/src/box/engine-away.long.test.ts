@@ -2,7 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { beforeAll, expect, it } from 'vitest';
+import { generation } from '@reelhost/containers/labels';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type BoxKit, describeWithEngine, ENGINE, openBoxKit, refusalOf, sh, testDocker } from './box.test-kit.js';
 import { type EngineGate, openGate } from './engine-gate.test-kit.js';
 
@@ -38,9 +39,7 @@ describeWithEngine('an engine that goes away and comes back', () => {
 
   it('keeps ops waiting until it is proven again', async () => {
     const workspace = await kit.open();
-    // The engine selects events by whole seconds, and earlier containers must not count.
-    await sleep(1_000);
-    const since = Math.floor(Date.now() / 1_000);
+    const startedSoFar = await watchStarts();
     await gate.goAway();
     const looked = workspace.look('package.json');
     const ran = sh(workspace, 'exit 6');
@@ -48,7 +47,8 @@ describeWithEngine('an engine that goes away and comes back', () => {
     await gate.comeBack();
     expect(await looked).toMatchObject({ exists: true });
     expect(await ran).toMatchObject({ exitCode: 6 });
-    const started = await startedSince(since);
+    await expect.poll(startedSoFar).toContain('command');
+    const started = startedSoFar();
     expect(started.lastIndexOf('probe')).toBeLessThan(started.indexOf('command'));
     expect(started).toContain('probe');
     // It was away for a moment only, so nobody was told.
@@ -71,12 +71,14 @@ describeWithEngine('an engine that goes away and comes back', () => {
   });
 });
 
-/** The kinds of the containers that were started, in their order. */
-async function startedSince(since: number): Promise<string[]> {
-  const filters = { type: ['container' as const], event: ['start'], label: ['reelhost.kind'] };
-  const until = Math.floor(Date.now() / 1_000) + 1;
-  const events = await testDocker().getEvents({ since, until, filters });
+/** The kinds of the containers that this process starts from now on, in their order. Other test files share the engine. */
+async function watchStarts(): Promise<() => string[]> {
+  const filters = { type: ['container' as const], event: ['start'], label: [`reelhost.generation=${generation()}`] };
+  const events = await testDocker().getEvents({ filters });
+  onTestFinished(() => void events.destroy());
   let text = '';
-  for await (const chunk of events) text += chunk.toString();
-  return [...text.matchAll(/"reelhost.kind":"(\w+)"/g)].map(([, kind]) => kind as string);
+  events.on('data', (chunk) => {
+    text += chunk.toString();
+  });
+  return () => [...text.matchAll(/"reelhost.kind":"(\w+)"/g)].map(([, kind]) => kind as string);
 }
