@@ -53,11 +53,9 @@ export class OldResults {
       .filter((entry) => entry.isFile() || entry.isDirectory())
       .filter(({ name }) => `${name}.`.startsWith(`${stem}.`) && !isBackup(name))
       .map(({ name }) => join(folder, name));
-    const backups = await keepBackups(
-      results,
-      'rewritten',
-      results.map(() => stem),
-    );
+    const stems = results.map(() => stem);
+    // The task may read several results with a pattern.
+    const backups = await keepBackups(results, 'rewritten', stems, results.length > 1);
     if (backups.length > 0) this.setup.voice.tell({ event: 'warning', file, job, message: keptResultsText(backups) });
     this.memory.move({ back: [file] });
   }
