@@ -49,13 +49,14 @@ export class OldResults {
    */
   async backUpForTask(file: string, job: string, outName: string): Promise<void> {
     const [folder, stem] = [dirname(join(this.setup.out, outName)), basename(outName)];
-    const results = (existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : [])
+    const related = (existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : [])
       .filter((entry) => entry.isFile() || entry.isDirectory())
-      .filter(({ name }) => `${name}.`.startsWith(`${stem}.`) && !isBackup(name))
-      .map(({ name }) => join(folder, name));
+      .map(({ name }) => name)
+      .filter((name) => name.startsWith(stem) && !/^[a-z\d]/i.test(name.slice(stem.length)) && !isBackup(name));
+    const results = related.filter((name) => `${name}.`.startsWith(`${stem}.`)).map((name) => join(folder, name));
     const stems = results.map(() => stem);
-    // The task may read several results with a pattern.
-    const backups = await keepBackups(results, 'rewritten', stems, results.length > 1);
+    // The task may join its results with a pattern, also into a file such as `{out}-all.csv`.
+    const backups = await keepBackups(results, 'rewritten', stems, related.length > 1);
     if (backups.length > 0) this.setup.voice.tell({ event: 'warning', file, job, message: keptResultsText(backups) });
     this.memory.move({ back: [file] });
   }

@@ -48,7 +48,9 @@ export class FolderCover {
     const isRead = [request.grant, ...basesOf(request)].some((base) => isWithin(base, folder));
     const listing = isRead ? await readdir(standIn.to, { withFileTypes: true }) : [];
     const entries = listing.filter(({ name }) => isCovered(view.layout, folder, name));
-    let neighbours = entries.filter(({ name }) => !name.startsWith(request.out));
+    const isOwn = (name: string): boolean =>
+      name.startsWith(request.out) || (isBackup(name) && name.startsWith(`.${request.out}`));
+    let neighbours = entries.filter(({ name }) => !isOwn(name));
     // Each run may add backups, which must not bring the folder to its limit.
     if (neighbours.length > MAX_MOUNTED_ENTRIES) neighbours = neighbours.filter(({ name }) => !isBackup(name));
     const copies = new PrivateCopies(standIn, view.layout);

@@ -50,7 +50,7 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
   });
 
   test.each([
-    [1, '.a.txt.north.~1~\na.txt\nb.txt.gz.~1~\nlogo.png\n'],
+    [1, 'a.txt\nb.txt.gz.~1~\nlogo.png\n'],
     [501, 'a.txt\nlogo.png\n'],
   ])('shows its files beside the backups of %d earlier runs', async (runs, stdout) => {
     const desk = await makeDesk();
