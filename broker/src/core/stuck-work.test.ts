@@ -67,6 +67,35 @@ describe("an executor's timeout", () => {
     expect([timeout_ms, timeout_enforced]).toEqual(told);
   });
 
+  it.each(['report', 'death'])('is the error after a restart of the broker, which first learns of the %s', (first) => {
+    const { h, id, stuck } = running({ ...LIMITED, max_silence_ms: 600_000 });
+    h.crash(0);
+    h.pass(45_000);
+    expect(stuck()).toMatchObject([{ overdue: true, detached: false }]);
+    h.alive.delete(7);
+    if (first === 'death') h.pass(1_000);
+    h.ask('executor_exited', { name: 'model', reason: 'was killed by SIGKILL' });
+    expect(h.job(id)).toMatchObject({ state: 'discarded', error: { type: 'timeout' } });
+  });
+
+  it('lets an executor deliver what it has finished while the broker was down', () => {
+    const { h, id, ids, stuck } = running(LIMITED);
+    h.crash(100_000);
+    h.pass(14_000);
+    expect(stuck()).toBeUndefined();
+    const model = h.executor('model', { pid: 7, resume: [{ ...ids, job_id: id, state: 'finished' }] });
+    h.send(model, 'succeeded', { ...ids, result: 1 });
+    expect(h.job(id).state).toBe('completed');
+  });
+
+  it('ends a job that is overdue when its blocked executor has had its time to reconnect', () => {
+    const { h, id, stuck } = running(LIMITED);
+    h.crash(100_000);
+    h.pass(15_000);
+    expect(h.job(id)).toMatchObject({ state: 'discarded', error: { type: 'timeout' } });
+    expect(stuck()).toMatchObject([{ overdue: true }]);
+  });
+
   it('does not blame a job for the time in which its host was down', () => {
     const { h, id } = running(LIMITED);
     h.alive.delete(7);

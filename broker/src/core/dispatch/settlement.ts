@@ -13,6 +13,7 @@ import {
   executionOf,
   freeExecution,
   hasEnded,
+  isInResumeWindow,
   outlastJob,
   stopExecution,
 } from '../jobs/executions.js';
@@ -348,9 +349,18 @@ export function interruptedFate(core: Core, execution: Execution): Fate {
   const { job, phase, runtimeId } = execution;
   core.counters.interrupted++;
   log(core, 'warn', 'job.interrupted', { ...loggedIds(core, job), task: job.definition.task, runtimeId });
-  // After a restart of the broker, no timer runs for an executor that is too blocked to reconnect.
-  const isLate = execution.cause !== null && isOverdue(execution, hostTime(core));
-  return phase === 'stopping' || isLate ? afterTimeout(core, execution) : afterInterruption(core, execution);
+  const isLate = phase === 'stopping' || hasHungUntimed(core, execution);
+  return isLate ? afterTimeout(core, execution) : afterInterruption(core, execution);
+}
+
+/**
+ * After a restart of the broker, no timer runs for an executor that is too blocked to reconnect. One that has died with
+ * its host is not to blame: its wait ends within the resume window, unless the broker cannot see its process.
+ */
+function hasHungUntimed(core: Core, execution: Execution): boolean {
+  const { awaySince, pid, cause } = execution;
+  const hasLived = cause !== null || (pid !== null && awaySince !== null);
+  return hasLived && !isInResumeWindow(core, execution) && isOverdue(execution, hostTime(core));
 }
 
 /** Whether an interruption costs the job no attempt. Only `max_interruptions` then limits how often it runs. */

@@ -3,6 +3,7 @@
  * the supervisor replaces an executor whose work is overdue, and `health` reports work that blocks other jobs.
  */
 import type { StatsView } from '@reelhost/protocol/internal';
+import { isInResumeWindow } from '../jobs/executions.js';
 import { type Hold, NO_JOB } from '../model/hold.js';
 import type { Job, StoredExecution } from '../model/job.js';
 import { countOf, mergeNeeds } from '../model/needs.js';
@@ -29,8 +30,9 @@ export function stuckWork(core: Core): StuckWork[] {
     if ((overdue || blocking) && !isDead(core, pid, terms.mark))
       found.push({ job_id, execution_id, task, executor: terms.name ?? runtimeId, detached, overdue, blocking });
   };
+  // An executor that is about to reconnect may have finished in time, while the broker was down.
   for (const run of core.executions.values())
-    if (run.phase !== 'detached') add(run, run.job.id, run.job.definition.task);
+    if (run.phase !== 'detached' && !isInResumeWindow(core, run)) add(run, run.job.id, run.job.definition.task);
   for (const hold of core.holds.values()) {
     if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB) add(hold.run, hold.jobId, hold.task, hold);
   }

@@ -46,6 +46,11 @@ export function hasEnded(core: Core, execution: Execution): boolean {
   return !execution.extension || isDead(core, execution.pid, execution.terms.mark);
 }
 
+/** Whether its executor is away, but not yet for longer than a healthy one may take to reconnect. */
+export function isInResumeWindow(core: Core, { awaySince }: Execution): boolean {
+  return awaySince !== null && core.now.mono < awaySince + core.settings.resumeWindowMs;
+}
+
 /** False also for a job that died with its host, and waits for the next one to decide how it continues. */
 export function runsNow(core: Core, job: Job): boolean {
   const execution = core.isBorrowed ? executionOf(core, job) : null;
