@@ -45,9 +45,10 @@ export class OldResults {
 
   /**
    * Copies the entries `{out}` and `{out}.*`. They also stay in place, because the task may add to them, or fail.
+   * @param isUnconfined the task works in the real folder, where `cat {out}.*` or `rm {out}.*` would meet a visible backup
    * @throws the error of the file system
    */
-  async backUpForTask(file: string, job: string, outName: string): Promise<void> {
+  async backUpForTask(file: string, job: string, outName: string, isUnconfined: boolean): Promise<void> {
     const [folder, stem] = [dirname(join(this.setup.out, outName)), basename(outName)];
     const related = (existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : [])
       .filter((entry) => entry.isFile() || entry.isDirectory())
@@ -55,8 +56,8 @@ export class OldResults {
       .filter((name) => name.startsWith(stem) && !/^[a-z\d]/i.test(name.slice(stem.length)) && !isBackup(name));
     const results = related.filter((name) => `${name}.`.startsWith(`${stem}.`)).map((name) => join(folder, name));
     const stems = results.map(() => stem);
-    // The task may join its results with a pattern, also into a file such as `{out}-all.csv`.
-    const backups = await keepBackups(results, 'rewritten', stems, related.length > 1);
+    // A later script may join several results with a pattern, also into a file such as `{out}-all.csv`.
+    const backups = await keepBackups(results, 'rewritten', stems, isUnconfined || related.length > 1);
     if (backups.length > 0) this.setup.voice.tell({ event: 'warning', file, job, message: keptResultsText(backups) });
     this.memory.move({ back: [file] });
   }

@@ -189,10 +189,11 @@ class Watcher {
 
   /** @returns false if a task's old results cannot be kept. The file has then failed, so that the others go on */
   async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
+    const isUnconfined = await this.setup.feed.mayEdit(client);
     // Another watch of the folder has been faster, and the results may already be the new ones.
     if ((await findEntries(client, id)).length > 0) return true;
     try {
-      await this.#backlog.oldResults.backUpForTask(memo.name, id, outName);
+      await this.#backlog.oldResults.backUpForTask(memo.name, id, outName, isUnconfined);
       return true;
     } catch (cause) {
       const problem = `the result of an earlier file of this name cannot be kept as a backup: ${(cause as Error).message}`;

@@ -39,14 +39,14 @@ export function nameBeforeBackup(name: string): string {
 
 /**
  * @param stems for each path, the start of its name that the user chose. The program has added the rest
- * @param areParts whether the caller knows that they belong to a set of files, whatever their names are
+ * @param hidesAll whether the caller knows that a pattern may meet the backups, whatever their names are
  * @returns the path of each backup @throws the error of the file system
  */
 export async function keepBackups(
   paths: readonly string[],
   cause: BackupCause,
   stems: readonly string[] = [],
-  areParts = false,
+  hidesAll = false,
 ): Promise<string[]> {
   const folders = new Map<string, Listing>();
   const backups: string[] = [];
@@ -55,7 +55,7 @@ export async function keepBackups(
     const { names, highest } = folders.get(folder) ?? (await listingOf(folder));
     folders.set(folder, { names, highest });
     // A script joins parts with `cat a.txt.part-*`, which must not take in their backups.
-    const mustHide = areParts || isNumberedPart(name, stems[at] ?? name, names);
+    const mustHide = hidesAll || isNumberedPart(name, stems[at] ?? name, names);
     const stem = shortened(mustHide ? `.${name}` : name);
     const copy = cause === 'rewritten' ? join(folder, `.reelhost-${randomUUID()}.partial`) : undefined;
     try {
