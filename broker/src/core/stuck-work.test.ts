@@ -88,6 +88,35 @@ describe("an executor's timeout", () => {
     expect(h.job(id).state).toBe('completed');
   });
 
+  it.each([
+    ['finished', 'declined', 'its own words'],
+    ['finished', 'timeout', 'timeout_sec of executor model'],
+    ['running', 'aborted', 'timeout_sec of executor model'],
+  ])('gives a job that returns as %s and fails as %s an error with %j', (state, type, words) => {
+    const { h, id, ids } = running(LIMITED);
+    h.crash(100_000);
+    const model = h.executor('model', { pid: 7, resume: [{ ...ids, job_id: id, state }] });
+    h.pass(100);
+    h.send(model, 'failed', { ...ids, error: { type, message: 'its own words' } });
+    expect(h.job(id).error.message).toContain(words);
+  });
+
+  it.each([
+    ['has ended', undefined],
+    ['still runs', 1],
+    ['blocks its process', 1],
+  ])('waits for the executor before it blames a thread that %s after a restart of the broker', (what, count) => {
+    const { h, id, ids, stuck } = running(LIMITED);
+    h.finish(id, 'succeeded', { working: true });
+    h.crash(100_000);
+    h.pass(14_000);
+    expect(stuck()).toBeUndefined();
+    const resume = [{ ...ids, job_id: id, state: what === 'has ended' ? 'finished' : 'running' }];
+    if (what === 'blocks its process') h.pass(15_000);
+    else h.executor('model', { pid: 7, resume });
+    expect(stuck()?.length).toBe(count);
+  });
+
   it('ends a job that is overdue when its blocked executor has had its time to reconnect', () => {
     const { h, id, stuck } = running(LIMITED);
     h.crash(100_000);

@@ -4,6 +4,7 @@
  */
 import type { StatsView } from '@reelhost/protocol/internal';
 import { isInResumeWindow } from '../jobs/executions.js';
+import { sparedMs } from '../jobs/holds.js';
 import { type Hold, NO_JOB } from '../model/hold.js';
 import type { Job, StoredExecution } from '../model/job.js';
 import { countOf, mergeNeeds } from '../model/needs.js';
@@ -34,7 +35,8 @@ export function stuckWork(core: Core): StuckWork[] {
   for (const run of core.executions.values())
     if (run.phase !== 'detached' && !isInResumeWindow(core, run)) add(run, run.job.id, run.job.definition.task);
   for (const hold of core.holds.values()) {
-    if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB) add(hold.run, hold.jobId, hold.task, hold);
+    if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB && sparedMs(core, hold) === 0)
+      add(hold.run, hold.jobId, hold.task, hold);
   }
   return found;
 }

@@ -96,6 +96,15 @@ export function markSession(core: Core, { sessionId }: Hold, stopped: boolean): 
 }
 
 /**
+ * How much longer `timeout_sec` spares a leftover from the journal. Its work may have ended while the broker was down,
+ * and its executor needs time to say so. A hold without a visible process would expire before it could be blamed.
+ */
+export function sparedMs(core: Core, { run, leftAt, connection }: Hold): number {
+  if (run.terms.limit === undefined || run.pid === null || leftAt !== null || connection !== null) return 0;
+  return Math.max(0, core.startedAt + core.settings.resumeWindowMs - core.now.mono);
+}
+
+/**
  * Watches a leftover whose executor has been away since a monotonic ms. If the broker cannot see its process, the hold
  * ends with the resume window.
  */
@@ -106,7 +115,9 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
   const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
   const allowedMs = hold.timeoutMs + (terms.limit?.stopMs ?? 0);
   // An absent executor has no slot to keep.
-  const leftMs = isAwaited({ ...terms, hasOutcome: undefined }) ? Math.max(0, allowedMs - elapsedMs) : 0;
+  const leftMs = isAwaited({ ...terms, hasOutcome: undefined })
+    ? Math.max(sparedMs(core, hold), allowedMs - elapsedMs)
+    : 0;
   const until = (pid === null ? awaySince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
   const look = (): void => {
     if (hasStopped(core, hold)) return releaseHold(core, executionId);

@@ -136,6 +136,8 @@ export function reportUnusable(core: Core, peer: Peer, ids: ReportIds, error: Jo
 export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes: number): void {
   const execution = findEnding(core, peer, request, isRefusal(request.error));
   if (execution === null) return;
+  // The job had failed before its executor returned, so a timeout that has passed meanwhile is not the cause.
+  if (peer.owed.includes(execution.executionId) && request.error.type !== 'timeout') execution.phase = 'running';
   const limit = peer.extension ? core.settings.extensionMaxErrorBytes : core.settings.maxErrorBytes;
   const isUnknown = isUnknownOp(core, execution, peer, request.error);
   const error = { ...errorOf(request.error), ...(isUnknown && awaitsFirstRegistration(core) && { retryable: true }) };
