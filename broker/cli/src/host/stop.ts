@@ -3,7 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import type { HeldJob } from '../client/broker-status.js';
+import { type HeldJob, rereadGate } from '../client/broker-status.js';
 import type { JobEntry } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
 import { endedNow, runPriceLines, withSuspendLimits } from '../client/owner-endings.js';
@@ -49,6 +49,8 @@ export async function stop(options: StopOptions): Promise<number> {
   if (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)))
     remark(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
   if (patience === 'none') signalUp(up, 'SIGTERM');
+  // `up` has written the policy of the stop, but the broker starts queued jobs until it has read that.
+  else if (local !== null) await rereadGate(socket);
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
