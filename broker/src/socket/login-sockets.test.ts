@@ -52,6 +52,15 @@ test('the broker is where discovery looks, through two logouts', async () => {
   expect([inLogin, afterLogout].filter(existsSync)).toEqual([]);
 });
 
+test('it starts although the owner logs out while it binds', async () => {
+  const { sockets, afterLogout, logIn, logOut } = desktop();
+  logIn();
+  const listening = sockets.listen();
+  logOut();
+  await listening;
+  expect(await answerAt(afterLogout)).toBe('ours');
+});
+
 test('it starts without a login, and leaves the socket of another broker alone', async () => {
   const { sockets, afterLogout, log, logOut } = desktop();
   const other = createServer((socket) => socket.on('error', vi.fn()).end('theirs')).listen(afterLogout);

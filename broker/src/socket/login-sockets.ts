@@ -49,7 +49,12 @@ export class LoginSockets implements Chore {
   /** @throws LockedError, Refusal if the owner is logged in, and the socket there is taken or unsafe */
   async listen(policy: HostPolicy = {}): Promise<void> {
     this.#policy = policy;
-    if (this.#hasRuntimeDir()) await this.#inLogin.bind();
+    try {
+      if (this.#hasRuntimeDir()) await this.#inLogin.bind();
+    } catch (error) {
+      // The owner may have logged out meanwhile.
+      if (this.#hasRuntimeDir()) throw error;
+    }
     await this.#check();
     try {
       // A program that ssh starts connects right after the login, and cannot wait for the next round.

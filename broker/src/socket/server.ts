@@ -107,12 +107,12 @@ export class SocketServer {
     } finally {
       process.umask(before);
     }
+    this.#server = server;
     chmodSync(path, mode);
     const sharing = new SharingWatch(path, server);
     server.on('connection', (socket) => this.onConnection(socket, sharing.check()));
     server.on('error', () => undefined);
     this.#sharing = sharing;
-    this.#server = server;
     this.#inode = inodeOf(path) ?? 0;
   }
 }
