@@ -117,15 +117,24 @@ class Watcher {
     return Date.now() < this.#heldUntil;
   }
 
+  #requireFolders(): void {
+    const { folder, out } = this.setup;
+    const gone = [folder, out || folder].find((path) => !isFolder(path));
+    if (gone === undefined) return;
+    this.#backlog.noteMissingFolder(this.#running.keys());
+    throw new CommandError(ExitCode.unhealthy, `${gone} no longer exists`);
+  }
+
   async #look(slots: number): Promise<Work> {
-    const { folder, out, options } = this.setup;
     try {
-      const gone = [folder, out || folder].find((path) => !isFolder(path));
-      if (gone === undefined) return await this.#backlog.next(new Set(this.#running.keys()), slots);
-      this.#backlog.noteMissingFolder(this.#running.keys());
-      throw new CommandError(ExitCode.unhealthy, `${gone} no longer exists`);
+      this.#requireFolders();
+      return await this.#backlog.next(new Set(this.#running.keys()), slots).catch((error: unknown) => {
+        // The folder may have gone during the listing.
+        this.#requireFolders();
+        throw error;
+      });
     } catch (error) {
-      if (options.once === true) throw error;
+      if (this.setup.options.once === true) throw error;
       this.#hold((error as Error).message, SOON_MS);
       return { ready: [], waiting: 0, growing: 1 };
     }
