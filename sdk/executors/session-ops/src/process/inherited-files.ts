@@ -4,11 +4,13 @@ import { existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 const OWN_FILES = '/proc/self/fdinfo';
 const O_CLOEXEC = 0o2000000;
 
-/** Found once: Node sets close-on-exec on every descriptor that it opens later. */
+/** Found once: Node sets close-on-exec on the descriptors that it opens later. */
 let inherited: { readonly fds: readonly number[]; readonly cover: number } | undefined;
 
 /** The entries of `stdio`, from the descriptor `first` on, that replace each inherited file by /dev/null. */
 export function coversFrom(first: number): (number | 'ignore')[] {
+  // Loading the resolver may open /dev/urandom without close-on-exec, so that must happen before the search.
+  process.getBuiltinModule('node:dns');
   inherited ??= {
     fds: existsSync(OWN_FILES) ? readdirSync(OWN_FILES).map(Number).filter(isInherited) : [],
     cover: openSync('/dev/null', 'r'),

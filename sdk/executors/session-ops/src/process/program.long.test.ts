@@ -321,6 +321,16 @@ console.log((await runProgram(run, { ...cat, name: 'cat', environment: {} })).ex
   expect(stdout.toString()).toBe('canary, then 0\n');
 });
 
+it.runIf(process.platform === 'linux')('a program gets no descriptor that the resolver of Node opens later', () => {
+  const covers = JSON.stringify(build.path('sdk/executors/session-ops/dist/process/inherited-files.js'));
+  const script = `const { coversFrom } = await import(${covers}), { spawnSync } = await import('node:child_process');
+coversFrom(3);
+await import('node:dns');
+const list = 'find /proc/$$/fd -type l ! -lname /dev/null -printf "%f "; :';
+spawnSync('sh', ['-c', list], { stdio: ['ignore', 1, 2, ...coversFrom(3)] });`;
+  expect(spawnSync(build.node, ['--input-type=module', '-e', script]).stdout.toString()).toBe('1 2 ');
+});
+
 it('an ordinary user can close a session in which a program left closed folders', () => {
   mkdirSync(join(sessionDir, 'closed/inner'), { recursive: true });
   chmodSync(join(sessionDir, 'closed'), 0);
