@@ -2,14 +2,15 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
+import { askBroker, type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
+import { inspect } from '../client/connection.js';
 import { outagesOf, outageText } from '../client/gateway-outages.js';
 import type { JobEntry, Progress } from '../client/history.js';
 import { withoutDashes } from '../client/job-ids.js';
 import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
+import { readUpStatus } from '../client/status-file.js';
 import { type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { readSharing } from '../status/sharing.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
@@ -113,7 +114,14 @@ export function outageLines(running: readonly JobEntry[]): string[] {
 
 /** The resident executors that a pause is about to unload. One whose script waits for the end of the pause stays. */
 async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
-  const holders = (await readSharing(host.socket)).resources.flatMap((resource) => resource.holders);
+  // An earlier release may refuse the question, which must not look like a broker that is away.
+  if (readUpStatus(host.stateDir)?.parts.some(({ resident }) => resident) !== true) return [];
+  const answer = await askAcrossRestarts(
+    host,
+    ({ socket }) => askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'resources')).catch(() => null),
+    (each) => each === null,
+  );
+  const holders = answer?.data.resources.flatMap((resource) => resource.holders) ?? [];
   const loaded = new Set(holders.flatMap(({ resident, executor }) => (resident && executor) || []));
   if (loaded.size === 0) return [];
   const busy = (await askWhatRuns(host)).connected.filter(({ inFlight, jobs }) => inFlight + jobs.length > 0);
