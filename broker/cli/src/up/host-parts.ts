@@ -252,6 +252,8 @@ export class HostParts {
     if (supervisor.part(name)?.state.phase === 'standby') await this.#applyTogether();
     this.#waitsFor.set(name, []);
     await supervisor.stop(name);
+    // A resident executor's tasks stay offered until now, and would pass for those of a successor that has loaded.
+    if (supervisor.part(name)?.resident !== undefined) await this.#applyTogether();
     // During a stop, only the work that a running job waits for has a use for the successor.
     const isNeeded = (): boolean => this.#hasSeenSteps || this.#hasSeenStall;
     while (this.isStopping && !isNeeded() && this.#hasSuccessor(name)) await wait(LOOK_EVERY_MS);
