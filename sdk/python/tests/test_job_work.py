@@ -91,8 +91,10 @@ class Work(BrokerCase):
         async def handler(args: Any, job: Job) -> None:
             raise TaskError("odd", await self.leave_thread(args, job))
 
-        mock.patch("reelhost.job_work.THREAD_GRACE", 0.2).start()
+        mock.patch("reelhost.job_work.THREAD_GRACE", 600).start()
         self.assertIn("started", str(self.submit(handler, exclusive=True).outcome(60).error))
+        until(lambda: "waits for a call" in str(self.logged.call_args_list))
+        mock.patch("reelhost.job_work.THREAD_GRACE", 0).start()
         until(lambda: "outlives its job" in str(self.logged.call_args_list))
 
     def test_a_thread_that_hangs_does_not_turn_a_result_into_a_timeout(self) -> None:
