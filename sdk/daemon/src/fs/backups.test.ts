@@ -26,6 +26,12 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
     expect([read(at('a.~11~')), mode & 0o777, mtimeMs]).toEqual(['a', 0o400, 1_000]);
   });
 
+  test('no copy remains if one of them fails, and every original does', async () => {
+    fs.writeFileSync(at('a'), 'old');
+    await expect(keepBackups([at('a'), at('missing')], 'rewritten')).rejects.toThrow('ENOENT');
+    expect(fs.readdirSync(dir)).toEqual(['a']);
+  });
+
   test('the longest names get backups, which do not replace each other', async () => {
     const paths = ['1', '2'].map((end) => at('ä'.repeat(127) + end));
     for (const path of paths) fs.writeFileSync(path, path);

@@ -64,6 +64,10 @@ export async function keepBackups(
       const backup = (): string => join(folder, `${stem}.~${number}~`);
       while (!(await tryName(copy ?? path, backup()))) number += 1;
       backups.push(backup());
+    } catch (error) {
+      // The originals are intact, and copies that nobody is told of would keep a full disk full.
+      if (cause === 'rewritten') for (const made of backups) await removeTree(made);
+      throw error;
     } finally {
       if (copy !== undefined) await removeTree(copy);
     }
