@@ -13,6 +13,7 @@ import reelhost
 
 FOR_EVER_SEC = 600
 Args = dict[str, Any]
+leaked: list[bytes] = []
 executor = reelhost.Executor(max_concurrency=2)
 
 
@@ -73,6 +74,14 @@ def grow(args: Args, job: reelhost.Job) -> int:
         memory = b"x" * (args["mib"] << 20)
         time.sleep(FOR_EVER_SEC)
     return len(memory)
+
+
+@executor.task("leak")
+def leak(args: Args, job: reelhost.Job) -> int:
+    note("leak")
+    result = pid(args, job)
+    leaked.append(b"x" * (args["mib"] << 20))
+    return result
 
 
 @executor.task("call")

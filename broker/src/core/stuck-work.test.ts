@@ -84,6 +84,7 @@ describe("an executor's timeout", () => {
     h.pass(14_000);
     expect(stuck()).toBeUndefined();
     const model = h.executor('model', { pid: 7, resume: [{ ...ids, job_id: id, state: 'finished' }] });
+    expect(stuck()).toBeUndefined();
     h.send(model, 'succeeded', { ...ids, result: 1 });
     expect(h.job(id).state).toBe('completed');
   });

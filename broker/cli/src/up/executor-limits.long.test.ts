@@ -96,6 +96,17 @@ describe.runIf(requires('python'))('max_memory_gib', () => {
     }
   });
 
+  test.runIf(requires('linux'))('lets a result wait for a broker that has died', async ({ owner }) => {
+    const up = await start(owner, 'max_memory_gib = 0.125\n[restart]\nfirst_pause_ms = 3000');
+    const id = await owner.enqueue('leak', { mib: 150, until: 'go' }, ONCE);
+    await eventually(() => expect(owner.runs()).toEqual(['leak']));
+    process.kill((await owner.pids()).broker, 'SIGKILL');
+    await up.says('SIGKILL');
+    owner.write('go');
+    expect((await owner.ended(id)).state).toBe('completed');
+    await up.says('up.part_too_large');
+  });
+
   test('is named in the status of an executor that cannot start within it', async ({ owner }) => {
     await start(owner, 'max_memory_gib = 0.001\n[restart]\nmax_deaths = 0');
     const trouble = expect.objectContaining({ code: 'part_given_up', message: expect.stringMatching(EXCESS) });

@@ -15,6 +15,8 @@ import type { Supervisor } from './supervisor.js';
 const MEMORY_LOOK_MS = 250;
 const TIME_LOOK_MS = 1_000;
 const ANSWER_WITHIN_MS = 5_000;
+/** Enough for a broker to start, and for an executor to reconnect. */
+const DELIVERS_WITHIN_MS = 15_000;
 
 export class ExecutorLimits {
   /** By executor: its latest process, and why that was killed. */
@@ -25,6 +27,7 @@ export class ExecutorLimits {
   #blamed = new Map<string, number | null>();
   #timers: NodeJS.Timeout[] = [];
   #isAsking = false;
+  #sparedUntil = 0;
 
   constructor(
     private readonly host: HostParts,
@@ -59,6 +62,10 @@ export class ExecutorLimits {
   }
 
   #checkMemory(): void {
+    // Until the next broker has them, the results of finished jobs exist only in their executors.
+    if (this.supervisor.part('broker')?.state.phase === 'waiting')
+      this.#sparedUntil = performance.now() + DELIVERS_WITHIN_MS;
+    if (performance.now() < this.#sparedUntil) return;
     for (const part of this.supervisor.parts) {
       const { name, executor, maxMemoryGib, env } = part;
       const pid = pidOf(part);

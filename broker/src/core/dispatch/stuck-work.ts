@@ -31,9 +31,11 @@ export function stuckWork(core: Core): StuckWork[] {
     if ((overdue || blocking) && !isDead(core, pid, terms.mark))
       found.push({ job_id, execution_id, task, executor: terms.name ?? runtimeId, detached, overdue, blocking });
   };
-  // An executor that is about to reconnect may have finished in time, while the broker was down.
-  for (const run of core.executions.values())
-    if (run.phase !== 'detached' && !isInResumeWindow(core, run)) add(run, run.job.id, run.job.definition.task);
+  for (const run of core.executions.values()) {
+    // The work may have finished in time, while the broker was down.
+    const awaitsReport = isInResumeWindow(core, run) || run.connection?.owed.includes(run.executionId) === true;
+    if (run.phase !== 'detached' && !awaitsReport) add(run, run.job.id, run.job.definition.task);
+  }
   for (const hold of core.holds.values()) {
     if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB && sparedMs(core, hold) === 0)
       add(hold.run, hold.jobId, hold.task, hold);
