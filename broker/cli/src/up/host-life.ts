@@ -203,6 +203,9 @@ export async function runHost(
     host.start(isLazy);
     limits.review();
     publish();
+    // A command that was queued before this status has found no supervisor to ask for its executor.
+    const plan = replan();
+    if (plan.parts.length > first.parts.length) await host.change(plan).catch(() => undefined);
     await finished;
   } finally {
     hasEnded = true;
