@@ -96,8 +96,8 @@ describe.runIf(requires('python'))('max_memory_gib', () => {
     }
   });
 
-  test.runIf(requires('linux'))('lets a result wait for a broker that has died', async ({ owner }) => {
-    const up = await start(owner, 'max_memory_gib = 0.125\n[restart]\nfirst_pause_ms = 3000');
+  test.runIf(requires('linux')).for([10, 3_000])('lets a result wait %i ms for a broker', async (ms, { owner }) => {
+    const up = await start(owner, `max_memory_gib = 0.125\n[restart]\nfirst_pause_ms = ${ms}`);
     const id = await owner.enqueue('leak', { mib: 150, until: 'go' }, ONCE);
     await eventually(() => expect(owner.runs()).toEqual(['leak']));
     process.kill((await owner.pids()).broker, 'SIGKILL');

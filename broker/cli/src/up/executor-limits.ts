@@ -27,6 +27,7 @@ export class ExecutorLimits {
   #blamed = new Map<string, number | null>();
   #timers: NodeJS.Timeout[] = [];
   #isAsking = false;
+  #lastBrokerPid: number | null = null;
   #sparedUntil = 0;
 
   constructor(
@@ -63,8 +64,10 @@ export class ExecutorLimits {
 
   #checkMemory(): void {
     // Until the next broker has them, the results of finished jobs exist only in their executors.
-    if (this.supervisor.part('broker')?.state.phase === 'waiting')
+    const brokerPid = pidOf(this.supervisor.part('broker'));
+    if (this.#lastBrokerPid !== null && brokerPid !== this.#lastBrokerPid)
       this.#sparedUntil = performance.now() + DELIVERS_WITHIN_MS;
+    this.#lastBrokerPid = brokerPid ?? this.#lastBrokerPid;
     if (performance.now() < this.#sparedUntil) return;
     for (const part of this.supervisor.parts) {
       const { name, executor, maxMemoryGib, env } = part;
