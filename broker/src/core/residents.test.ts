@@ -211,6 +211,45 @@ describe('a load', () => {
   });
 });
 
+describe('the start after an overdue one', () => {
+  /** Lets a start hang until it is overdue, and the next one begin. Returns its limit in minutes. */
+  function hang(h: ResidentHost): number {
+    let minutes = 0;
+    h.pass(100);
+    for (; h.states === 'a loading' && minutes < 100; minutes++) h.pass(60_000);
+    expect(h.loads).toMatchObject([{ state: 'overdue', limit_ms: minutes * 60_000 }]);
+    h.exit('a');
+    return minutes;
+  }
+
+  it.each([
+    [undefined, [5, 5, 5]],
+    [60_000, [5, 5, 5]],
+    [1_800_000, [5, 10, 20, 30, 30]],
+  ])('gets twice the last limit, up to a timeout_ms of %s', (timeoutMs, limits) => {
+    const h = new ResidentHost({ a: { timeout_ms: timeoutMs } });
+    expect(limits.map(() => hang(h))).toEqual(limits);
+  });
+
+  it('follows a new timeout_ms, also through a restart of the executor and of the broker', () => {
+    const h = new ResidentHost({ a: {} });
+    hang(h);
+    h.setRules('a', { timeout_ms: 3_600_000, resident_id: h.newId() });
+    h.crash();
+    expect(hang(h)).toBe(10);
+  });
+
+  it.each([
+    ['has loaded', (h) => [h.pass(480_000), h.load('a'), h.exit('a'), h.submit('a')]],
+    ['has crashed', (h) => h.exit('a')],
+  ])('is the last with a longer limit if it %s', (_, end) => {
+    const h = new ResidentHost({ a: { timeout_ms: 3_600_000 } });
+    hang(h);
+    end(h);
+    expect(hang(h)).toBe(5);
+  });
+});
+
 describe('a step fails at once', () => {
   it('if its script holds what its resident executor needs', () => {
     const h = twoModels();

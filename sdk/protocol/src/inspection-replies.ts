@@ -119,7 +119,13 @@ const resource = object(
     units: list(text),
   },
 );
-const load = object({ executor: text, start_id: text, state: text, units: record(list(text)) });
+const load = object(
+  { executor: text, start_id: text, state: text, units: record(list(text)) },
+  {
+    /** For `overdue`: how long it was allowed to load. */
+    limit_ms: number,
+  },
+);
 const resources = object({ resources: list(resource), host: object(demand) }, { loads: list(load) });
 
 const stats = object(

@@ -17,7 +17,8 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
   return up.parts.flatMap((part): Trouble[] => {
     const { name, executor, phase, lastExit, startsAt, since } = part;
     if (phase === 'failed') {
-      const fix = `fix the cause (see: reelhost logs), then: reelhost restart ${executor ?? JSON.stringify(name)}`;
+      const then = isTriedAgain(part) ? '; it is tried again by itself, or at once with' : ', then';
+      const fix = `fix the cause (see: reelhost logs)${then}: reelhost restart ${executor ?? JSON.stringify(name)}`;
       return [{ code: 'part_given_up', message: crashText(part), fix }];
     }
     if (part.crashed === true && loading.includes(part)) {
@@ -49,7 +50,12 @@ export function executorCrashes(stateDir: string, task: string): string[] {
     .map((part) => `${crashText(part)} (see: reelhost logs)`);
 }
 
+function isTriedAgain({ phase, startsAt }: UpPartStatus): boolean {
+  return phase === 'failed' && typeof startsAt === 'number';
+}
+
 function crashText(part: UpPartStatus): string {
+  if (isTriedAgain(part)) return `${part.name} keeps failing: ${causeOf(part)}`;
   const state = part.phase === 'failed' ? 'failed and will not be restarted' : 'has not connected since it failed';
   return `${part.name} ${state}: ${causeOf(part)}`;
 }

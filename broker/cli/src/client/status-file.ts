@@ -22,7 +22,7 @@ export interface UpPartStatus {
   readonly resident?: boolean;
   /** It is about to stop or restart, after these jobs. */
   readonly leavesAfter?: readonly string[] | null;
-  /** `waiting`: for its start or restart. `standby`: stopped until a job needs it. `failed`: `up` has given up. */
+  /** `waiting`: for its start or restart. `standby`: stopped until a job needs it. `failed`: `up` has given up, for good unless `startsAt` is set. */
   readonly phase: PartView['state']['phase'];
   /** When `phase` began, in Unix milliseconds. */
   readonly since: number;
@@ -31,7 +31,7 @@ export interface UpPartStatus {
   /** Tells the process from a later one with the same id. See @reelhost/daemon/processes. */
   readonly mark: string | null;
   readonly restarts: number;
-  /** When it starts again, in Unix milliseconds. Null unless it waits for that. */
+  /** When it starts again, in Unix milliseconds. Null unless it waits for that. A resident executor then still waits for its turn. */
   readonly startsAt: number | null;
   /** Why `up` has given up on it. */
   readonly reason: string | null;
@@ -148,7 +148,7 @@ export function describePart({ name, executor, variables, stopSec, state }: Part
     pid,
     mark: pid === null ? null : processMark(pid),
     restarts: state.restarts,
-    startsAt: state.phase === 'waiting' ? state.until : null,
+    startsAt: state.phase === 'waiting' ? state.until : ((state.phase === 'failed' ? state.retry?.at : null) ?? null),
     reason: state.phase === 'failed' ? state.reason : null,
     lastExit: state.lastExit,
   };

@@ -40,7 +40,10 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.part_overdue': ({ part, job }) =>
     `${part} still runs ${job} after its timeout; restarting it after its other jobs`,
   'up.part_too_large': ({ part, reason }) => `${part} ${reason}`,
-  'up.part_given_up': ({ part, reason }) => `${part} failed and will not be restarted: ${reason}`,
+  'up.part_given_up': ({ part, reason, retryMs }) =>
+    retryMs === undefined
+      ? `${part} failed and will not be restarted: ${reason}`
+      : `${part} keeps failing: it ${reason}; the next try is in ${seconds(retryMs)} at the earliest`,
   'up.part_ended_by_force': ({ part, afterMs }) => `${part} did not stop within ${seconds(afterMs)} and was killed`,
   'up.stops': ({ why, jobs, limitMs, cutOff }) => {
     const because = /^SIG/.test(String(why)) ? '' : `, because ${why}`;

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import {
   beginPart,
   DEFAULT_RESTART_POLICY,
+  isGivenUp,
   type PartInput,
   type PartState,
   type PartStep,
@@ -244,5 +245,44 @@ describe('a part of up', () => {
         }
       }),
     );
+  });
+});
+
+describe('a resident executor that was given up', () => {
+  const resident = { ...policyForExecutors(DEFAULT_RESTART_POLICY), maxDeaths: 1, awaitsTurn: true };
+  const needed: PartInput = { type: 'needed' };
+  const at = (now: number, ...inputs: PartInput[]): [number, PartInput][] => inputs.map((input) => [now, input]);
+  const givenUp = [...at(0, needed, started, died), ...at(500, elapsed, needed, started, died)];
+  const tried = [...givenUp, ...at(900_000, elapsed, needed, started)];
+
+  it('starts in its turn after two minutes, and not before', () => {
+    expect(play(givenUp, resident).effects.at(-1)).toEqual({ type: 'wakeAt', at: 120_500 });
+    expect(names(play([...givenUp, ...at(120_499, elapsed, needed)], resident))).toEqual([]);
+    expect(play([...givenUp, ...at(120_500, elapsed)], resident)).toMatchObject({
+      state: { phase: 'failed' },
+      effects: [],
+    });
+    expect(names(play([...givenUp, ...at(120_500, elapsed, needed)], resident))).toEqual(['spawn']);
+  });
+
+  it('stays given up during a try, and after one that fails', () => {
+    expect(isGivenUp(play(tried, resident).state)).toBe(true);
+    const { state } = play([...tried, ...at(900_000, died)], resident);
+    expect(state).toMatchObject({ phase: 'failed', restarts: 2, retry: { at: 1_020_000 } });
+  });
+
+  it('has the usual backoff again once it has connected', () => {
+    const { state } = play([...tried, ...at(900_000, { type: 'connected' }, died)], resident);
+    expect([state.phase, isGivenUp(state)]).toEqual(['waiting', false]);
+  });
+
+  it.each([
+    [
+      'an exit code that a restart would not fix',
+      [...tried, ...at(900_000, { type: 'exited', code: 2, signal: null })],
+    ],
+    ['a stop', [...givenUp, ...at(600, stop)]],
+  ])('is not tried again after %s', (_, inputs) => {
+    expect(names(play([...inputs, ...at(9_000_000, elapsed, needed)], resident))).toEqual([]);
   });
 });

@@ -5,6 +5,7 @@
  * Order of events: begin → spawn → started → exited → (pause) → timeElapsed → spawn …
  * After finished jobs: exited with code 0 → spawn …
  * Without work: idle → stopping → exited → standby → needed → spawn …
+ * A resident executor that keeps dying: failed → timeElapsed → needed → spawn → exited → failed …, until it has connected.
  * At the end: stopRequested → stopping → exited → stopped.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
@@ -40,6 +41,9 @@ export const DEFAULT_RESTART_POLICY: RestartPolicy = {
   slowPauseMs: 30_000,
 };
 
+/** The longest pause before a resident executor that was given up may try again. A shorter `windowMs` replaces it. */
+const RETRY_GIVEN_UP_MS = 120_000;
+
 /** A watch or a user's executor that cannot work yet (exit code 78) is tried again later. Built-in ones report a fault. */
 export function policyForExecutors(policy: RestartPolicy): RestartPolicy {
   const { badConfig } = ExitCode;
@@ -69,6 +73,14 @@ interface History {
   readonly lastExit: PartExit | null;
   /** Its last process has died, and no later one has connected to the broker. */
   readonly hasCrashed: boolean;
+  /** Why it was given up, if it is tried again all the same. It stays given up during those tries, until one connects. */
+  readonly givenUpFor?: string | undefined;
+}
+
+/** The next try of a part that was given up. Once that is due, it starts when it is needed. */
+interface Retry {
+  readonly at: number;
+  readonly isDue: boolean;
 }
 
 /** The state of a part. `since` is the time of the last change. */
@@ -76,7 +88,7 @@ export type PartState = History & { readonly since: number } & (
     | { readonly phase: 'starting' }
     | { readonly phase: 'running'; readonly pid: number }
     | { readonly phase: 'waiting'; readonly until: number }
-    | { readonly phase: 'failed'; readonly reason: string }
+    | { readonly phase: 'failed'; readonly reason: string; readonly retry?: Retry }
     | { readonly phase: 'stopping'; readonly pid: number | null; readonly isIdle?: boolean }
     | { readonly phase: 'standby' }
     | { readonly phase: 'stopped' }
@@ -136,7 +148,7 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
       if (state.phase !== 'starting') return unchanged(state);
       return { state: { ...historyOf(state), phase: 'running', pid: input.pid, since: now }, effects: [] };
     case 'connected':
-      return unchanged(state.phase === 'running' ? { ...state, hasCrashed: false } : state);
+      return unchanged(state.phase === 'running' ? { ...state, hasCrashed: false, givenUpFor: undefined } : state);
     case 'exited':
       return exited(state, { code: input.code, signal: input.signal, at: now }, input, policy);
     case 'spawnFailed':
@@ -144,6 +156,12 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
       if (state.phase !== 'starting') return unchanged(state);
       return failed(historyOf(state), `cannot be started: ${input.message}`, now, []);
     case 'timeElapsed':
+      if (state.phase === 'failed' && state.retry !== undefined) {
+        const { at } = state.retry;
+        return now < at
+          ? { state, effects: [{ type: 'wakeAt', at }] }
+          : unchanged({ ...state, retry: { at, isDue: true } });
+      }
       if (state.phase !== 'waiting') return unchanged(state);
       if (now < state.until) return { state, effects: [{ type: 'wakeAt', at: state.until }] };
       return starting({ ...historyOf(state), restarts: state.restarts + 1 }, now, policy);
@@ -156,11 +174,29 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
         effects: [{ type: 'terminate', pid: state.pid }],
       };
     case 'needed':
-      if (state.phase !== 'standby') return unchanged(state);
-      return { state: { ...state, phase: 'starting', since: now }, effects: [{ type: 'spawn' }] };
+      if (!startsWhenNeeded(state)) return unchanged(state);
+      return {
+        state: {
+          ...historyOf(state),
+          restarts: state.restarts + Number(state.phase === 'failed'),
+          phase: 'starting',
+          since: now,
+        },
+        effects: [{ type: 'spawn' }],
+      };
     case 'stopRequested':
       return stopRequested(state, now);
   }
+}
+
+/** Whether it has no process, and the input `needed` would start one. */
+export function startsWhenNeeded(state: PartState): boolean {
+  return state.phase === 'standby' || (state.phase === 'failed' && state.retry?.isDue === true);
+}
+
+/** Whether nothing should wait for it. That also holds while a resident executor is tried again. */
+export function isGivenUp(state: PartState): boolean {
+  return state.phase === 'failed' || state.givenUpFor !== undefined;
 }
 
 /** Whether an executor has ended cleanly after some jobs, for example to free leaked memory. That is no crash. */
@@ -188,13 +224,16 @@ function exited(state: PartState, exit: PartExit, work: WorkAtExit, policy: Rest
   if (exit.code !== null && policy.finalCodes.includes(exit.code)) {
     return failed(before, `ended with exit code ${exit.code}, which a restart would not fix`, now, [reap]);
   }
+  if (state.givenUpFor !== undefined) return failedForNow(before, state.givenUpFor, now, policy, reap);
   if (exit.code !== null && policy.slowCodes.includes(exit.code)) {
     return waiting(before, now + policy.slowPauseMs, now, reap);
   }
   const deaths = [...state.deaths, now].filter((at) => at > now - policy.windowMs);
   if (deaths.length > policy.maxDeaths) {
     const minutes = Math.round(policy.windowMs / 60_000);
-    return failed({ ...before, deaths }, `died ${deaths.length} times within ${minutes} minutes`, now, [reap]);
+    const reason = `died ${deaths.length} times within ${minutes} minutes`;
+    if (policy.awaitsTurn === true) return failedForNow({ ...before, deaths }, reason, now, policy, reap);
+    return failed({ ...before, deaths }, reason, now, [reap]);
   }
   const steady = now - state.since >= policy.steadyAfterMs;
   const pauseMs = steady ? policy.firstPauseMs : state.pauseMs;
@@ -233,6 +272,21 @@ function failed(history: History, reason: string, now: number, before: readonly 
   };
 }
 
+/** A model often fails only for as long as another program fills the GPU. */
+function failedForNow(
+  history: History,
+  reason: string,
+  now: number,
+  policy: RestartPolicy,
+  reap: PartEffect,
+): PartStep {
+  const at = now + Math.min(policy.windowMs, RETRY_GIVEN_UP_MS);
+  return {
+    state: { ...history, givenUpFor: reason, phase: 'failed', reason, retry: { at, isDue: false }, since: now },
+    effects: [reap, { type: 'settled', outcome: 'failed' }, { type: 'wakeAt', at }],
+  };
+}
+
 function stopped(state: PartState, now: number): PartStep {
   return {
     state: { ...historyOf(state), phase: 'stopped', since: now },
@@ -245,6 +299,6 @@ function unchanged(state: PartState): PartStep {
 }
 
 function historyOf(state: PartState): History {
-  const { deaths, pauseMs, restarts, lastExit, hasCrashed } = state;
-  return { deaths, pauseMs, restarts, lastExit, hasCrashed };
+  const { deaths, pauseMs, restarts, lastExit, hasCrashed, givenUpFor } = state;
+  return { deaths, pauseMs, restarts, lastExit, hasCrashed, givenUpFor };
 }

@@ -16,6 +16,7 @@ import { awaitedJobs, jobName, type Patience } from '../client/patience.js';
 import type { UpConfig } from '../config/config.js';
 import type { PartKind, PartPlan } from '../config/part.js';
 import { resourcePolicy } from '../config/resource-table.js';
+import { isGivenUp } from '../core/supervision.js';
 import type { BrokerLink } from './broker-link.js';
 import { offersOf } from './executor-plan.js';
 import { oncePerTurn } from './once-per-turn.js';
@@ -384,7 +385,7 @@ export class HostParts {
         ...present?.ids,
         standby_tasks: this.#unstarted.has(name) ? knownTasks : undefined,
       };
-      const keepsOps = !part.isOurs && present?.state.phase !== 'failed';
+      const keepsOps = !part.isOurs && (present === undefined || !isGivenUp(present.state));
       return [[executor, { draining, ...standby, ...rules, ...(keepsOps && { keeps_ops: true }) }] as const];
     });
     return {

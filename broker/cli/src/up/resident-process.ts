@@ -10,15 +10,19 @@ import { parseVariable } from '@reelhost/daemon/command-task';
 import { processesWithVariable, readJobPlaceholder } from '@reelhost/daemon/internal';
 import { processTable } from '@reelhost/daemon/processes';
 import type { ResourcesView } from '@reelhost/protocol';
-import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { digestOf } from '../config/config-source.js';
 import type { PartPlan, PartView } from '../config/part.js';
-import type { PartState } from '../core/supervision.js';
+import { type PartState, startsWhenNeeded } from '../core/supervision.js';
 import { signal } from './signals.js';
 
 export type LoadView = NonNullable<ResourcesView['loads']>[number];
 
-export const OVERDUE_TEXT = `it registered no task on $TAY_SOCKET_PATH within ${LOAD_WITHIN_MS / 60_000} minutes`;
+/** Why a start was killed after this time. */
+export function overdueText(limitMs: number): string {
+  const sec = limitMs / 1_000;
+  const advice = `if it needs longer to load, set its timeout_sec above ${sec}, and otherwise check that it connects to $TAY_SOCKET_PATH`;
+  return `it registered no task within ${sec} s; ${advice}`;
+}
 
 /** Its programs inherit this, also those that leave its process group. */
 const MARK_VARIABLE = 'REELHOST_RESIDENT';
@@ -30,16 +34,18 @@ export class ResidentProcess {
   startId: string = randomUUID();
   /** Those of its hold. */
   units: LoadView['units'] = {};
-  /** It was killed because it took too long to load, and has not loaded since. */
-  wasOverdue = false;
+  /** The limit on loading for which its process is being killed. */
+  overdueMs: number | undefined;
+  /** The same for the last process that has exited, until another one has loaded. */
+  lastOverdueMs: number | undefined;
 
   constructor(stateDir: string) {
     this.#host = hostMark(stateDir);
   }
 
   /** Its rules in the policy. Without a start id it gets no hold. */
-  idsIn({ phase }: PartState): NonNullable<PartView['ids']> {
-    const mayRun = phase !== 'waiting' && phase !== 'failed' && phase !== 'stopped';
+  idsIn(state: PartState): NonNullable<PartView['ids']> {
+    const mayRun = startsWhenNeeded(state) || !['waiting', 'failed', 'stopped'].includes(state.phase);
     return { resident_id: this.#id, start_id: mayRun ? this.startId : undefined };
   }
 
@@ -65,6 +71,13 @@ export class ResidentProcess {
   /** Kills what the process with this id has left behind, and waits until that is gone. */
   endPrograms(pid: number | undefined): Promise<void> {
     return endMarked(this.#host + this.startId, pid);
+  }
+
+  /** Call it when its process and programs are gone. */
+  noteExit(): void {
+    this.lastOverdueMs = this.overdueMs;
+    this.overdueMs = undefined;
+    this.giveUpHold();
   }
 
   giveUpHold(): void {

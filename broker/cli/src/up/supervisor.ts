@@ -18,6 +18,7 @@ import {
   type PartState,
   policyForExecutors,
   type RestartPolicy,
+  startsWhenNeeded,
   stepPart,
   type WorkAtExit,
 } from '../core/supervision.js';
@@ -25,7 +26,7 @@ import { commandOf, lowerPriority } from './cpu-priority.js';
 import { chooseSocket } from './executor-sockets.js';
 import { SHARED_PART, type UpOutput } from './log.js';
 import { ownNode } from './own-node.js';
-import { type LoadView, OVERDUE_TEXT, ResidentProcess } from './resident-process.js';
+import { type LoadView, overdueText, ResidentProcess } from './resident-process.js';
 import { SharedProcess } from './shared-process.js';
 import { endGroup, signal } from './signals.js';
 import { type LastOutput, StderrTail, untilRead } from './stderr-tail.js';
@@ -113,7 +114,8 @@ export class Supervisor {
 
   /** Why a part failed last. Our programs log that, and others only print it. */
   lastErrorOf(name: string): string | null {
-    if (this.#parts.get(name)?.resident?.wasOverdue === true) return OVERDUE_TEXT;
+    const overdueMs = this.#parts.get(name)?.resident?.lastOverdueMs;
+    if (overdueMs !== undefined) return overdueText(overdueMs);
     const logged = this.#around.lastErrorOf(name);
     const { plan, state, lastLine } = this.#parts.get(name) ?? {};
     if (lastLine === undefined || !state?.lastExit || lastLine === logged || (plan?.isOurs && logged)) return logged;
@@ -150,7 +152,7 @@ export class Supervisor {
   }
 
   #wake(part: Part): void {
-    if (part.state.phase !== 'standby') return;
+    if (!startsWhenNeeded(part.state)) return;
     part.isOverdue = false;
     this.#input(part, { type: 'needed' });
   }
@@ -165,7 +167,7 @@ export class Supervisor {
   }
 
   /** Starts or ends the process of a resident executor, as the broker has decided. */
-  followLoad({ start_id: startId, state, units }: LoadView): void {
+  followLoad({ start_id: startId, state, units, limit_ms: limitMs }: LoadView): void {
     const part = [...this.#parts.values()].find(({ resident }) => resident?.startId === startId);
     if (part?.resident === undefined) return;
     const { resident, plan } = part;
@@ -173,13 +175,15 @@ export class Supervisor {
       resident.units = units;
       return this.#wake(part);
     }
-    resident.wasOverdue = state === 'overdue';
-    if (part.state.phase === 'standby') {
+    if (startsWhenNeeded(part.state)) {
       // The hold was never used.
       resident.giveUpHold();
       this.#changed();
-    } else if (state === 'overdue') this.#input(part, { type: 'fellSilent' });
-    else {
+    } else if (state === 'overdue') {
+      resident.overdueMs = limitMs;
+      this.#input(part, { type: 'fellSilent' });
+    } else {
+      resident.lastOverdueMs = undefined;
       if (part.state.hasCrashed) this.noteConnected(plan.name);
       if (state === 'unloading') this.standBy(plan.name, {});
     }
@@ -357,7 +361,7 @@ export class Supervisor {
     const { lastLine, ...work } = await facts;
     if (part.resident !== undefined) {
       await part.resident.endPrograms(pid);
-      part.resident.giveUpHold();
+      part.resident.noteExit();
     }
     const isCrash = !wasAsked && !isRenewal(exit, work);
     part.lastLine = isCrash ? lastLine : undefined;
@@ -377,7 +381,12 @@ export class Supervisor {
     if (outcome === 'stopped') {
       this.#around.log('info', 'up.part_stopped', { part: part.plan.name });
     } else if (part.state.phase === 'failed') {
-      this.#around.log('error', 'up.part_given_up', { part: part.plan.name, reason: part.state.reason });
+      const { reason, retry, since } = part.state;
+      this.#around.log('error', 'up.part_given_up', {
+        part: part.plan.name,
+        reason,
+        retryMs: retry && retry.at - since,
+      });
       const view = { ...part.plan, state: part.state };
       queueMicrotask(() => this.#around.onGivenUp(view));
       return; // A stop turns it into "stopped".

@@ -9,6 +9,7 @@ import { askBroker, type BrokerStatus, type HeldJob } from '../client/broker-sta
 import { inspect } from '../client/connection.js';
 import type { UpLog } from '../client/host-log.js';
 import type { PartView } from '../config/part.js';
+import { isGivenUp } from '../core/supervision.js';
 
 const ANSWER_WITHIN_MS = 5_000;
 /** For an executor that was started by hand, and reconnects. */
@@ -33,7 +34,7 @@ export class UnservedSteps {
   async check(jobs: readonly HeldJob[], parts: readonly PartView[], { executors }: BrokerStatus): Promise<boolean> {
     const mayBeServed = parts.some(
       ({ executor, state }) =>
-        !['failed', 'stopped'].includes(state.phase) && !executors.some(({ name }) => name === executor),
+        !isGivenUp(state) && state.phase !== 'stopped' && !executors.some(({ name }) => name === executor),
     );
     const before = this.#since;
     this.#since = new Map();

@@ -1,5 +1,6 @@
 /** What `inspect` shows of resident executors. Changes nothing. */
 import type { DemandView, ResourcesView, WaitingView } from '@reelhost/protocol';
+import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { NO_JOB } from '../model/hold.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
@@ -58,8 +59,10 @@ export function residentHolders(core: Core, resource: string): DemandView['holde
 
 /** Tells the supervisor which processes to start and to end. */
 export function loadsView(core: Core): Pick<ResourcesView, 'loads'> {
-  const loads = [...core.residents.values()].flatMap(({ name, load }) =>
-    load === null ? [] : { executor: name, start_id: load.startId, state: load.state, units: load.units ?? {} },
-  );
+  const loads = [...core.residents.values()].flatMap(({ name, load, record }) => {
+    if (load === null) return [];
+    const limit = load.state === 'overdue' && { limit_ms: record.overdueMs ?? LOAD_WITHIN_MS };
+    return { executor: name, start_id: load.startId, state: load.state, units: load.units ?? {}, ...limit };
+  });
   return loads.length === 0 ? {} : { loads };
 }

@@ -40,6 +40,8 @@ export interface ResidentRecord {
   readonly formerTasks?: readonly string[];
   /** Its last process has ended before it registered. */
   readonly hasFailed: boolean;
+  /** The limit that its last start has exceeded, if that start was overdue. */
+  readonly overdueMs?: number | undefined;
   readonly load: Load | null;
 }
 

@@ -40,8 +40,7 @@ export function reviewResidents(core: Core): void {
     resident.timer?.cancel();
     resident.timer = null;
     if (load !== null && load.startId !== startId) processExited(core, resident, load);
-    else if (load?.state === 'loading' && isOver(core, resident, load.since + LOAD_WITHIN_MS - hostTime(core)))
-      moveLoad(core, resident, 'overdue');
+    else if (load?.state === 'loading') limitLoading(core, resident, load);
     if (resident.record.id !== id) forgetTasks(core, resident, { id, hasFailed: false });
     completeRegistration(core, resident);
     reviewPlaceholder(core, resident);
@@ -51,7 +50,17 @@ export function reviewResidents(core: Core): void {
   }
 }
 
+/** A start that was overdue may be downloading its weights. The next one gets twice as long, if `timeout_ms` allows that. */
+function limitLoading(core: Core, resident: Resident, { since }: Load): void {
+  const doubledMs = Math.min(2 * (resident.record.overdueMs ?? 0), rulesOf(core, resident).timeout_ms ?? 0);
+  const limitMs = Math.max(LOAD_WITHIN_MS, doubledMs);
+  if (!isOver(core, resident, since + limitMs - hostTime(core))) return;
+  record(core, resident, { overdueMs: limitMs });
+  moveLoad(core, resident, 'overdue');
+}
+
 function processExited(core: Core, resident: Resident, { state }: Load): void {
+  if (state === 'loading') record(core, resident, { overdueMs: undefined });
   // Its jobs would otherwise ask for one failing start after the other, at the head of the queue.
   if (state === 'loading' || state === 'overdue') forgetTasks(core, resident, { hasFailed: true });
   if (state !== 'unloading') unload(core, resident);
@@ -125,6 +134,7 @@ export function residentRegistered(core: Core, peer: Peer): void {
   const known = { ...registration, tasks, lateTasks: expected.filter((task) => !peer.tasks.has(task)) };
   const { runtimeId, software, offeredSlots, extension, isForeign } = peer;
   record(core, resident, { registration: { ...known, runtimeId, software, offeredSlots, extension, isForeign } });
+  if (isFirst) record(core, resident, { overdueMs: undefined });
   if (isFirst) moveLoad(core, resident, 'loaded', hostTime(core) - load.since);
   dropPlaceholder(core, resident);
 }
