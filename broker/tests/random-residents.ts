@@ -37,10 +37,15 @@ export class RandomResidents {
   #relay: 'idle' | 'waiting' | 'holding' = 'idle';
   #pids = 1;
 
-  constructor(private seed: number) {
+  /** `turns`: the `turn_ms` of some executors. */
+  constructor(
+    private seed: number,
+    turns: Readonly<Record<string, number>> = {},
+  ) {
     this.#gpus = ['0', '1', '2'].slice(0, 1 + (seed % 3));
     const residents = { a: {}, b: { idle_stop_ms: 2_000 }, c: { uses: { gpu: Math.min(2, this.#gpus.length) } } };
     this.#host = new ResidentHost(residents, { units: { gpu: this.#gpus, disk: ['d'] } });
+    for (const [name, turn_ms] of Object.entries(turns)) this.#host.setRules(name, { turn_ms });
     this.#host.alive.add(1);
   }
 

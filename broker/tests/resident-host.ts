@@ -59,6 +59,24 @@ export class ResidentHost extends SharedHost {
     return this.started();
   }
 
+  /** Plays the supervisor and the executors until nothing is left to do. Returns the executors that have loaded. */
+  workOff(running: readonly string[] = []): string[] {
+    const loaded: string[] = [];
+    for (const jobs = [...running, ...this.started()]; ; ) {
+      const change = this.loads.find(({ state }) => state !== 'loaded');
+      const job = change === undefined ? jobs.shift() : undefined;
+      if (change?.state === 'loading') {
+        loaded.push(change.executor);
+        jobs.push(...this.load(change.executor));
+      } else if (change !== undefined) jobs.push(...this.exit(change.executor));
+      else if (job === undefined) return loaded;
+      else {
+        this.pass(1_000);
+        jobs.push(...this.finish(job));
+      }
+    }
+  }
+
   pause(isPaused: boolean): void {
     this.paused = isPaused;
     this.reload({});

@@ -14,3 +14,15 @@ it.each(SEEDS)(
   },
   180_000,
 );
+
+// One turn is longer than the run, one ends within it, and `b` has the default.
+it.each([1, 2, 3, 4, 5, 6])(
+  'with turn_ms no unit is held twice, and every job ends (seed %i)',
+  (seed) => {
+    const host = new RandomResidents(seed, { a: 3_600_000, c: 3_000 });
+    host.run(500);
+    expect(host.starts).toBeGreaterThan(15);
+    expect(host.loads).toBeGreaterThan(3);
+  },
+  180_000,
+);

@@ -71,6 +71,8 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly resident_id?: string | undefined;
   /** Names the process of a resident executor that runs or could start now. Its hold ends when this changes. */
   readonly start_id?: string | undefined;
+  /** For this long after a resident executor has loaded, its jobs pass waiting work of equal priority. */
+  readonly turn_ms?: number | undefined;
 }
 
 /** How long an executor may take from its start to its first task. It may be loading a model. */
@@ -181,6 +183,7 @@ const KEYS = {
     'keeps_ops',
     'resident_id',
     'start_id',
+    'turn_ms',
   ],
 };
 
@@ -213,7 +216,8 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   const { uses = [], socket, max_silence_ms: silenceMs, max_concurrency: slots = 1, retries = 0, ...rest } = rules;
   const { idle_stop_ms: idleMs = 1, standby_tasks: tasks = [], private_socket: privacy = false, ...more } = rest;
   const { cpu_priority: priority = 'normal', resident_id: residentId, start_id: startId, ...others } = more;
-  const { timeout_ms: timeoutMs = 1, stop_ms: stopMs = 1, ...flags } = others;
+  const { timeout_ms: timeoutMs = 1, stop_ms: stopMs = 1, turn_ms: turnMs = 1, ...flags } = others;
+  if (!isCount(turnMs, Number.MAX_SAFE_INTEGER)) return 'turn_ms must be a whole number above 0';
   if (![timeoutMs, stopMs].every((ms) => isCount(ms, Number.MAX_SAFE_INTEGER)))
     return 'timeout_ms and stop_ms must be whole numbers above 0';
   if ([residentId, startId].some((id) => id !== undefined && !isBoundedText(id, MAX_KEY_BYTES)))

@@ -35,6 +35,15 @@ it.each([
   expect(refusal(`${resources}[[executor]]\nname = "ffmpeg"\nresident = true\n${keys}`)).toContain(reason);
 });
 
+it.each([
+  ['turn_sec = 60', 'needs resident = true'],
+  ['resident = true\nturn_sec = 0', 'turn_sec'],
+  ['resident = true\nturn_sec = "10m"', 'turn_sec'],
+])('refuses an executor with %j', (keys, reason) => {
+  const table = '[resources]\ngpu = 1\n[[executor]]\nname = "a"\ncommand = ["x"]\nuses = ["gpu"]\n';
+  expect(refusal(table + keys)).toContain(reason);
+});
+
 describe('the configuration of up', () => {
   it('fills in defaults and makes paths absolute, relative to its own file', () => {
     const config = checkConfig(`${bridge}[[executor]]\nname = "ffmpeg"\n`, places);

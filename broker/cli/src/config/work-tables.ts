@@ -79,6 +79,8 @@ export const Executor = z
     count: z.int().min(1).max(64).default(1),
     /** Its process holds `uses` for its whole life, and stops when other work needs them. */
     resident: z.boolean('must be true or false, without quotes').optional(),
+    /** For this long after a resident executor has loaded, its jobs pass waiting work of equal priority. */
+    turn_sec: z.int().min(1).max(DAY_SEC).optional(),
     /** Who may encode on the GPU. For our ffmpeg executor only. */
     gpu: z.enum(['off', 'local', 'all']).optional(),
     max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
@@ -101,8 +103,12 @@ export const Executor = z
       if (block.command === undefined && block[key] !== undefined)
         refuse(context, [key], 'needs command, because a built-in executor limits each of its programs itself');
   })
-  .superRefine(({ resident, command, uses }, context) => {
-    if (resident !== true) return;
+  .superRefine(({ resident, turn_sec, command, uses }, context) => {
+    if (resident !== true) {
+      if (turn_sec !== undefined)
+        refuse(context, ['turn_sec'], 'needs resident = true, because only a resident executor has turns');
+      return;
+    }
     if (command === undefined)
       refuse(context, ['resident'], 'needs command, because a built-in executor keeps nothing loaded between its jobs');
     else if (Object.keys(uses).length === 0)

@@ -220,6 +220,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     ignore_pause,
     cpu_priority: block.cpu_priority,
     max_silence_ms: max_silence_sec && max_silence_sec * 1_000,
+    ...(block.turn_sec && { turn_ms: block.turn_sec * 1_000 }),
     ...(block.timeout_sec && { timeout_ms: block.timeout_sec * 1_000, stop_ms: block.stop_sec * 1_000 }),
   };
   const resident = Object.entries(uses).map(([resource, count]) => ({

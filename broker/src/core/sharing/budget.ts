@@ -8,7 +8,7 @@ import { countOf, type Needs, ownCount } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { idleCoordinators } from './coordinators.js';
-import { overtakes } from './turns.js';
+import { overtakes, type Waiter } from './turns.js';
 import { awaitedNeeds, awaitedOfResident, countedNeeds } from './units.js';
 
 /** Whether a whole-host job would have to wait. */
@@ -21,12 +21,16 @@ export type Counts = (executionId: string) => boolean;
 
 export const EVERYTHING: Counts = () => true;
 
+type Share = Waiter & { readonly needs: Needs };
+
 export class Budget {
   /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
-  /** The work on resident executors, which `#taken` leaves out. `job`: it only waits, and may be overtaken. */
-  readonly #sharers: { readonly needs: Needs; readonly job: Job | undefined }[] = [];
+  /** The work in `#taken` that only waits, and so may be overtaken. */
+  readonly #waiters: Share[] = [];
+  /** The work on resident executors, which `#taken` leaves out. */
+  readonly #sharers: Share[] = [];
   readonly #passed = new Set<HoldWaiter>();
   /** By queue: the jobs that wait only for the start of their executor. */
   readonly #reserved = new Map<string, number>();
@@ -39,10 +43,11 @@ export class Budget {
     for (const [id, { run }] of core.holds) if (counts(id)) this.take(countedNeeds(core, run.terms));
   }
 
-  /** `job`: the waiting job that claims them. */
-  take(needs: Needs | null, job?: Job): void {
+  /** `job` or `request`: the waiting work that claims them. */
+  take(needs: Needs | null, job?: Job, request?: HoldWaiter): void {
     if (needs === null) return;
-    if (needs.shared !== undefined) return void this.#sharers.push({ needs, job });
+    if (needs.shared !== undefined) return void this.#sharers.push({ needs, job, request });
+    if (job !== undefined || request !== undefined) this.#waiters.push({ needs, job, request });
     this.#isHostTaken ||= needs.exclusive;
     for (const [name, count] of Object.entries(needs.uses)) this.#taken.set(name, (this.#taken.get(name) ?? 0) + count);
   }
@@ -63,14 +68,16 @@ export class Budget {
       if (this.#passed.has(waiter) || isAhead(job, waiter)) continue;
       this.#passed.add(waiter);
       // All work of a client shares one hold, which is counted already.
-      if (!this.core.holds.has(key)) this.take(awaitedNeeds(this.core, waiter));
+      if (!this.core.holds.has(key)) this.take(awaitedNeeds(this.core, waiter), undefined, waiter);
     }
   }
 
   lack(needs: Needs | null, job?: Job): 'host' | 'resource' | null {
     if (this.#isHostTaken || this.#sharersBefore(needs, job).some(({ exclusive }) => exclusive)) return 'host';
     if (needs === null) return null;
-    if (needs.exclusive && (this.#passed.size + this.#reserved.size > 0 || hasRunningWork(this.core))) return 'host';
+    if (needs.exclusive) {
+      if (this.#requestsBefore(needs, job).length + this.#reserved.size > 0 || hasRunningWork(this.core)) return 'host';
+    }
     return this.scarce(needs, job).length > 0 ? 'resource' : null;
   }
 
@@ -78,9 +85,23 @@ export class Budget {
   scarce(needs: Needs, job?: Job): string[] {
     const { resources } = this.core.policy;
     const all = [...this.#sharersBefore(needs, job), needs];
-    const awaited = [...this.#passed].flatMap((waiter) => awaitedOfResident(this.core, waiter, needs));
-    return Object.keys(needs.uses).filter(
-      (name) => (this.#taken.get(name) ?? 0) + totalOf(all, name) > countOf(resources, name) || awaited.includes(name),
+    const awaited = this.#requestsBefore(needs, job).flatMap((request) => awaitedOfResident(this.core, request, needs));
+    const overtaken = this.#overtakenBy(needs, job);
+    return Object.keys(needs.uses).filter((name) => {
+      const taken = (this.#taken.get(name) ?? 0) - totalOf(overtaken, name);
+      return taken + totalOf(all, name) > countOf(resources, name) || awaited.includes(name);
+    });
+  }
+
+  #overtakenBy(needs: Needs, job: Job | undefined): Needs[] {
+    // Only a resident executor has a turn, so other jobs are spared a look at every waiter.
+    if (needs.shared === undefined) return [];
+    return this.#waiters.flatMap((other) => (overtakes(this.core, { job, needs }, other) ? other.needs : []));
+  }
+
+  #requestsBefore(needs: Needs, job: Job | undefined): HoldWaiter[] {
+    return [...this.#passed].filter(
+      (request) => !overtakes(this.core, { job, needs }, { request, needs: request.needs }),
     );
   }
 

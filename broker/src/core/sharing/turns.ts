@@ -1,19 +1,38 @@
 /** The turn of a resident executor. It saves loads, and ends by itself, so that no job starves. */
+import type { HoldWaiter } from '../model/hold.js';
 import { type Job, runsBefore } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
+import type { Resident } from '../model/resident.js';
 import { type Core, hostTime } from '../state.js';
 
-/** A turn lasts this many times as long as the executor took to start. */
+/** Without `turn_ms`, a turn lasts this many times as long as the executor took to start. */
 const TURN_FACTOR = 10;
 
-type Waiter = { readonly job: Job | undefined; readonly needs: Needs | null };
+/** A waiting job, or a request for a hold. With neither, the work has begun, and nothing overtakes it. */
+export interface Waiter {
+  readonly needs: Needs | null;
+  readonly job?: Job | undefined;
+  readonly request?: HoldWaiter | undefined;
+}
 
-/** Whether a job of a loaded executor passes an earlier one, which waits for another resident executor. */
+/**
+ * Whether a job of a loaded executor passes earlier work of its priority. By default that is only a job which waits for
+ * another resident executor. With `turn_ms` it is all work, except its executor's own jobs and a job for the whole host.
+ */
 export function overtakes(core: Core, later: Waiter, earlier: Waiter): boolean {
-  if (later.job === undefined || later.job.priority !== earlier.job?.priority) return false;
-  if (core.residents.get(earlier.needs?.shared?.executor ?? '')?.isActive !== false) return false;
-  const load = core.residents.get(later.needs?.shared?.executor ?? '')?.load;
-  return load?.state === 'loaded' && hostTime(core) < load.since + TURN_FACTOR * load.startMs;
+  if (later.job === undefined || later.job.priority !== (earlier.job ?? earlier.request)?.priority) return false;
+  const resident = residentOf(core, later.needs);
+  if (resident?.load?.state !== 'loaded') return false;
+  const turnMs = core.policy.executors.get(resident.name)?.turn_ms;
+  if (hostTime(core) >= resident.load.since + (turnMs ?? TURN_FACTOR * resident.load.startMs)) return false;
+  const rival = residentOf(core, earlier.needs);
+  if (turnMs === undefined) return earlier.job !== undefined && rival?.isActive === false;
+  return rival !== resident && earlier.needs?.exclusive !== true;
+}
+
+/** The resident executor whose hold this work shares. */
+export function residentOf(core: Core, needs: Needs | null): Resident | undefined {
+  return needs?.shared && core.residents.get(needs.shared.executor);
 }
 
 /**

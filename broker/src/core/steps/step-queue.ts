@@ -36,6 +36,7 @@ function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
       if (isAhead(job, client) || core.holds.has(key)) continue;
       clients.delete(key);
       if (blocked.lack(client.needs) !== null) blocked.take(client.needs);
+      else if (overtakes(core, { job: step, needs: wanted }, { request: client, needs: client.needs })) continue;
       else if (awaitedOfResident(core, client, wanted).length === 0) ahead.push(awaitedNeeds(core, client));
       // The step's executor must give way, so no other unit helps.
       else ahead.push({ uses: core.policy.resources, exclusive: false });
