@@ -180,7 +180,7 @@ export function isBusy(core: Core, { name }: Resident): boolean {
   return false;
 }
 
-function connectionsOf(core: Core, { name }: Resident): Peer[] {
+export function connectionsOf(core: Core, { name }: Resident): Peer[] {
   return [...core.peers.values()].filter((peer) => peer.name === name && peer.mode !== 'client' && !peer.isRetired);
 }
 

@@ -7,7 +7,7 @@ import { countOf, type Needs, sharedUnits } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
 import type { Core } from '../state.js';
 import { Budget } from './budget.js';
-import { isBusy, mayUnload, unload } from './residents.js';
+import { connectionsOf, isBusy, mayUnload, unload } from './residents.js';
 
 /** `units`: it can use only these. */
 export type Wish = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
@@ -31,15 +31,31 @@ export function residentsInWay(
   });
 }
 
-/** Unloads no more executors than the work needs, first the one that has been loaded longest. */
+/**
+ * Unloads no more executors than the work needs: one whose exit alone suffices, and of those the one that has been idle
+ * longest. While the work must wait for an executor that cannot leave yet, all others stay, because they may fit beside it.
+ */
 export function makeRoom(core: Core, wish: Wish): void {
-  const isNamed = ({ load }: Resident): number => Number(sharedUnits(wish.units, load?.units).length > 0);
-  for (;;) {
-    const staying = [...core.residents.values()].filter(({ isActive }) => isActive);
-    const [first] = residentsInWay(core, wish, staying)
-      .filter((resident) => mayUnload(core, resident))
-      .sort((a, b) => isNamed(b) - isNamed(a) || (a.load?.since ?? 0) - (b.load?.since ?? 0));
-    if (first === undefined) return;
-    unload(core, first);
+  const staying = [...core.residents.values()].filter(({ isActive }) => isActive);
+  const suffice = (leaving: readonly Resident[]): boolean => {
+    const rest = staying.filter((resident) => !leaving.includes(resident));
+    return residentsInWay(core, wish, rest).length === 0;
+  };
+  const idle = residentsInWay(core, wish, staying)
+    .filter((resident) => mayUnload(core, resident))
+    .sort((a, b) => lastWorkOf(core, a) - lastWorkOf(core, b));
+  if (!suffice(idle)) return;
+  const alone = idle.find((resident) => suffice([resident]));
+  let leaving = alone === undefined ? idle : [alone];
+  // Of several, spare each one that can stay, beginning with the one that has worked last.
+  for (const spared of leaving.toReversed()) {
+    const others = leaving.filter((resident) => resident !== spared);
+    if (suffice(others)) leaving = others;
   }
+  for (const resident of leaving) unload(core, resident);
+}
+
+/** When it has registered or ended a job last, in monotonic ms. Zero if it is not connected. */
+function lastWorkOf(core: Core, resident: Resident): number {
+  return Math.max(0, ...connectionsOf(core, resident).map(({ workedAt }) => workedAt));
 }
