@@ -1,18 +1,23 @@
 /**
  * Starts the resident executors whose tasks are unknown, and for which no job can ask. Each waits like a client for a hold:
- * ahead of all jobs, or after a failed start behind those that wait, so that a broken executor starves nobody.
+ * ahead of all jobs, or after a failed start behind those that wait, so that a broken executor starves nobody. One that
+ * keeps failing displaces another resident executor only rarely, unless a job may need it.
  */
 import type { Needs } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
 import { Budget } from '../sharing/budget.js';
 import { budgetAt, dropPlaces, lastPlace } from '../sharing/hold-places.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
-import { beginLoad, mayLoad, rulesOf, unload } from '../sharing/residents.js';
+import { beginLoad, hasUnservedJob, isOver, mayLoad, rulesOf, unload } from '../sharing/residents.js';
 import { makeRoom, residentsInWay } from '../sharing/room.js';
 import { serversOf } from '../sharing/servers.js';
-import type { Core } from '../state.js';
+import { type Core, hostTime } from '../state.js';
 
 const FIRST_PLACE = { priority: Number.POSITIVE_INFINITY, order: 0 };
+/** After this many failed starts in a row, an executor counts as broken. */
+const BROKEN_AFTER_FAILURES = 3;
+/** A broken one must still get a try now and then, because a gateway cannot ask for tasks that the host has forgotten. */
+const BROKEN_TRY_EVERY_MS = 600_000;
 
 const keyOf = ({ name }: Resident): string => `resident.${name}`;
 
@@ -26,11 +31,11 @@ export function queueFirstStarts(core: Core): void {
     // No job waits for this load, and the owner wants the memory back.
     if (!isWanted && core.isPaused && resident.record.registration === null && resident.load?.state === 'loading')
       unload(core, resident);
-    if (!isWanted || !mayLoad(core, resident)) {
+    if (!isWanted || !mayLoad(core, resident) || sparesOthers(core, resident)) {
       dropPlaces(core, key);
       continue;
     }
-    const needs = processNeeds(resident.name, (rulesOf(core, resident).needs as Needs).uses);
+    const needs = needsOfStart(core, resident);
     const place = resident.record.hasFailed ? (core.holdWaiters.get(key) ?? lastPlace(core, needs)) : FIRST_PLACE;
     const name = `executor ${resident.name}`;
     core.holdWaiters.set(key, { ...place, name, needs, places: new Map(), timer: null });
@@ -64,6 +69,18 @@ function wantsFirstStart(core: Core, resident: Resident): boolean {
   if (resident.record.registration !== null) return false;
   const isHeld = core.policy.draining || (core.isPaused && rulesOf(core, resident).ignore_pause !== true);
   return !isHeld || hasUnservedWork(core);
+}
+
+/** Whether a broken executor postpones its start, which would cost another one a load. */
+function sparesOthers(core: Core, resident: Resident): boolean {
+  const { failures } = resident.record;
+  if (failures === undefined || failures.count < BROKEN_AFTER_FAILURES || hasUnservedJob(core)) return false;
+  if (residentsInWay(core, { needs: needsOfStart(core, resident) }).length === 0) return false;
+  return !isOver(core, resident, failures.at + BROKEN_TRY_EVERY_MS - hostTime(core));
+}
+
+function needsOfStart(core: Core, resident: Resident): Needs {
+  return processNeeds(resident.name, (rulesOf(core, resident).needs as Needs).uses);
 }
 
 /** Whether work that has begun, and that a pause or a stop lets finish, may need the unknown tasks. */

@@ -33,13 +33,15 @@ export interface Registration
 
 /** What the journal keeps of a resident executor. */
 export interface ResidentRecord {
-  /** The `resident_id` for which `registration` and `hasFailed` hold. */
+  /** The `resident_id` for which `registration`, `hasFailed` and `failures` hold. */
   readonly id: string | undefined;
   readonly registration: Registration | null;
   /** The tasks of the registration that was forgotten last. Its next process probably has them too. */
   readonly formerTasks?: readonly string[];
   /** Its last process has ended before it registered. */
   readonly hasFailed: boolean;
+  /** How many starts in a row have ended so, and when the last one did, on the host's clock. */
+  readonly failures?: { readonly count: number; readonly at: number } | undefined;
   /** The limit that its last start has exceeded, if that start was overdue. */
   readonly overdueMs?: number | undefined;
   readonly load: Load | null;

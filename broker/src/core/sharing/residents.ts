@@ -41,7 +41,7 @@ export function reviewResidents(core: Core): void {
     resident.timer = null;
     if (load !== null && load.startId !== startId) processExited(core, resident, load);
     else if (load?.state === 'loading') limitLoading(core, resident, load);
-    if (resident.record.id !== id) forgetTasks(core, resident, { id, hasFailed: false });
+    if (resident.record.id !== id) forgetTasks(core, resident, { id, hasFailed: false, failures: undefined });
     completeRegistration(core, resident);
     reviewPlaceholder(core, resident);
     if (id !== undefined || resident.load !== null) continue;
@@ -61,8 +61,11 @@ function limitLoading(core: Core, resident: Resident, { since }: Load): void {
 
 function processExited(core: Core, resident: Resident, { state }: Load): void {
   if (state === 'loading') record(core, resident, { overdueMs: undefined });
-  // Its jobs would otherwise ask for one failing start after the other, at the head of the queue.
-  if (state === 'loading' || state === 'overdue') forgetTasks(core, resident, { hasFailed: true });
+  if (state === 'loading' || state === 'overdue') {
+    const failures = { count: (resident.record.failures?.count ?? 0) + 1, at: hostTime(core) };
+    // Its jobs would otherwise ask for one failing start after the other, at the head of the queue.
+    forgetTasks(core, resident, { hasFailed: true, failures });
+  }
   if (state !== 'unloading') unload(core, resident);
   // The programs of its jobs may still run.
   if (isBusy(core, resident)) return;
@@ -89,7 +92,7 @@ function completeRegistration(core: Core, resident: Resident): void {
 }
 
 /** Whether a due job of one of these tasks has no executor. */
-function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.tasks.keys()): boolean {
+export function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.tasks.keys()): boolean {
   return [...tasks]
     .flatMap((task) => [...core.lanes.of(task)].flatMap((lane) => core.lanes.peek(lane) ?? []))
     .some((job) => serversOf(core, job).length === 0);
@@ -134,7 +137,7 @@ export function residentRegistered(core: Core, peer: Peer): void {
   const known = { ...registration, tasks, lateTasks: expected.filter((task) => !peer.tasks.has(task)) };
   const { runtimeId, software, offeredSlots, extension, isForeign } = peer;
   record(core, resident, { registration: { ...known, runtimeId, software, offeredSlots, extension, isForeign } });
-  if (isFirst) record(core, resident, { overdueMs: undefined });
+  if (isFirst) record(core, resident, { overdueMs: undefined, failures: undefined });
   if (isFirst) moveLoad(core, resident, 'loaded', hostTime(core) - load.since);
   dropPlaceholder(core, resident);
 }
