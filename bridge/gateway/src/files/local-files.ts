@@ -29,7 +29,7 @@ export interface LocalFiles extends FileStore {
   usage(): Promise<Usage>;
   /** Removes what is over its time. It also runs by itself every ten minutes. */
   sweep(): void;
-  /** Breaks off the running transfers. */
+  /** Breaks off the running transfers, and removes the unfinished uploads. */
   close(): void;
 }
 

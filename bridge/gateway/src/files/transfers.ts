@@ -8,13 +8,15 @@
  * A file is always sent as a download of unknown type. Otherwise a runner could publish a page that runs its script
  * with the rights of the gateway's own pages.
  */
-import { createHash, randomUUID } from 'node:crypto';
-import { type FileHandle, open, rm, utimes } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { open, rm, utimes } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { flushFolder } from '@reelhost/daemon/platform';
 import type { FileIndex } from './file-index.js';
 import { FileError, isStagingKey, type Usage } from './file-store.js';
+import { receiveBody } from './receive-body.js';
 import { Room } from './room.js';
 import { sendBody } from './send-body.js';
 import { type Grant, grantOf } from './signed-url.js';
@@ -34,7 +36,7 @@ export interface TransferOptions {
   readonly orgShare: number;
   /** This much of the disk stays free. Default 1 GiB. */
   readonly spareDiskBytes: number;
-  /** A connection that moves no byte for this long is closed. Default 60 s. */
+  /** A connection that moves no byte for this long is closed. An upload's wait for the disk does not count. Default 60 s. */
   readonly stalledAfterMs: number;
 }
 
@@ -62,6 +64,8 @@ export class Transfers {
   readonly #reads = new Map<IncomingMessage, string>();
   readonly #room: Room;
   readonly #open = new Set<IncomingMessage>();
+  /** The paths of this process's blobs that have no row in the index. */
+  readonly #unlisted = new Set<string>();
 
   constructor(
     private readonly blobs: string,
@@ -83,9 +87,16 @@ export class Transfers {
     return true;
   };
 
-  /** Breaks off all transfers. */
+  /** Breaks off all transfers, and removes the unfinished uploads at once, because the process may exit next. */
   close(): void {
     for (const request of this.#open) request.socket.destroy();
+    for (const path of this.#unlisted) {
+      try {
+        rmSync(path, { force: true });
+      } catch {
+        // A broken disk must not fail the stop. The sweep of a later gateway removes the blob.
+      }
+    }
   }
 
   async #transfer(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -100,7 +111,7 @@ export class Transfers {
     if (bytes > grant.maxBytes) {
       throw new FileError('file_too_large', `this URL takes at most ${grant.maxBytes} bytes`);
     }
-    const { now, lifeSec } = this.options;
+    const { now, lifeSec, stalledAfterMs } = this.options;
     const isStaged = isStagingKey(key);
     const life = Math.min(
       lifeSec,
@@ -113,23 +124,33 @@ export class Transfers {
     this.#uploads.set(key, upload);
     const blob = randomUUID();
     const path = join(this.blobs, blob);
-    let kept = false;
+    this.#unlisted.add(path);
     try {
       this.#room.admit(grant, upload, this.#uploads.values(), (other) => [...this.#reads.values()].includes(other));
+      // The client waits for the disk, except while `receiveBody` waits for the client.
+      request.socket.setTimeout(0);
       const file = await open(path, 'wx', 0o600);
-      const sha256 = await written(request, file, bytes).finally(() => file.close());
+      const sha256 = await receiveBody(request, file, bytes, stalledAfterMs).finally(() => file.close());
       await flushFolder(this.blobs);
       // A newer upload of this key has begun in the meantime. The newest one counts.
       if (this.#uploads.get(key) !== upload) throw new FileError('bad_request', 'a newer upload replaced this one');
       const old = this.index.put({ key, blob, bytes, sha256, org: grant.orgId }, now() + life * 1_000, grant.evictable);
-      kept = true;
-      if (old !== undefined) await rm(join(this.blobs, old), { force: true });
+      this.#unlisted.delete(path);
+      if (old !== undefined) await this.#remove(join(this.blobs, old));
+      request.socket.setTimeout(stalledAfterMs);
       response.writeHead(200, { etag: `"${sha256}"`, 'content-length': 0 }).end();
     } finally {
       clearTimeout(late);
       if (this.#uploads.get(key) === upload) this.#uploads.delete(key);
-      if (!kept) await rm(path, { force: true });
+      if (this.#unlisted.has(path)) await this.#remove(path);
     }
+  }
+
+  /** Never throws, so that it hides neither the upload's success nor its error. The sweep removes what stays. */
+  async #remove(path: string): Promise<void> {
+    this.#unlisted.add(path);
+    await rm(path, { force: true }).catch(() => undefined);
+    this.#unlisted.delete(path);
   }
 
   /** How full the store is. Running uploads count with their whole length, and `replaced` does not count. */
@@ -201,20 +222,6 @@ function lengthOf({ headers }: IncomingMessage): number {
   return Number(headers['content-length']);
 }
 
-/** Writes the body and flushes it. Returns its SHA-256. Rejects if the connection breaks before the last byte. */
-async function written(request: IncomingMessage, file: FileHandle, bytes: number): Promise<string> {
-  const hash = createHash('sha256');
-  let done = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    hash.update(chunk);
-    for (let at = 0; at < chunk.length; ) at += (await file.write(chunk, at)).bytesWritten;
-    done += chunk.length;
-  }
-  if (done !== bytes) throw new FileError('bad_request', 'the upload was cut off');
-  await file.sync();
-  return hash.digest('hex');
-}
-
 /** Reads `bytes=5-`, `bytes=5-9` or `bytes=-5`. Any other form means the whole file, as HTTP allows. */
 function rangeOf(header: string | undefined, bytes: number): { from: number; to: number } | undefined {
   const match = /^bytes=(\d{0,15})-(\d{0,15})$/.exec(header ?? '');
@@ -226,14 +233,20 @@ function rangeOf(header: string | undefined, bytes: number): { from: number; to:
   return { from, to };
 }
 
+/** Names only the error's code, because its message has the gateway's paths. */
+function diskFailure(error: unknown): FileError {
+  const { code } = (error ?? {}) as NodeJS.ErrnoException;
+  const advice = code === undefined ? '' : ` (${code}); check the gateway's disk`;
+  return new FileError('store_failed', `the file could not be stored or read${advice}`);
+}
+
 /** Answers with the error. A refused upload is read on for a moment, so that its client sees the answer. */
 function refuse(request: IncomingMessage, response: ServerResponse, error: unknown): void {
   if (response.headersSent || request.socket.destroyed) {
     request.socket.destroy();
     return;
   }
-  const known =
-    error instanceof FileError ? error : new FileError('store_failed', 'the file could not be stored or read');
+  const known = error instanceof FileError ? error : diskFailure(error);
   const text = JSON.stringify({ error: known.code, message: known.message });
   response.writeHead(known.status, {
     'content-type': 'application/json',
