@@ -43,6 +43,7 @@ export interface EngineOptions {
 /** The organisation of computers that joined without naming one. */
 const DEFAULT_ORG = 'default';
 const MAX_TIMEOUT_SEC = 14_400;
+const DEFAULT_IDLE_TIMEOUT_SEC = 1_800;
 const WARN_AGAIN_MS = 600_000;
 
 /** One gateway, for any amount of work at the same time. */
@@ -74,19 +75,23 @@ export class Engine {
     work: (session: MediaSession) => Promise<T>,
     options: WorkOptions & { readonly jobType?: 'video.compile' | 'video.analyze.extract' } = {},
   ): Promise<T> {
-    return this.#media(work, options, options.executionId !== undefined);
+    return this.#media(work, options, 'program');
   }
 
   #media<T>(
     work: (session: MediaSession) => Promise<T>,
     options: WorkOptions & { readonly jobType?: JobOrder['jobType'] },
-    isResumable: boolean,
+    caller: 'program' | 'encode',
   ): Promise<T> {
+    // An encode resumes from its work folder. No execution of its jobs is used twice.
+    const isResumable = caller === 'program' && options.executionId !== undefined;
     const { jobType = 'video.compile' } = options;
     const task = (options as { readonly [TASK_JOB]?: TaskJob })[TASK_JOB];
     return this.#inTurn({ ...options, ...(task && { executionId: task.executionId }) }, async (ids) => {
       const spec = { ...ids, ...(jobType === 'video.compile' && { mode: 'Reencode' }) };
-      const context = { ...this.#context(options, { ...ids, jobType, spec }), task };
+      const usual = this.#context(options, { ...ids, jobType, spec });
+      const order = caller === 'encode' || task !== undefined ? withoutIdleLimit(usual.order) : usual.order;
+      const context = { ...usual, order, task };
       const places = new Places(this.#filesFor(options), folderOf(options, 'sources', ids.executionId), options.signal);
       const log = isResumable ? this.#storedLog(options, context) : new OpLog();
       return await finished(new MediaSession(context, log, places), work).finally(() => this.#clean(log, places));
@@ -106,8 +111,7 @@ export class Engine {
       api: this.#api,
       files: this.files,
       warn: (text) => this.#warn(text),
-      // An encode resumes from its work folder. No execution of its jobs is used twice.
-      media: (work, options) => this.#media(work, options, false),
+      media: (work, options) => this.#media(work, options, 'encode'),
       route: (options, patience) => {
         const { order, mayMove } = this.#context(options, {
           jobType: 'video.compile',
@@ -236,6 +240,16 @@ export class Engine {
       if (this.#executions.get(executionId) === end) this.#executions.delete(executionId);
     }
   }
+}
+
+/**
+ * Between two ops, an encode or a sent task only transfers files, which may take hours. Its runner is freed by
+ * `abandonAfterSec` if this process dies. Where that would take longer than the gateway's idle limit, the limit stays.
+ */
+function withoutIdleLimit(order: JobOrder): JobOrder {
+  const { abandonAfterSec = Number.POSITIVE_INFINITY, timeoutSec } = order;
+  if (abandonAfterSec > DEFAULT_IDLE_TIMEOUT_SEC) return order;
+  return { ...order, idleTimeoutSec: Math.min(timeoutSec, MAX_TIMEOUT_SEC) };
 }
 
 function folderOf({ projectId }: WorkOptions, name: string, executionId: string): string {

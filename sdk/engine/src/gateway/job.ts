@@ -18,6 +18,8 @@ export interface JobOrder {
   readonly target: Target;
   readonly timeoutSec: number;
   readonly maxOutputBytes: number;
+  /** Default: the gateway's. */
+  readonly idleTimeoutSec?: number | undefined;
   readonly spec: Json;
   readonly requires: Json;
   readonly name?: string | undefined;
@@ -66,9 +68,9 @@ export async function createJob(
   purpose: string,
   patience: Patience,
 ): Promise<{ readonly id: string; readonly isNew: boolean } | undefined> {
-  const { maxOutputBytes, ...rest } = order;
+  const { maxOutputBytes, idleTimeoutSec, ...rest } = order;
   const key = createHash('sha256').update(`${order.executionId}|${order.stepId}|0|${purpose}`).digest('hex');
-  const body = { ...rest, iteration: 0, purpose, idempotencyKey: key, limits: { maxOutputBytes } };
+  const body = { ...rest, iteration: 0, purpose, idempotencyKey: key, limits: { maxOutputBytes, idleTimeoutSec } };
   const evictWhenSilent = order.abandonAfterSec === undefined;
   const answer = await api.call('POST', '/jobs', { ...body, evictWhenSilent }, patience);
   if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);

@@ -113,8 +113,9 @@ export class Placement {
     try {
       const isFirst = !this.#hasOrdered;
       if (isFirst && task !== undefined) await this.#follow(this.#decide({ type: 'attemptBegan' }), wait.patience);
-      const { target, unchecked } = await findRoute(api, this.#order, mayMove, wait.patience);
-      let next: OpenJob | JobOrder = { ...this.#order, target };
+      const { target, unchecked, canSteer } = await findRoute(api, this.#order, mayMove, wait.patience);
+      // A gateway that knows only the specification has nothing but its idle limit to end the job of a dead client.
+      let next: OpenJob | JobOrder = { ...this.#order, target, ...(!canSteer && { idleTimeoutSec: undefined }) };
       while (!('jobId' in next)) {
         await this.end(wait.patience);
         this.#order = next;
