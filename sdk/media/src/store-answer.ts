@@ -1,6 +1,6 @@
 /** Reads the error answer of an object store, or of a proxy before it. Runners and the engine client share this. */
 
-const TRANSIENT_STATUSES = new Set([408, 425, 429, 500, 502, 503, 504]);
+const TRANSIENT_STATUSES = new Set([408, 425, 429, 500]);
 /** S3 sends some of these with status 400 or 409. */
 const TRANSIENT_CODES = new Set([
   'RequestTimeout',
@@ -17,9 +17,26 @@ const MAX_WORDS_LENGTH = 300;
 /** Shorter values of a query are dates and sizes, not signatures. */
 const MIN_SECRET_LENGTH = 12;
 
+/** The longest pause that a store can ask for. */
+export const MAX_RETRY_AFTER_MS = 60_000;
+
+/** Whether the store, or a proxy before it, says that the store is away. Cloudflare does so with 52x. */
+export function isStoreAway(status: number): boolean {
+  return (status >= 502 && status <= 504) || (status >= 520 && status <= 529);
+}
+
+/** Reads a Retry-After header: seconds, or a date judged against `nowMs`. Undefined when it says neither. */
+export function parseRetryAfter(value: string | undefined, nowMs: number): number | undefined {
+  const text = value?.trim();
+  if (!text) return undefined;
+  if (/^\d{1,9}$/.test(text)) return Number(text) * 1000;
+  const at = Date.parse(text);
+  return Number.isNaN(at) ? undefined : Math.max(0, at - nowMs);
+}
+
 /** Whether the same request may succeed a moment later. */
 export function isTransientStoreAnswer(status: number, body: string): boolean {
-  return TRANSIENT_STATUSES.has(status) || TRANSIENT_CODES.has(fieldsOf(body).code ?? '');
+  return TRANSIENT_STATUSES.has(status) || isStoreAway(status) || TRANSIENT_CODES.has(fieldsOf(body).code ?? '');
 }
 
 /**

@@ -8,7 +8,10 @@
  * default is shorter than a busy line's round trip. A dead route must still leave the bridge's redial of 5 s its time.
  */
 export const DIAL_OPTIONS = { autoSelectFamilyAttemptTimeout: 2_000 } as const;
-/** How long a transfer repeats connection errors at a store that has answered before. It outlasts a lease. */
+/**
+ * How long a transfer repeats connection errors at a store that has answered before, and for how long again it repeats
+ * answers that say that the store is away. It outlasts a lease.
+ */
 export const OUTAGE_MS = 60_000;
 /** An upload whose socket takes nothing for this long starts again. */
 export const STALL_MS = 60_000;
@@ -53,11 +56,11 @@ export class OutageBudget {
   #spentMs = 0;
   #failures = 0;
 
-  /** The pause after a try that has failed after `tryMs`. Undefined once the time is used up. */
-  pauseAfter(tryMs: number): number | undefined {
+  /** The pause after a try that has failed after `tryMs`, at least `minPauseMs`. Undefined once the time is used up. */
+  pauseAfter(tryMs: number, minPauseMs = 0): number | undefined {
     this.#spentMs += Math.max(0, Math.min(tryMs, MAX_COUNTED_TRY_MS));
     if (this.#spentMs >= OUTAGE_MS) return undefined;
-    const pauseMs = Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** this.#failures);
+    const pauseMs = Math.max(minPauseMs, Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** this.#failures));
     this.#failures += 1;
     this.#spentMs += pauseMs;
     return pauseMs;

@@ -1,11 +1,12 @@
 /** The requests of one transfer, and whether a failed one is tried again. */
 import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
 import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
+import { isStoreAway, MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
 import { StoreFailed } from '../errors.js';
 import { sleep, throwIfCancelled } from '../gateway/gateway-api.js';
 import { knownStores, send } from '../net/trust.js';
 
-/** Tries without any new byte in between. An outage has a time limit instead. */
+/** Tries without any new byte in between. An outage has a time limit instead, and a store that is away has both. */
 const MAX_TRIES = 6;
 const RETRY_MS = 500;
 const MAX_REFUSAL_BYTES = 8_192;
@@ -18,8 +19,10 @@ const STORE_ERROR = /"error"\s*:|<Code>/;
 export class StoreTries {
   #tries = 1;
   #outage: OutageBudget | undefined;
-  /** How long the last request took, if an outage made it fail. */
-  #outageTryMs: number | undefined;
+  #away: { tries: number; readonly budget: OutageBudget } | undefined;
+  #startedAt = 0;
+  /** Whether an outage made the last request fail. */
+  #isOutage = false;
 
   constructor(private readonly signal: AbortSignal | undefined) {}
 
@@ -27,14 +30,13 @@ export class StoreTries {
   async request(url: string, init: RequestInit & { duplex?: 'half' } = {}): Promise<Response | Error> {
     const signal =
       init.signal && this.signal ? AbortSignal.any([init.signal, this.signal]) : (init.signal ?? this.signal);
-    const startedAt = performance.now();
-    this.#outageTryMs = undefined;
+    this.#startedAt = performance.now();
+    this.#isOutage = false;
     try {
       return await send(url, { ...init, redirect: 'error', ...(signal !== undefined && { signal }) });
     } catch (error) {
       throwIfCancelled(this.signal);
-      if (URL.canParse(url) && knownStores.isOutage(new URL(url), error))
-        this.#outageTryMs = performance.now() - startedAt;
+      this.#isOutage = URL.canParse(url) && knownStores.isOutage(new URL(url), error);
       return error as Error;
     }
   }
@@ -43,11 +45,12 @@ export class StoreTries {
   reset(): void {
     this.#tries = 0;
     this.#outage = undefined;
+    this.#away = undefined;
   }
 
   /** Waits before the next try. @throws StoreFailed if there is none, Cancelled */
   async again(problem: Response | Error): Promise<void> {
-    const pauseMs = this.#nextPause();
+    const pauseMs = this.#nextPause(problem);
     if (problem instanceof Response) {
       const { status, url } = problem;
       const body = await startOf(problem);
@@ -62,15 +65,31 @@ export class StoreTries {
     await sleep(pauseMs, this.signal);
   }
 
-  #nextPause(): number | undefined {
-    if (this.#outageTryMs !== undefined) {
+  #nextPause(problem: Response | Error): number | undefined {
+    const tryMs = performance.now() - this.#startedAt;
+    if (this.#isOutage) {
       this.#outage ??= new OutageBudget();
-      return this.#outage.pauseAfter(this.#outageTryMs);
+      return this.#outage.pauseAfter(tryMs);
     }
+    if (problem instanceof Response && isStoreAway(problem.status)) return this.#pauseWhileAway(problem, tryMs);
     const tries = this.#tries;
     this.#tries += 1;
-    return tries >= MAX_TRIES ? undefined : RETRY_MS * 2 ** Math.max(0, tries - 1);
+    return pauseAfterTries(tries);
   }
+
+  /** The tries and the time are its own, so that no other kind of failure gets less of them. */
+  #pauseWhileAway({ headers }: Response, tryMs: number): number | undefined {
+    this.#away ??= { tries: Math.min(this.#tries, 1), budget: new OutageBudget() };
+    const usualMs = pauseAfterTries(this.#away.tries);
+    this.#away.tries += 1;
+    const askedMs = parseRetryAfter(headers.get('retry-after') ?? undefined, Date.now()) ?? 0;
+    const minPauseMs = Math.max(usualMs ?? 0, Math.min(askedMs, MAX_RETRY_AFTER_MS));
+    return this.#away.budget.pauseAfter(tryMs, minPauseMs) ?? (usualMs === undefined ? undefined : minPauseMs);
+  }
+}
+
+function pauseAfterTries(tries: number): number | undefined {
+  return tries >= MAX_TRIES ? undefined : RETRY_MS * 2 ** Math.max(0, tries - 1);
 }
 
 /** The beginning of a body that may be endless, silent or cut off. */

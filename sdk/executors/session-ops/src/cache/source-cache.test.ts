@@ -76,7 +76,7 @@ describe('a job gets only what its own URL gives', () => {
     ['a wrong signature', answer(403), /refused the URL/],
     ['an expired URL', answer(400, {}, '<Code>ExpiredRequest</Code>'), /expired/],
     ['a deleted object', answer(404), /no such object/],
-    ['a store that is down', answer(503, { 'retry-after': 0 }), /503/],
+    ['a store that fails', answer(500, { 'retry-after': 0 }), /500/],
     ['a redirect', answer(302, { location: '/a?sig=good0' }), /redirects are not followed/],
     ['a 304 for another ETag, or unasked', answer(304, { etag: '"other"' }), /304/],
   ])('%s fails, although the job knows the digest', async (_name, answers, message) => {

@@ -6,7 +6,10 @@
  * the op's error is retryable. It follows no redirect: the URL grants one object at one host.
  */
 import { isTransientStoreAnswer } from '@reelhost/media';
+import { MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
 import { ENGINE_PHRASES } from './engine-phrases.js';
+
+export { MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
 
 /** What to do with a status code. */
 export type AnswerMeaning =
@@ -18,8 +21,6 @@ export type AnswerMeaning =
 export const MAX_TRIES = 5;
 const FIRST_DELAY_MS = 250;
 const MAX_DELAY_MS = 8_000;
-/** If a store asks for a longer wait, the transfer fails at once. */
-export const MAX_RETRY_AFTER_MS = 60_000;
 
 /** `body` is the beginning of the answer's body, for errors only. */
 export function judgeAnswer(status: number, body: string): AnswerMeaning {
@@ -58,20 +59,11 @@ export function judgeAnswer(status: number, body: string): AnswerMeaning {
 
 /**
  * Milliseconds until try number `next` (2 is the first repetition); undefined when there is none.
- * `random` is in [0, 1); `retryAfterMs` is what the store asked for.
+ * `random` is in [0, 1); `retryAfterMs` is what the store asked for. If that is too long, the transfer fails at once.
  */
 export function delayBefore(next: number, random: number, retryAfterMs?: number): number | undefined {
   if (next > MAX_TRIES) return undefined;
   if (retryAfterMs !== undefined) return retryAfterMs > MAX_RETRY_AFTER_MS ? undefined : retryAfterMs;
   const full = Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (next - 2));
   return Math.round(full / 2 + (full / 2) * random);
-}
-
-/** Reads a Retry-After header: seconds, or a date judged against `nowMs`. Undefined when it says neither. */
-export function parseRetryAfter(value: string | undefined, nowMs: number): number | undefined {
-  const text = value?.trim();
-  if (!text) return undefined;
-  if (/^\d{1,9}$/.test(text)) return Number(text) * 1000;
-  const at = Date.parse(text);
-  return Number.isNaN(at) ? undefined : Math.max(0, at - nowMs);
 }

@@ -4,6 +4,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
 import { explainStoreAnswer } from '@reelhost/media';
+import { isStoreAway, MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
 import { delayBefore, judgeAnswer, parseRetryAfter } from '../core/retry-policy.js';
 import { asTransferError, redactUrl, TransferError } from './transfer-error.js';
 
@@ -50,7 +51,8 @@ export type Attempt<T> = (number: number) => Promise<T>;
 
 /**
  * Repeats `attempt` as the retry policy allows. The count begins again when `reached` grows, and a wait for room in the
- * store is not counted. Nor is an outage, which has a time limit instead. @throws TransferError of the last try.
+ * store is not counted. Nor is an outage, which has a time limit instead. A store that answers that it is away gets its
+ * tries and such a time of its own, whichever lasts longer. @throws TransferError of the last try.
  */
 export async function withTries<T>(
   url: URL,
@@ -62,6 +64,7 @@ export async function withTries<T>(
 ): Promise<T> {
   let failures = 0;
   let outage = new OutageBudget();
+  let away = { failures: 0, budget: new OutageBudget() };
   const roomUntil = clock.now() + MAX_ROOM_WAIT_MS;
   for (let number = 1; ; number += 1) {
     const before = reached();
@@ -75,10 +78,15 @@ export async function withTries<T>(
       if (reached() > before || awaitsRoom) {
         failures = 0;
         outage = new OutageBudget();
+        away = { failures: 0, budget: new OutageBudget() };
       }
       let delay: number | undefined;
       if (isOutage(error) || isOutage(error.cause)) delay = outage.pauseAfter(clock.now() - startedAt);
-      else if (error.again) {
+      else if (error.isAway) {
+        away.failures += 1;
+        const usual = delayBefore(away.failures + 1, clock.random(), error.retryAfterMs);
+        delay = away.budget.pauseAfter(clock.now() - startedAt, usual ?? error.retryAfterMs) ?? usual;
+      } else if (error.again) {
         failures += 1;
         delay = delayBefore(failures + 1, clock.random(), error.retryAfterMs);
       }
@@ -150,6 +158,7 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
     case 'again':
       return new TransferError('failed', `${meaning.reason}: ${where}`, {
         again: true,
+        isAway: isStoreAway(status) && (retryAfterMs ?? 0) <= MAX_RETRY_AFTER_MS,
         retryable: true,
         ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       });

@@ -10,19 +10,29 @@ export class TransferError extends Error {
   readonly code: TransferCode;
   readonly retryable: boolean;
   readonly again: boolean;
+  /** The answer says that the store is away. */
+  readonly isAway: boolean;
   readonly retryAfterMs: number | undefined;
   readonly detail: string | undefined;
 
   constructor(
     code: TransferCode,
     message: string,
-    options: { retryable?: boolean; again?: boolean; retryAfterMs?: number; detail?: string; cause?: unknown } = {},
+    options: {
+      retryable?: boolean;
+      again?: boolean;
+      isAway?: boolean;
+      retryAfterMs?: number;
+      detail?: string;
+      cause?: unknown;
+    } = {},
   ) {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
     this.name = 'TransferError';
     this.code = code;
     this.again = options.again ?? false;
     this.retryable = options.retryable ?? this.again;
+    this.isAway = options.isAway ?? false;
     this.retryAfterMs = options.retryAfterMs;
     this.detail = options.detail;
   }
