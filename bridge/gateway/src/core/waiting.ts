@@ -124,7 +124,8 @@ function unmetBy(lacks: readonly (readonly string[])[], taskOp: string | undefin
     nowhere.length > 0
       ? `no connected runner ${wanted.join(' or ')}`
       : `no connected runner meets all requirements together; the closest lacks ${missing}`;
-  const fix = unmet.includes('maxOutputBytes') ? "; raise --max-output-bytes of the runners' executors" : '';
+  const raise = "; raise --max-output-bytes of a runner's ffmpeg executor, and of its Remotion executor if it has one";
+  const fix = unmet.includes('maxOutputBytes') ? raise : '';
   return { ...blocked('unmet', message + fix), unmet };
 }
 
