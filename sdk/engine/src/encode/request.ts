@@ -14,6 +14,8 @@ export interface PresetRequest {
 /** A preset, or an ffmpeg command with local paths. A command needs `-y` to replace an output. */
 export type EncodeRequest = PresetRequest | { readonly argv: readonly string[] };
 
+export const TRANSFER_STAGES = ['upload', 'stage', 'publish', 'download'] as const;
+
 export interface EncodeProgress {
   /** From 0 to 1. */
   readonly share: number;
@@ -22,6 +24,13 @@ export interface EncodeProgress {
   readonly chunks: number;
   /** Only while the length of the output is unknown, so that `share` stays 0: what ffmpeg has written so far. */
   readonly detail?: string;
+  /** Only while a file of an encode in one piece travels, during which `share` stands still. */
+  readonly transfer?: {
+    /** An input takes `upload` to the store and `stage` to the runner. An output takes `publish` and `download`. */
+    readonly stage: (typeof TRANSFER_STAGES)[number];
+    /** Of this file, from 0 to 1. It starts over if the transfer does. */
+    readonly share: number;
+  };
 }
 
 /** All have defaults. */

@@ -10,7 +10,8 @@ import { FileDiffers, StoreFailed } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
 import { makeFolder } from '../files/local-files.js';
 import { Places } from '../files/places.js';
-import type { Digest } from '../files/transfer.js';
+import type { Digest, Moved } from '../files/transfer.js';
+import { PROGRESS_MS } from '../session/op-request.js';
 import type { SessionNames } from './remote-command.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
 
@@ -31,7 +32,7 @@ export class StoredOutputs {
   private constructor(
     private readonly file: string,
     private readonly stamp: string,
-    private readonly signal: AbortSignal | undefined,
+    private readonly options: Pick<EncodeOptions, 'signal' | 'onProgress'>,
   ) {}
 
   /** Undefined without a `workDir`. */
@@ -40,12 +41,12 @@ export class StoredOutputs {
     names: SessionNames,
     options: EncodeOptions,
   ): Promise<StoredOutputs | undefined> {
-    const { cwd = '.', workDir, signal, placeOutput = (path: string): string => path } = options;
+    const { cwd = '.', workDir, placeOutput = (path: string): string => path } = options;
     if (workDir === undefined) return undefined;
     const outputs = [...names.outputs.values()].map((path) => placeOutput(path));
     const name = createHash('sha256').update(JSON.stringify(outputs)).digest('hex').slice(0, 16);
     const stamp = await stampOf(request, [...names.inputs.values()]);
-    return new StoredOutputs(resolve(cwd, workDir, `.reelhost-${name}-stored`), stamp, signal);
+    return new StoredOutputs(resolve(cwd, workDir, `.reelhost-${name}-stored`), stamp, options);
   }
 
   /** A note that a crash has cut off is no JSON, and costs only the encode. */
@@ -70,11 +71,18 @@ export class StoredOutputs {
   }
 
   async #download(files: FileStore, { result, objects }: Note): Promise<boolean> {
-    const places = new Places(files, '', this.signal);
+    const { signal, onProgress } = this.options;
+    const places = new Places(files, '', signal);
+    let toldAt = Date.now();
+    const moved: Moved = (done, total) => {
+      if (Date.now() < toldAt + PROGRESS_MS) return;
+      toldAt = Date.now();
+      onProgress?.({ share: 1, finished: 0, chunks: 1, transfer: { stage: 'download', share: done / total } });
+    };
     for (const [at, object] of objects.entries()) {
       const path = result.outputs[at] ?? '';
       try {
-        await places.deliver(object.key, object, path, () => undefined);
+        await places.deliver(object.key, object, path, moved);
       } catch (error) {
         const isGone = error instanceof StoreFailed && error.status === 404;
         if (!isGone && !(error instanceof FileDiffers)) throw error;

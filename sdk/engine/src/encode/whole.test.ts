@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterAll, expect, test } from 'vitest';
 import { requirementsOf, SessionNames } from './remote-command.js';
-import { prepareWhole } from './whole.js';
+import type { EncodeProgress } from './request.js';
+import { prepareWhole, progressOf } from './whole.js';
 
 const scope = new Scope();
 const cwd = await scope.tempDir('names');
@@ -49,4 +50,26 @@ test('requirements name encoders and filters, but no decoder or codec', () => {
     hardwareEncoders: ['h264_nvenc'],
     filters: ['scale', 'hflip'],
   });
+});
+
+test('the progress shows each transfer, while the share of the encode stands still', () => {
+  const told: EncodeProgress[] = [];
+  const onEvent = progressOf((progress) => told.push(progress));
+  const advance = (label: string, stage: string, percent: number): void =>
+    onEvent({ type: 'progress', label, stage, percent, detail: undefined });
+  advance('stage a.mp4', 'upload', 40);
+  advance('stage a.mp4', 'stage', 50);
+  onEvent({ type: 'started', op: 'ffprobe', label: 'probe in0.mp4' });
+  advance('probe in0.mp4', 'ffprobe', 10);
+  advance('ffmpeg', 'ffmpeg', 99);
+  advance('publish out0.mp4', 'publish', 20);
+  advance('publish out0.mp4', 'download', 30);
+  expect(told.map(({ share, transfer }) => [share, transfer])).toEqual([
+    [0, { stage: 'upload', share: 0.4 }],
+    [0, { stage: 'stage', share: 0.5 }],
+    [0, undefined],
+    [0.99, undefined],
+    [0.99, { stage: 'publish', share: 0.2 }],
+    [0.99, { stage: 'download', share: 0.3 }],
+  ]);
 });

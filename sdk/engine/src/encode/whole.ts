@@ -9,7 +9,7 @@ import type { MediaSession } from '../media/media-session.js';
 import type { SessionEvent } from '../session/context.js';
 import { type Fleet, JobGroup } from './job-group.js';
 import { requirementsOf, SessionNames } from './remote-command.js';
-import type { EncodeOptions, EncodeRequest, EncodeResult } from './request.js';
+import { type EncodeOptions, type EncodeRequest, type EncodeResult, TRANSFER_STAGES } from './request.js';
 import type { StoredObject, StoredOutputs } from './stored-outputs.js';
 
 /** A request that can go to the fleet. */
@@ -70,13 +70,7 @@ export async function encodeWhole(
   const { onProgress, placeOutput = (path: string) => path } = options;
   const outputs = [...names.outputs].map(([name, path]) => ({ name, path: placeOutput(path) }));
   const [title = ENCODE] = [...names.inputs.values(), ...names.outputs.values()];
-  const onEvent = (event: SessionEvent): void => {
-    if (event.type !== 'progress' || event.label !== ENCODE) return;
-    const { percent, detail } = event;
-    // A runner reads the length from ffmpeg's log, which `-v error` silences. It still knows the time written.
-    if (percent !== undefined) onProgress?.({ share: percent / 100, finished: 0, chunks: 1 });
-    else if (detail) onProgress?.({ share: 0, finished: 0, chunks: 1, detail });
-  };
+  const onEvent = progressOf(onProgress);
   const facts = { outputs: outputs.map(({ path }) => path), chunks: 1, ...(fallback !== undefined && { fallback }) };
   const work = async (session: MediaSession): Promise<EncodeResult> => {
     for (const [name, path] of names.inputs) await session.stage(path, name, { label: `stage ${basename(path)}` });
@@ -94,6 +88,32 @@ export async function encodeWhole(
   await stored?.forget();
   onProgress?.({ share: 1, finished: 1, chunks: 1 });
   return result;
+}
+
+/** Turns the events of the encode's session into its progress. */
+export function progressOf(onProgress: EncodeOptions['onProgress']): (event: SessionEvent) => void {
+  let encoded = { share: 0, finished: 0, chunks: 1 };
+  let showsTransfer = false;
+  return (event) => {
+    if (event.type === 'started' && showsTransfer) {
+      showsTransfer = false;
+      onProgress?.(encoded);
+    }
+    if (event.type !== 'progress') return;
+    const { label, percent, detail } = event;
+    const stage = TRANSFER_STAGES.find((each) => each === event.stage);
+    if (label === ENCODE) {
+      showsTransfer = false;
+      if (percent !== undefined) {
+        encoded = { ...encoded, share: percent / 100 };
+        onProgress?.(encoded);
+        // A runner reads the length from ffmpeg's log, which `-v error` silences. It still knows the time written.
+      } else if (detail) onProgress?.({ ...encoded, share: 0, detail });
+    } else if (stage !== undefined && percent !== undefined) {
+      showsTransfer = true;
+      onProgress?.({ ...encoded, transfer: { stage, share: percent / 100 } });
+    }
+  };
 }
 
 /** No download starts before the store has every output and `note` has their keys. */

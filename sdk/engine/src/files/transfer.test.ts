@@ -76,3 +76,30 @@ it('warns of a stalled upload, and names the store without the signature', async
   stop.abort();
   await expect(work).rejects.toMatchObject({ code: 'cancelled' });
 });
+
+it('says once that an upload begins again, however often the store is away, and starts its progress over', async () => {
+  let requests = 0;
+  const store = createServer(async (request, response) => {
+    await buffer(request);
+    requests += 1;
+    if (requests < 3) response.writeHead(502).end();
+    else stop.abort();
+  });
+  onTestFinished(() => store.close().closeAllConnections());
+  await once(store.listen(0, '127.0.0.1'), 'listening');
+  const origin = `http://127.0.0.1:${(store.address() as AddressInfo).port}`;
+  const nothing = async (): Promise<void> => undefined;
+  const files = { presign: async () => `${origin}/a?secret`, list: async () => [], move: nothing, remove: nothing };
+  vi.useFakeTimers({ toFake: ['Date'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const [stop, onEvent] = [new AbortController(), vi.fn()];
+  const engine = new Engine({ gateway: origin, token: 'unused', files });
+  const work = engine.media((session) => session.stage(Buffer.from('video'), 'a'), { onEvent, signal: stop.signal });
+  await expect(work).rejects.toMatchObject({ code: 'cancelled' });
+  const startedOver = { type: 'progress', label: 'stage a', stage: 'upload', percent: 0 };
+  expect(onEvent.mock.calls.flat()).toMatchObject([
+    { type: 'warning', why: 'stage a: the upload begins again: the store answered 502' },
+    startedOver,
+    startedOver,
+  ]);
+});

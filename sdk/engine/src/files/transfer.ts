@@ -26,6 +26,8 @@ export interface Moved {
   (done: number, total: number): void;
   /** Hears what an upload waits for, once it has stood still for a while. */
   readonly stalled?: (why: string) => void;
+  /** Hears that an upload begins again from its first byte, and what ended the previous try. */
+  readonly restarted?: (why: string) => void;
 }
 
 const ROOM_RETRY_MS = 1_000;
@@ -44,10 +46,13 @@ export async function upload(
 ): Promise<Digest> {
   const tries = new StoreTries(signal);
   const stalls = new StallWatch();
+  let setback: string | undefined;
   for (;;) {
     const stalled = new AbortController();
     const hash = createHash('sha256');
     const target = await url();
+    if (setback !== undefined) moved?.restarted?.(setback);
+    setback = undefined;
     let done = 0;
     let isReading = false;
     const stall = setTimeout(() => {
@@ -90,6 +95,9 @@ export async function upload(
         return { bytes: content.bytes, sha256: hash.digest('hex') };
       }
       await tries.again(answer);
+      if (done > 0)
+        setback =
+          answer instanceof Response ? `the store answered ${answer.status}` : String(answer.cause ?? answer.message);
     } catch (error) {
       const expectsRoom = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
       if (!expectsRoom || mayWait?.((error as Error).message) !== true) throw error;

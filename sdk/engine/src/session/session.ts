@@ -152,16 +152,27 @@ export abstract class Session {
   protected moving(label: string, stage: 'upload' | 'download'): Moved {
     const { onEvent, warn } = this.#context;
     let toldAt = Date.now();
+    let isRestartNews = true;
+    const tell = (percent: number): void => {
+      toldAt = Date.now();
+      onEvent?.({ type: 'progress', label, stage, percent, detail: undefined });
+    };
     const moved: Moved = (done, total) => {
       if (Date.now() < toldAt + PROGRESS_MS) return;
-      toldAt = Date.now();
-      onEvent?.({ type: 'progress', label, stage, percent: (100 * done) / total, detail: undefined });
+      isRestartNews = true;
+      tell((100 * done) / total);
+    };
+    const restarted = (why: string): void => {
+      // During an outage, try after try fails before it has shown any progress.
+      if (isRestartNews) onEvent?.({ type: 'warning', why: `${label}: the upload begins again: ${why}` });
+      isRestartNews = false;
+      tell(0);
     };
     const stalled = (why: string): void => {
       onEvent?.({ type: 'warning', why: `${label}: ${why}` });
       warn(why);
     };
-    return Object.assign(moved, { stalled });
+    return Object.assign(moved, { stalled, restarted });
   }
 
   /** Runs an op now. Call it only inside `inTurn`. */

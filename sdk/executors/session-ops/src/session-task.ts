@@ -36,6 +36,7 @@ export interface OpContext {
   readonly timeoutMs: number;
   readonly mayPin?: boolean | undefined;
   progress(report: { stage: string; percent?: number; detail?: string }): void;
+  readonly log?: { warn(text: string): void };
   /** What the broker named when it greeted this executor. */
   readonly terms?: { readonly sessionsDir: string | undefined; readonly hostReserveBytes: number };
 }
@@ -83,6 +84,7 @@ export async function runSessionOp<S extends Services>(
       timeLimitMs: context.timeoutMs,
       jobId: job.jobId,
       progress: holdAware((report) => context.progress(report)),
+      warn: (text) => context.log?.warn(text),
       services,
     };
     // Another executor, or this one with another sandbox, may have pinned sources here.

@@ -10,6 +10,12 @@ import type { ProgressReport } from '@reelhost/sdk';
 import type { LocalJob } from '../local/own-command.js';
 
 const REPORT_EVERY_MS = 500;
+const TRANSFER_TEXTS = {
+  upload: 'upload',
+  stage: 'download by the runner',
+  publish: 'upload by the runner',
+  download: 'download',
+} as const;
 
 export class Reporter {
   /** Continues "waiting for". */
@@ -26,6 +32,7 @@ export class Reporter {
   /** Undefined while the length of the output is unknown. */
   #share: number | undefined = 0;
   #text = 'starting';
+  #transfer: EncodeProgress['transfer'];
   /** Without the chunks of earlier runs and the time spent waiting. */
   #pace: { from: number; ms: number } | undefined;
 
@@ -47,8 +54,13 @@ export class Reporter {
     [this.#share, this.#text] = [share, text];
   }
 
-  showChunks({ share, finished, chunks, detail }: EncodeProgress): void {
-    if (detail !== undefined) [this.#share, this.#text] = [undefined, `on the fleet, ${detail}`];
+  showChunks({ share, finished, chunks, detail, transfer }: EncodeProgress): void {
+    // Each transfer, and each try of it, has a bar and a pace of its own.
+    const before = this.#transfer;
+    if (transfer?.stage !== before?.stage || (transfer?.share ?? 0) < (before?.share ?? 0)) this.#pace = undefined;
+    this.#transfer = transfer;
+    if (transfer !== undefined) this.show(transfer.share, TRANSFER_TEXTS[transfer.stage]);
+    else if (detail !== undefined) [this.#share, this.#text] = [undefined, `on the fleet, ${detail}`];
     else if (chunks === 1) this.show(share, 'on the fleet');
     else this.show(share, finished === chunks ? 'audio and join' : `${finished} of ${chunks} chunks`);
   }

@@ -66,6 +66,8 @@ export interface OpRun<S extends Services = Services> {
   /** The gateway's id of the job that this op belongs to. */
   jobId?: string | undefined;
   progress(report: { stage: string; percent?: number; detail?: string; held?: boolean }): void;
+  /** Adds a line to the job's log on this host. */
+  warn?(text: string): void;
   services: S;
 }
 

@@ -6,7 +6,7 @@ import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
 import { download } from '../transfer/download.js';
 import { TransferError } from '../transfer/transfer-error.js';
-import { upload } from '../transfer/upload.js';
+import { type UploadRequest, upload } from '../transfer/upload.js';
 import { abortReason, type Op, type OpRun, parseArgs } from './op.js';
 
 /** Progress of a transfer is reported this often at most. */
@@ -75,7 +75,7 @@ export const publish: Op = async (args, run) => {
         maxBytes: Math.min(maxBytes ?? Number.POSITIVE_INFINITY, run.maxOutputBytes, run.services.maxOutputBytes),
         ...(contentType == null || contentType === '' ? {} : { contentType }),
         signal: run.signal,
-        onBytes: reporter('publish', run),
+        ...uploadReporter(run),
         onStoreFull: () => run.progress({ stage: 'publish', detail: 'waiting for room in the store' }),
       })),
     };
@@ -105,7 +105,27 @@ function opError(error: unknown, failed: string, tooLarge: string, run: OpRun): 
   }
 }
 
-function reporter(stageName: string, run: OpRun): (done: number, total: number | undefined) => void {
+/** The percentage and the rate start over with each try. */
+function uploadReporter(run: OpRun): Required<Pick<UploadRequest, 'onBytes' | 'onRestart'>> {
+  let isRestartNews = true;
+  const progress: OpRun['progress'] = (report) => {
+    isRestartNews = true;
+    run.progress(report);
+  };
+  let report = reporter('publish', { progress });
+  return {
+    onBytes: (done, total) => report(done, total),
+    onRestart(why) {
+      // During an outage, try after try fails before it has shown any progress.
+      if (isRestartNews) run.warn?.(`the upload begins again: ${why}`);
+      isRestartNews = false;
+      report = reporter('publish', { progress });
+      run.progress({ stage: 'publish', percent: 0, detail: 'the upload begins again' });
+    },
+  };
+}
+
+function reporter(stageName: string, run: Pick<OpRun, 'progress'>): (done: number, total: number | undefined) => void {
   const startedAt = performance.now();
   let last = startedAt;
   let highest = 0;

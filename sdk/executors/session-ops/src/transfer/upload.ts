@@ -28,6 +28,8 @@ export interface UploadRequest {
   signal: AbortSignal;
   onBytes?: (done: number, total: number) => void;
   onStoreFull?: () => void;
+  /** Hears that the upload begins again from its first byte, and what ended the previous try. */
+  onRestart?: (why: string) => void;
   clock?: TransferClock;
 }
 
@@ -36,14 +38,19 @@ export async function upload(transport: Transport, request: UploadRequest): Prom
   const url = parseObjectUrl(request.url);
   const clock = request.clock ?? systemClock;
   const stalls = new StallWatch();
+  let setback: string | undefined;
   const attempt = async (): Promise<TransferResult> => {
+    if (setback !== undefined) request.onRestart?.(setback);
+    setback = undefined;
     let file: OutgoingFile | undefined;
     try {
       file = await request.source.open();
       return await send(transport, url, file, request, clock, stalls);
     } catch (error) {
-      if (error instanceof TransferError && error.detail === 'store_full') request.onStoreFull?.();
-      throw asTransferError(error, url);
+      const failure = asTransferError(error, url);
+      if (failure.detail === 'store_full') request.onStoreFull?.();
+      else setback = failure.message;
+      throw failure;
     } finally {
       await file?.close().catch(() => undefined);
     }
