@@ -13,12 +13,16 @@ export class MemoryGauge {
   /** The cheap figure of the last poll, in bytes. */
   atMost = 0;
   #members: readonly number[] = [];
+  /** The members that the last poll has seen for the first time. */
+  #newcomers: ReadonlySet<number> = new Set();
   #exact: { readonly bytes: number; readonly atMost: number; readonly until: number } | undefined;
 
   /** @param fileBytes the size of the tree's files that lie in memory */
   constructor(private readonly fileBytes: () => number = () => 0) {}
 
   poll(members: readonly number[]): void {
+    const known = new Set(this.#members);
+    this.#newcomers = new Set(members.filter((pid) => !known.has(pid)));
     this.#members = members;
     this.atMost = processMemoryBytes(members) + this.fileBytes();
   }
@@ -30,7 +34,7 @@ export class MemoryGauge {
       const estimate = this.#exact.bytes + Math.max(0, this.atMost - this.#exact.atMost);
       if (estimate <= limitBytes) return estimate;
     }
-    const { privateBytes, sharedBytes } = proportionalMemory(this.#members);
+    const { privateBytes, sharedBytes } = proportionalMemory(this.#members, this.#newcomers);
     // A mapped file of /dev/shm is in both figures.
     const bytes = privateBytes + Math.max(sharedBytes, this.fileBytes());
     const now = performance.now();

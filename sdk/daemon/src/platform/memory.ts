@@ -1,7 +1,9 @@
 /** How much memory this host offers, and how much its processes use. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
+import { readProcess } from './processes.js';
 import { ps } from './ps.js';
+import { isInVfork } from './vfork.js';
 
 const KIB = 1_024;
 
@@ -28,13 +30,33 @@ export function processMemoryBytes(pids: readonly number[]): number {
   return pids.map(residentUse).reduce((sum, use) => sum + use.privateBytes + use.sharedBytes, 0);
 }
 
-/** Counts each page once, by sharing it out among its processes. The kernel visits every page for that, so it is slow. */
-export function proportionalMemory(pids: readonly number[]): MemoryUse {
+/**
+ * Counts each page once, by sharing it out among its processes. The kernel visits every page for that, so it is slow.
+ * A child of vfork counts only for what it has beyond its parent, if that is among `pids`. So does each of the `newcomers`,
+ * because most such children come and go too fast to be recognised.
+ */
+export function proportionalMemory(pids: readonly number[], newcomers: ReadonlySet<number>): MemoryUse {
   if (process.platform !== 'linux') return { privateBytes: processMemoryBytes(pids), sharedBytes: 0 };
-  const uses = pids.map(proportionalUse);
+  // Read first, because a child may be gone right after it was measured.
+  const lenders = new Map(pids.map((pid) => [pid, lenderOf(pid, newcomers)]));
+  const shown = new Map(pids.map((pid) => [pid, proportionalUse(pid)]));
+  const uses = [...shown].map(([pid, use]) => beyond(use, shown.get(lenders.get(pid) ?? 0)));
   return {
     privateBytes: uses.reduce((sum, use) => sum + use.privateBytes, 0),
     sharedBytes: uses.reduce((sum, use) => sum + use.sharedBytes, 0),
+  };
+}
+
+/** Its parent, if it may be showing the memory of that. */
+function lenderOf(pid: number, newcomers: ReadonlySet<number>): number | undefined {
+  const parent = readProcess(pid)?.parent;
+  return parent !== undefined && (newcomers.has(pid) || isInVfork(pid, parent)) ? parent : undefined;
+}
+
+function beyond(use: MemoryUse, other: MemoryUse | undefined): MemoryUse {
+  return {
+    privateBytes: Math.max(0, use.privateBytes - (other?.privateBytes ?? 0)),
+    sharedBytes: Math.max(0, use.sharedBytes - (other?.sharedBytes ?? 0)),
   };
 }
 

@@ -107,6 +107,21 @@ describe('a program of an op', () => {
     expect(await outcomeOf(python(code), { resources: within(256) })).toBe(7);
   });
 
+  it.runIf(requires('linux', 'python')).each([
+    ['its own limit', { memoryBytes: 200 * MIB, allMemoryBytes: 2_000 * MIB }],
+    ['the limit of all', { memoryBytes: 2_000 * MIB, allMemoryBytes: 200 * MIB }],
+  ])('is not charged for its children of vfork against %s', async (_, bounds) => {
+    // Each child waits for the FIFO before it starts its program, as it waits for a CPU on a busy machine.
+    const code = `import os, subprocess
+os.mkfifo("${base}/fifo")
+subprocess.Popen(["sh", "-c", 'for n in 1 2 3 4 5 6 7 8; do sleep 0.15; : > "$0"; done', "${base}/fifo"])
+held = b"x" * (120 << 20)
+for _ in range(8):
+  os.waitpid(os.posix_spawnp("true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "${base}/fifo", os.O_RDONLY, 0)]), 0)
+os._exit(7)`;
+    expect(await outcomeOf(python(code), { resources: new ResourceWatch({ ...bounds, tasks: 1_000 }) })).toBe(7);
+  });
+
   it('is stopped when it starts too many processes', async () => {
     const bomb =
       "for (let n = 0; n < 2_000; n++) require('child_process').spawn('sleep', ['20'], { detached: true, stdio: 'ignore' })";
