@@ -20,10 +20,11 @@ export { SOURCE_CONTENT, SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE
 export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-dir.js';
 export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';
 export * from './contracts/task-sandbox.js';
-export { isBackup, keepBackups, keptResultsText, nameBeforeBackup } from './fs/backups.js';
+export * from './fs/backups.js';
 export { isSocketBorrowed, markSocketBorrowed, reclaimSocket } from './fs/borrowed-socket.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
+export { haveSameBytes } from './fs/same-bytes.js';
 export { claimPrivateFolder, hasRoom, lastingSocketFolder, scratchFolder } from './fs/temporary-folder.js';
 export { walkOwnTree } from './fs/tree-walk.js';
 export { temporaryName } from './fs/whole-file.js';

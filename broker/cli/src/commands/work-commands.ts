@@ -55,6 +55,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .option('--subfolders', 'include subfolders, and mirror them in the output')
     .option('--once', 'process the files that are there now, then exit')
     .option('--retry', 'try failed files again')
+    .option('--no-backup', 'keep no backup of the old result when a file name returns')
     .option('--at-once <number>', 'how many files to process at once', parseCount, 1)
     .option('--settle <duration>', 'how long a file must stay unchanged (5s; network folders 60s)', parseDurationMs)
     .option('--json', 'print JSON lines; the default when the output is not a terminal')

@@ -198,6 +198,7 @@ export const Watch = z
     chunk: z.string(CHUNK).refine(isChunk, CHUNK).optional(),
     ...Gateway.shape,
     subfolders: z.boolean().default(false),
+    backup: z.boolean().default(true),
     at_once: z.int().min(1).max(64).default(1),
     priority: z.int().min(-1_000_000).max(1_000_000).optional(),
     uses: Uses.default({}),

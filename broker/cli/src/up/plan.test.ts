@@ -70,6 +70,15 @@ it('a watched folder gets its flags, and its own command stays behind them', () 
   expect(() => checkConfig(`${text}preset = "web"`, places)).toThrow('watch[0].preset');
 });
 
+it('backup = false turns off the backups of a watch, and the replace of its task does not', () => {
+  const task = '[[task]]\nname = "t"\ncommand = ["cp", "{file}", "{out}"]\nsandbox = true\nreplace = true\n';
+  const isOff = (key: string) =>
+    planParts(checkConfig(`${task}[[watch]]\nfolder = "in"\nout = "/o"\ntask = "t"\n${key}`, places), 'info', {})
+      .at(-1)
+      ?.args.includes('--no-backup');
+  expect(['backup = false', 'backup = true', ''].map(isOff)).toEqual([true, false, false]);
+});
+
 it('only the component that serves offered tasks flushes the files of its steps', () => {
   const bridge = '[bridge]\ngateway = "wss://g.example"\ndevice_id = "d"\ndevice_key = "k"\n';
   const task = '[[task]]\nname = "t"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\n';

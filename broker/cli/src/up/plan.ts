@@ -84,6 +84,7 @@ function watchWords(watch: WatchConfig): string[] {
     ...flag('--out', watch.out),
     ...flag('--at-once', watch.at_once),
     ...(watch.subfolders ? ['--subfolders'] : []),
+    ...(watch.backup ? [] : ['--no-backup']),
     ...(watch.allow_damaged ? ['--allow-damaged'] : []),
     ...(watch.exclusive ? ['--exclusive'] : []),
     ...flag('--timeout', watch.timeout_sec && `${watch.timeout_sec}s`),

@@ -9,12 +9,13 @@ import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../tasks/job-end.js';
 import { afterFailure, afterTaskFailure, type NextStep } from './after-failure.js';
 import { type Film, isAsListed, isFat, isRemote, look, lookAt, Stillness, writtenNow } from './folder.js';
-import { commandKey, digest, identityOf } from './identity.js';
+import { commandKey, identityOf } from './identity.js';
 import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
 import { OutNames, stemOf } from './out-names.js';
 import type { Setup } from './setup.js';
+import { stateFilesOf } from './watch-state.js';
 
 export type Attempt = Omit<Memo, 'state'>;
 
@@ -74,9 +75,9 @@ export class Backlog {
     this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
     this.#command = commandKey(folder, out, feed.key);
     this.#stateDir = runningHost(options).stateDir;
-    const state = join(this.#stateDir, 'watched');
-    this.#memory = new WatchMemory(join(state, `${digest(this.#command)}.jsonl`), options.retry === true);
-    this.#outNames = feed.overwrites ? new OutNames(join(state, `${digest(out)}.names`)) : undefined;
+    const { memory, outNames } = stateFilesOf(setup);
+    this.#memory = new WatchMemory(memory, options.retry === true);
+    this.#outNames = feed.overwrites ? new OutNames(outNames) : undefined;
     this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
     this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (film) => this.#identityOf(film));
   }

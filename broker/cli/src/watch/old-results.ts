@@ -5,14 +5,15 @@
  * Order of events: the file is seen to be gone → that is remembered → another file has the name → backups → forgotten.
  * The ffmpeg executor makes an encode's backups, because it knows what it replaces. A task's are made here, before its job.
  */
-import { existsSync, readdirSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
-import { isBackup, keepBackups, keptResultsText } from '@reelhost/daemon/internal';
+import { dirname, join } from 'node:path';
+import { keptResultsText } from '@reelhost/daemon/internal';
 import { isMedia } from './file-kinds.js';
 import { type Film, lookAt } from './folder.js';
 import type { WatchMemory } from './memory.js';
 import type { OutNames } from './out-names.js';
 import type { Setup } from './setup.js';
+import { backUpResults } from './task-backups.js';
+import { removeAbandonedCopies } from './unfinished-copies.js';
 
 export class OldResults {
   #hasListed = false;
@@ -24,9 +25,16 @@ export class OldResults {
     private readonly identityOf: (film: Film) => string,
   ) {}
 
-  /** Whether the results under this name may be those of another file. */
+  /** Whether the results under this name may be those of another file, and the watch keeps backups. */
   needBackup(name: string): boolean {
-    return this.memory.hasGone(name);
+    return this.setup.options.backup !== false && this.memory.hasGone(name);
+  }
+
+  /** Call it at the start. An earlier watch may have been killed during a backup, and its file may never return. */
+  async removeAbandonedCopies(): Promise<void> {
+    const { folder, out } = this.setup;
+    const subfolders = new Set(this.outNames?.namesIn(folder).map(dirname));
+    for (const subfolder of subfolders) await removeAbandonedCopies(join(out, subfolder));
   }
 
   /** Call it with each listing, and with an empty one while the folder itself is away. */
@@ -43,21 +51,9 @@ export class OldResults {
     this.#note(film === undefined ? [] : [film], [name]);
   }
 
-  /**
-   * Copies the entries `{out}` and `{out}.*`. They also stay in place, because the task may add to them, or fail.
-   * @param isUnconfined the task works in the real folder, where `cat {out}.*` or `rm {out}.*` would meet a visible backup
-   * @throws the error of the file system
-   */
-  async backUpForTask(file: string, job: string, outName: string, isUnconfined: boolean): Promise<void> {
-    const [folder, stem] = [dirname(join(this.setup.out, outName)), basename(outName)];
-    const related = (existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : [])
-      .filter((entry) => entry.isFile() || entry.isDirectory())
-      .map(({ name }) => name)
-      .filter((name) => name.startsWith(stem) && !/^[a-z\d]/i.test(name.slice(stem.length)) && !isBackup(name));
-    const results = related.filter((name) => `${name}.`.startsWith(`${stem}.`)).map((name) => join(folder, name));
-    const stems = results.map(() => stem);
-    // A later script may join several results with a pattern, also into a file such as `{out}-all.csv`.
-    const backups = await keepBackups(results, 'rewritten', stems, isUnconfined || related.length > 1);
+  /** @throws the error of the file system */
+  async backUpForTask(file: string, job: string, outName: string): Promise<void> {
+    const backups = await backUpResults(join(this.setup.out, outName));
     if (backups.length > 0) this.setup.voice.tell({ event: 'warning', file, job, message: keptResultsText(backups) });
     this.memory.move({ back: [file] });
   }
@@ -68,8 +64,8 @@ export class OldResults {
     const listed = new Set(films.map(({ name }) => name));
     // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
     const hasLeft = (name: string): boolean => (!listed.has(name) && !lookAt(folder, name)) || this.#wasExchanged(name);
-    const gone = known.filter((name) => !this.needBackup(name) && hasLeft(name));
-    const back = films.filter((film) => this.needBackup(film.name) && this.#ownsResults(film));
+    const gone = known.filter((name) => !this.memory.hasGone(name) && hasLeft(name));
+    const back = films.filter((film) => this.memory.hasGone(film.name) && this.#ownsResults(film));
     if (gone.length > 0) this.memory.move({ gone: [...new Set(gone)] });
     if (back.length > 0) this.memory.move({ back: back.map(({ name }) => name) });
   }

@@ -1,7 +1,7 @@
 /** The options and folders of a watch. */
 
-import { existsSync, realpathSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, readlinkSync, realpathSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { makeFolder } from '@reelhost/daemon/internal';
@@ -9,6 +9,7 @@ import { expandHome, isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Feed, FeedFlags } from './feed.js';
 import type { Voice } from './voice.js';
+import { noteAllGone } from './watch-state.js';
 
 /** The options of `watch`. */
 export interface WatchOptions extends FeedFlags {
@@ -16,6 +17,7 @@ export interface WatchOptions extends FeedFlags {
   readonly subfolders?: boolean;
   readonly once?: boolean;
   readonly retry?: boolean;
+  readonly backup?: boolean;
   readonly atOnce: number;
   readonly settle?: number;
   readonly attached?: boolean;
@@ -34,27 +36,57 @@ export interface Setup {
 
 /** The next try, when a folder or the broker has just gone. */
 export const SOON_MS = 5_000;
+/** Ends the search in a loop of links. */
+const MAX_LINKS = 40;
 
 /** Absolute paths without links. The watch of an `up` waits for a disk that comes later. @throws CommandError usage */
 export async function findPlaces(
   folder: string,
-  options: WatchOptions,
-  voice: Voice,
+  { feed, options, voice }: Omit<Setup, 'folder' | 'out'>,
 ): Promise<{ folder: string; out: string }> {
   const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
+  const placesNow = (): { folder: string; out: string } => ({
+    folder: expectedPath(from),
+    out: options.out === undefined ? '' : expectedPath(to),
+  });
+  let wasAway = false;
   for (let told = ''; ; await wait(SOON_MS)) {
     // Only the last folder is made: the others may belong to a disk that is not there.
     if (to !== from && !existsSync(to) && isFolder(dirname(to))) makeFolder(to);
     const missing = [from, to].find((path) => !isFolder(path));
     if (missing === undefined) break;
+    // Noted at once, because this watch may end before the next card comes.
+    if (missing === from && !wasAway) noteAllGone({ ...placesNow(), feed, options });
+    wasAway ||= missing === from;
     const reason = `${missing} is not a folder; create it first`;
     if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
     if (told !== reason) voice.tell({ event: 'held', reason, againInMs: SOON_MS });
     told = reason;
   }
-  const places = { folder: realpathSync(from), out: options.out === undefined ? '' : realpathSync(to) };
+  const places = placesNow();
+  // A link may have come with the disk, so that only now is the watch's state found.
+  if (wasAway) noteAllGone({ ...places, feed, options });
   if (places.out !== '' && isSameFile(places.folder, places.out)) {
     throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
   }
   return places;
+}
+
+/** The real path, or the one that a missing folder will have. A link may lead to a disk that is away. */
+function expectedPath(path: string): string {
+  let [there, rest, links] = [path, '', 0];
+  while (!existsSync(there)) {
+    const target = links < MAX_LINKS ? linkTarget(there) : undefined;
+    if (target === undefined) [there, rest] = [dirname(there), join(basename(there), rest)];
+    else [there, links] = [target, links + 1];
+  }
+  return join(realpathSync(there), rest);
+}
+
+function linkTarget(path: string): string | undefined {
+  try {
+    return resolve(realpathSync(dirname(path)), readlinkSync(path));
+  } catch {
+    return undefined;
+  }
 }

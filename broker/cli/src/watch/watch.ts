@@ -48,7 +48,7 @@ export async function watch(folder: string, words: readonly string[], options: W
   const voice = new Voice(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
-  const places = await findPlaces(folder, options, voice);
+  const places = await findPlaces(folder, { feed, options, voice });
   const watcher = new Watcher({ ...places, feed, options, voice });
   const endSignals = onStopSignal(() => watcher.stop());
   voice.tell({ event: 'watching', ...places, command: feed.title });
@@ -84,6 +84,7 @@ class Watcher {
 
   async run(): Promise<number> {
     const { options, voice } = this.setup;
+    await this.#backlog.oldResults.removeAbandonedCopies();
     // Says at once when this computer has no ffmpeg. `up` tries again by itself.
     if (options.attached !== true) await this.#host();
     let wasBusy = false;
@@ -198,15 +199,15 @@ class Watcher {
 
   /** @returns false if a task's old results cannot be kept. The file has then failed, so that the others go on */
   async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
-    const isUnconfined = await this.setup.feed.mayEdit(client);
     // Another watch of the folder has been faster, and the results may already be the new ones.
     if ((await findEntries(client, id)).length > 0) return true;
     try {
-      await this.#backlog.oldResults.backUpForTask(memo.name, id, outName, isUnconfined);
+      await this.#backlog.oldResults.backUpForTask(memo.name, id, outName);
       return true;
     } catch (cause) {
       const problem = `the result of an earlier file of this name cannot be kept as a backup: ${(cause as Error).message}`;
-      const error = { type: 'file_error', message: `${problem}; move that result away`, retryable: false };
+      const advice = 'move that result away, or turn backups off with --no-backup or backup = false';
+      const error = { type: 'file_error', message: `${problem}; ${advice}`, retryable: false };
       this.#backlog.record(memo, id, { state: 'discarded', error });
       return false;
     }

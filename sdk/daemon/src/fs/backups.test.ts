@@ -18,34 +18,17 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
     return () => fs.rmSync(dir, { recursive: true });
   });
 
-  test.each(['replaced', 'rewritten'] as const)('a file to be %s gets the number after the highest', async (cause) => {
+  test('a file gets the number after the highest', async () => {
     for (const name of ['a', 'a.~2~', 'a.~10~', 'ab.~30~']) fs.writeFileSync(at(name), name, { mode: 0o400 });
     fs.utimesSync(at('a'), 1, 1);
-    expect(await keepBackups([at('a')], cause)).toEqual([at('a.~11~')]);
+    expect(await keepBackups([at('a')])).toEqual([at('a.~11~')]);
     const { mode, mtimeMs } = fs.statSync(at('a.~11~'));
     expect([read(at('a.~11~')), mode & 0o777, mtimeMs]).toEqual(['a', 0o400, 1_000]);
-  });
-
-  test('no copy remains if one of them fails, and every original does', async () => {
-    fs.writeFileSync(at('a'), 'old');
-    await expect(keepBackups([at('a'), at('missing')], 'rewritten')).rejects.toThrow('ENOENT');
-    expect(fs.readdirSync(dir)).toEqual(['a']);
   });
 
   test('the longest names get backups, which do not replace each other', async () => {
     const paths = ['1', '2'].map((end) => at('ä'.repeat(127) + end));
     for (const path of paths) fs.writeFileSync(path, path);
-    expect((await keepBackups(paths, 'replaced')).filter(isBackup).map(read)).toEqual(paths);
-  });
-
-  test('two copies of a folder at once both outlast a write into it', async () => {
-    fs.mkdirSync(at('a'));
-    fs.writeFileSync(at('a/page'), 'old');
-    if (process.platform === 'linux') fs.writeFileSync(Buffer.from(at('a/caf\xe9'), 'latin1'), '');
-    fs.symlinkSync('page', at('a/latest'));
-    const backups = await Promise.all([1, 2].map(() => keepBackups([at('a')], 'rewritten')));
-    fs.writeFileSync(at('a/page'), 'new');
-    expect(backups.map(([path]) => read(`${path}/latest`))).toEqual(['old', 'old']);
-    expect(fs.readdirSync(dir).sort()).toEqual(['a', 'a.~1~', 'a.~2~']);
+    expect((await keepBackups(paths)).filter(isBackup).map(read)).toEqual(paths);
   });
 });

@@ -244,7 +244,7 @@ async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObje
     await flushAll(finished);
     if (found?.needsBackup === true) {
       const old = finished.filter(({ replaces, to }) => replaces && existsSync(to)).map(({ to }) => to);
-      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old, 'replaced')));
+      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old)));
     }
     const whole = { ...report, notices };
     if (finished.length > 0) {

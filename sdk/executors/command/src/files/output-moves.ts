@@ -3,14 +3,12 @@
  * cost does not grow with the files that are there. Order of events: `plan`, which changes nothing → `apply`.
  */
 import type { Stats } from 'node:fs';
-import { chmod, constants, type FileHandle, lchown, lstat, open, readdir, rename } from 'node:fs/promises';
+import { chmod, lchown, lstat, readdir, rename } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { keepBackups } from '@reelhost/daemon/internal';
+import { haveSameBytes, keepBackups } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
-
-const COMPARED_BYTES = 256 * 1024;
 
 /** Paths that lead to the folder in which the outputs wait, and to the folder of `out`. */
 export interface Places {
@@ -62,7 +60,7 @@ export class OutputMoves {
     const stems = names.map((name) => stemOf(this.folder + name, this.rules));
     // A script may read several outputs, or a folder of them, with a pattern.
     const areParts = moves.length > 1 || names.some((name) => dirname(name) !== '/');
-    const backups = (await keepBackups(paths, 'replaced', stems, areParts)).map((path) => basename(path));
+    const backups = (await keepBackups(paths, stems, areParts)).map((path) => basename(path));
     return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
   }
 
@@ -109,27 +107,6 @@ function kindOf(stats: Stats): ExistingFile['kind'] {
   if (stats.isSymbolicLink()) return 'link';
   if (stats.isDirectory()) return 'folder';
   return stats.isFile() ? 'file' : 'special';
-}
-
-/** A file that cannot be read counts as different. */
-async function haveSameBytes(first: string, second: string): Promise<boolean> {
-  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-  const [one, other] = await Promise.all([first, second].map((path) => open(path, flags).catch(() => undefined)));
-  try {
-    if (one === undefined || other === undefined) return false;
-    for (;;) {
-      const [ours, theirs] = await Promise.all([nextBytes(one), nextBytes(other)]);
-      if (!ours.equals(theirs)) return false;
-      if (ours.length === 0) return true;
-    }
-  } finally {
-    await Promise.all([one?.close(), other?.close()]);
-  }
-}
-
-async function nextBytes(file: FileHandle): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(COMPARED_BYTES) });
-  return buffer.subarray(0, bytesRead);
 }
 
 /** Makes the output readable by no more users than the file that it replaces. */

@@ -1,0 +1,214 @@
+/**
+ * Copies the old results of a watched task before its job. They also stay in place, because the task may add to them, or
+ * fail. docs/reference/schedules-and-watches.md, The backups of a task.
+ *
+ * A backup is `.NAME.~N~`, and the files in a folder's backup end in `.~N~` too, so that no pattern of a script meets them.
+ * A file that has not changed since its latest backup is left out. Only the backups on the disk decide that, because their
+ * owner may remove them at any time.
+ *
+ * Order of events: all copies are made and flushed → they get their names → the folder is flushed. A backup that has its
+ * name is never taken back, because another watch may rely on it.
+ */
+import { type BigIntStats, existsSync } from 'node:fs';
+import * as fs from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import {
+  backupNumber,
+  backupStem,
+  flushFile,
+  flushFolder,
+  haveSameBytes,
+  isBackup,
+  MAX_BACKUP_STEM_BYTES,
+  nameBeforeBackup,
+  tryBackupName,
+} from '@reelhost/daemon/internal';
+import { digest } from './identity.js';
+import { removeAbandonedCopies, withUnfinishedCopies } from './unfinished-copies.js';
+
+/** A file, link or folder. Its path is in bytes, because a name within a result need not be UTF-8. */
+interface Entry {
+  readonly path: Buffer;
+  readonly stats: BigIntStats;
+}
+
+/** An entry that needs a backup, and for a folder, those within it that do, by their names in Latin-1. */
+interface Change extends Entry {
+  readonly within: ReadonlyMap<string, Change>;
+}
+
+/** A finished copy that waits for its name. */
+interface Copy {
+  readonly result: string;
+  readonly path: string;
+  readonly number: number;
+}
+
+/** A copy has its original's time only to the millisecond. */
+const TIME_STEP_NS = 1_000_000n;
+const DIGEST_LENGTH = 8;
+
+/**
+ * @param out the absolute `{out}`. The results are the files and folders `{out}` and `{out}.*`
+ * @returns the paths of the new backups @throws the error of the file system
+ */
+export async function backUpResults(out: string): Promise<string[]> {
+  const folder = dirname(out);
+  if (!existsSync(folder)) return [];
+  await removeAbandonedCopies(folder);
+  const entries = await fs.readdir(folder, { withFileTypes: true });
+  const results = entries
+    .filter((entry) => entry.isFile() || entry.isDirectory())
+    .map(({ name }) => name)
+    .filter((name) => `${name}.`.startsWith(`${basename(out)}.`) && !isBackup(name));
+  return withUnfinishedCopies(folder, async (newPath) => {
+    const backups: string[] = [];
+    const taken = new Map<string, number>();
+    let open = results;
+    while (open.length > 0) {
+      const copies = await copyChanged(folder, open, taken, newPath);
+      open = [];
+      for (const { result, path, number } of copies) {
+        const backup = join(folder, `${backupStem(`.${result}`)}.~${number}~`);
+        if (await tryBackupName(path, backup)) backups.push(backup);
+        // Another process has taken the number, which the files within the copy have too.
+        else open.push(result);
+        taken.set(result, number);
+      }
+    }
+    await flushFolder(folder);
+    return backups;
+  });
+}
+
+/** @param taken for each result, a number that is known to be in use */
+async function copyChanged(
+  folder: string,
+  results: readonly string[],
+  taken: ReadonlyMap<string, number>,
+  newPath: () => string,
+): Promise<Copy[]> {
+  const latestFirst = (await fs.readdir(folder)).filter(isBackup).sort((a, b) => backupNumber(b) - backupNumber(a));
+  const byStem = new Map<string, string[]>();
+  for (const name of latestFirst) append(byStem, nameBeforeBackup(name), name);
+  const copies: Copy[] = [];
+  for (const result of results) {
+    const stem = backupStem(`.${result}`);
+    const hidden = byStem.get(stem) ?? [];
+    // The task may remove a backup without a dot, so such a one only counts for the number.
+    const numbers = [hidden, byStem.get(backupStem(result))].map((names) => backupNumber(names?.[0] ?? ''));
+    const number = Math.max(...numbers, taken.get(result) ?? 0) + 1;
+    const earlier = hidden.map((name) => Buffer.from(join(folder, name)));
+    // The backups of a shortened name may be those of another result.
+    const change = await changeOf(Buffer.from(join(folder, result)), stem === `.${result}` ? earlier : []);
+    if (change === undefined) continue;
+    const path = newPath();
+    await copyDurably(change, Buffer.from(path), number);
+    copies.push({ result, path, number });
+  }
+  return copies;
+}
+
+/**
+ * It leaves out sockets and pipes, which hold no data.
+ * @param earlier the entry's backups, latest first
+ */
+async function changeOf(path: Buffer, earlier: readonly Buffer[]): Promise<Change | undefined> {
+  const entry = { path, stats: await fs.lstat(path, { bigint: true }) };
+  const latest = await entryAt(earlier[0]);
+  const within = new Map<string, Change>();
+  if (entry.stats.isFile() || entry.stats.isSymbolicLink())
+    return latest !== undefined && (await isUnchanged(entry, latest)) ? undefined : { ...entry, within };
+  if (!entry.stats.isDirectory()) return undefined;
+  const names = await fs.readdir(path, 'latin1');
+  const backups = await backupsWithin(earlier);
+  for (const name of names) {
+    const change = await changeOf(below(path, name), backups.get(innerStem(name)) ?? []);
+    if (change !== undefined) within.set(name, change);
+  }
+  // A scratch file that has come and gone renews the folder's ctime, and is no reason for an empty backup.
+  const isKept =
+    latest?.stats.isDirectory() === true &&
+    (isNewer(latest, entry) || (names.length > 0 && latest.stats.mode === entry.stats.mode));
+  return within.size === 0 && isKept ? undefined : { ...entry, within };
+}
+
+async function isUnchanged(file: Entry, backup: Entry): Promise<boolean> {
+  const [ours, theirs] = [file.stats, backup.stats];
+  const gapNs = ours.mtimeNs - theirs.mtimeNs;
+  const hasSameTime = -TIME_STEP_NS < gapNs && gapNs < TIME_STEP_NS;
+  if (ours.size !== theirs.size || !hasSameTime || !isNewer(backup, file)) return false;
+  if (ours.isSymbolicLink()) {
+    const [target, kept] = await Promise.all(
+      [file, backup].map(({ path }) => fs.readlink(path, 'latin1').catch(() => '')),
+    );
+    return target === kept;
+  }
+  // A time from before the file's creation was set, as by an archive. Another file with that time may then have taken this
+  // place and kept an old ctime, because only its folder was renamed.
+  return theirs.isFile() && (ours.mtimeNs >= ours.birthtimeNs || (await haveSameBytes(file.path, backup.path)));
+}
+
+/** Whether the backup was begun after the last change of the original. */
+function isNewer({ stats: { birthtimeNs, mtimeNs, ctimeNs } }: Entry, original: Entry): boolean {
+  // `chmod -R` renews a backup's ctime. But some systems have no time of creation, or move it back with the mtime.
+  const madeAtNs = birthtimeNs > mtimeNs && birthtimeNs < ctimeNs ? birthtimeNs : ctimeNs;
+  return madeAtNs > original.stats.ctimeNs;
+}
+
+/** The entries of a folder's backups, by `innerStem` and latest first. In those of 0.9.0, files have no number. */
+async function backupsWithin(folders: readonly Buffer[]): Promise<Map<string, Buffer[]>> {
+  const backups = new Map<string, Buffer[]>();
+  for (const folder of folders) {
+    for (const name of await fs.readdir(folder, 'latin1').catch(() => []))
+      append(backups, innerStem(nameBeforeBackup(name)), below(folder, name));
+  }
+  return backups;
+}
+
+async function copyDurably({ path, stats, within }: Change, to: Buffer, number: number): Promise<void> {
+  if (stats.isSymbolicLink()) await fs.symlink(await fs.readlink(path, 'buffer'), to);
+  else if (stats.isFile()) {
+    await fs.copyFile(path, to, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE);
+    await flushFile(to);
+  } else {
+    await fs.mkdir(to, 0o700);
+    for (const [name, inner] of within) {
+      const kept = inner.stats.isDirectory() ? name : `${innerStem(name)}.~${number}~`;
+      await copyDurably(inner, below(to, kept), number);
+    }
+    await flushFolder(to);
+  }
+  // Another group must not gain the rights of the original's group.
+  const rights = await fs.lchown(to, -1, Number(stats.gid)).then(
+    () => 0o777,
+    () => 0o707,
+  );
+  // Some file systems let nobody set these. A link has no mode of its own, and chmod would reach its target.
+  await fs.lutimes(to, stats.atime, stats.mtime).catch(() => undefined);
+  if (!stats.isSymbolicLink()) await fs.chmod(to, Number(stats.mode) & rights).catch(() => undefined);
+}
+
+/** A name in Latin-1 with room for a number. One that is too long ends with a digest, so that it stays unique. */
+function innerStem(name: string): string {
+  if (name.length <= MAX_BACKUP_STEM_BYTES) return name;
+  const start = name.slice(0, MAX_BACKUP_STEM_BYTES - DIGEST_LENGTH);
+  // The cut may have split the last UTF-8 character.
+  return start.replace(/[\xc0-\xff][\x80-\xbf]*$/, '') + digest(name).slice(0, DIGEST_LENGTH);
+}
+
+async function entryAt(path: Buffer | undefined): Promise<Entry | undefined> {
+  if (path === undefined) return undefined;
+  const stats = await fs.lstat(path, { bigint: true }).catch(() => undefined);
+  return stats && { path, stats };
+}
+
+function below(folder: Buffer, name: string): Buffer {
+  return Buffer.concat([folder, Buffer.from(`/${name}`, 'latin1')]);
+}
+
+function append<Value>(lists: Map<string, Value[]>, key: string, value: Value): void {
+  const list = lists.get(key) ?? [];
+  list.push(value);
+  lists.set(key, list);
+}

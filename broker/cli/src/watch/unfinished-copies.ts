@@ -1,0 +1,81 @@
+/**
+ * Names the copies that are to become backups, and removes those that a stopped watch has left. The name tells which
+ * process makes the copy, because another watch, also of another host, may be at work in the same folder.
+ */
+import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { lstat, readdir, rename } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { removeTree } from '@reelhost/daemon/folder-tree';
+import { bootId, pidNamespace } from '@reelhost/daemon/internal';
+import { processMark } from '@reelhost/daemon/processes';
+import { digest } from './identity.js';
+
+/** Where the pid is valid, the pid, the start of its process, and a random part. */
+const NAME = /^\.reelhost-([\da-f]{12})-(\d+)-([\da-f]{12})-[\da-f]{8}\.partial$/;
+const NAME_IN_0_9_0 = /^\.reelhost-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\.partial$/;
+/** A copy whose process cannot be checked counts as abandoned when it has been unchanged for this long. */
+const ABANDONED_AFTER_MS = 86_400_000;
+
+/** Lends `use` a maker of free paths in the folder. Whatever lies there is removed afterwards, also at `process.exit`. */
+export async function withUnfinishedCopies<Result>(
+  folder: string,
+  use: (newPath: () => string) => Promise<Result>,
+): Promise<Result> {
+  const paths: string[] = [];
+  const removeNow = (): void => {
+    for (const path of paths) {
+      try {
+        rmSync(path, { recursive: true, force: true });
+      } catch {
+        // The next watch removes it.
+      }
+    }
+  };
+  process.once('exit', removeNow);
+  try {
+    return await use(() => {
+      const path = join(folder, newName());
+      paths.push(path);
+      return path;
+    });
+  } finally {
+    for (const path of paths) await removeTree(path);
+    process.off('exit', removeNow);
+  }
+}
+
+/** It never throws, because a copy that stays only takes space. */
+export async function removeAbandonedCopies(folder: string): Promise<void> {
+  for (const name of await readdir(folder).catch(() => [])) {
+    try {
+      if (!(await isAbandoned(folder, name))) continue;
+      // If its maker lives after all, that one must fail, and not finish a backup that lacks files.
+      const taken = join(folder, newName());
+      await rename(join(folder, name), taken);
+      await removeTree(taken);
+    } catch {
+      // Another watch was faster, or it belongs to another user.
+    }
+  }
+}
+
+async function isAbandoned(folder: string, name: string): Promise<boolean> {
+  const [, place, pid, start] = NAME.exec(name) ?? [];
+  if (place === undefined && !NAME_IN_0_9_0.test(name)) return false;
+  if (place === ownPlace()) return start !== startOf(Number(pid));
+  return Date.now() - (await lstat(join(folder, name))).ctimeMs > ABANDONED_AFTER_MS;
+}
+
+function newName(): string {
+  return `.reelhost-${ownPlace()}-${process.pid}-${startOf(process.pid)}-${randomBytes(4).toString('hex')}.partial`;
+}
+
+function ownPlace(): string {
+  return digest([hostname(), pidNamespace(), process.getuid?.()]).slice(0, 12);
+}
+
+function startOf(pid: number): string {
+  return digest([bootId(), processMark(pid)]).slice(0, 12);
+}

@@ -1,0 +1,34 @@
+/** The files in which a watch keeps its state. They can be reached while the watched folder is away. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { type PathOptions, runningHost } from '../config/paths.js';
+import type { Feed } from './feed.js';
+import { commandKey, digest } from './identity.js';
+import { WatchMemory } from './memory.js';
+import { OutNames } from './out-names.js';
+
+/** Both folders are real paths. */
+interface Watch {
+  readonly folder: string;
+  readonly out: string;
+  readonly feed: Feed;
+  readonly options: PathOptions;
+}
+
+export function stateFilesOf({ folder, out, feed, options }: Watch): { memory: string; outNames: string } {
+  const state = join(runningHost(options).stateDir, 'watched');
+  return {
+    memory: join(state, `${digest(commandKey(folder, out, feed.key))}.jsonl`),
+    outNames: join(state, `${digest(out)}.names`),
+  };
+}
+
+/** Remembers that all files have left with their folder, see old-results.ts. A watch that never ran gets no state. */
+export function noteAllGone(watch: Watch): void {
+  const files = stateFilesOf(watch);
+  if (!existsSync(files.memory) || watch.out === '') return;
+  const memory = new WatchMemory(files.memory, false);
+  const claimed = watch.feed.overwrites ? new OutNames(files.outNames).namesIn(watch.folder) : [];
+  const gone = [...new Set([...memory.unsortedNames(), ...claimed])].filter((name) => !memory.hasGone(name));
+  if (gone.length > 0) memory.move({ gone });
+}
