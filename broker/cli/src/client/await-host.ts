@@ -2,6 +2,7 @@
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
 import { type RunningHost, startCommand } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { serviceStart } from '../service/own-service.js';
 import { asCommandError } from './broker-access.js';
 import { codeOf, connect } from './connection.js';
 import { enclosingJob } from './enclosing-job.js';
@@ -32,6 +33,6 @@ export async function awaitHost(
     });
   const client = await askAcrossRestarts(options, tryConnect, (answer) => answer === undefined);
   if (client !== undefined) return client;
-  const message = `no host is running, so no job can finish; start it: ${startCommand(options)}`;
+  const message = `no host is running, so no job can finish; start it: ${serviceStart(options) ?? startCommand(options)}`;
   throw new CommandError(ExitCode.notRunning, message);
 }

@@ -17,6 +17,7 @@ import { type HostPaths, type PathOptions, type RunningHost, runningHost } from 
 import { type FfmpegAbsence, type OwnHost, withoutBroker, withoutFfmpeg } from '../core/host-reach.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
 import { codeOf, connect, inspect } from './connection.js';
 import { enclosingJob } from './enclosing-job.js';
@@ -84,6 +85,8 @@ interface Attempt {
   host: RunningHost;
   readonly askedAt: number;
   ownHost: OwnHost;
+  /** The last host that this command has started, and what will end it early. */
+  started?: { readonly pid: number | undefined; readonly warning: Promise<string | undefined> };
 }
 
 /** Undefined when the host was killed meanwhile. */
@@ -98,7 +101,17 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
     note(`the host is stopping; new jobs wait for its next start${unless}`);
   }
   const connection = await reachBroker(attempt);
-  return connection && (await reachExecutor(attempt, connection));
+  const client = connection && (await reachExecutor(attempt, connection));
+  if (client !== undefined) await warnOfEarlyEnd(attempt);
+  return client;
+}
+
+async function warnOfEarlyEnd({ started, host, options, note }: Attempt): Promise<void> {
+  // Another command's host may have been faster.
+  if (started === undefined || readUpStatus(host.stateDir)?.pid !== started.pid) return;
+  const warning = await started.warning;
+  // A quiet `run` drops notes. If it does not wait, nothing else would show that its job may never run.
+  if (warning !== undefined) (options.wait === true ? note : remark)(`warning: ${warning}`);
 }
 
 /** The job that waits for what this command submits. */
@@ -318,6 +331,9 @@ async function startHost(attempt: Attempt): Promise<void> {
     attempt.ownHost = code === null ? 'killed' : code === ExitCode.alreadyRunning ? 'not needed' : 'failed';
   });
   child.unref();
+  // systemd is asked while the host starts, so the command takes no longer.
+  const warning = import('../service/caller-unit.js').then((unit) => unit.earlyEndWarning('caller', stateDir));
+  attempt.started = { pid: child.pid, warning };
 }
 
 async function whyNoFfmpeg(

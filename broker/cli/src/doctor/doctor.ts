@@ -13,6 +13,8 @@ import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
 import { type HostPaths, hostPaths, type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { logoutEnd } from '../service/caller-unit.js';
+import { serviceStart } from '../service/own-service.js';
 import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { sourceCacheWarnings } from '../status/source-cache.js';
@@ -50,6 +52,7 @@ export async function doctor(
   const wsl = readWslFacts(actual.stateDir);
   const offers = checkOffers(config, host);
   const otherWork = bencher.length > 0 ? 'benchmarks' : offers.length > 0 && 'offered tasks';
+  const service = checkService(places.mode);
   const results = [
     checkPlatform(),
     ...(wsl === undefined ? [] : checkWsl(wsl, config?.guest)),
@@ -70,13 +73,15 @@ export async function doctor(
     ...(await checkSenders(config, places.config)),
     ...(await checkModel(config, host.bridge)),
     ...bencher,
-    checkService(places.mode),
+    service,
+    ...(await checkLogout(host, service)),
     ...checkHost(host),
     ...checkHostSandbox(host, executors),
     ...checkWatches(config),
   ];
   const bad = results.filter(({ state }) => state === 'fail' || (options.strict === true && state === 'warn'));
-  const next = bad.length > 0 ? null : nextStep(config, host, bencher.length > 0);
+  const start = serviceStart({ ...options, stateDir: actual.stateDir });
+  const next = bad.length > 0 ? null : nextStep(config, host, bencher.length > 0, start);
   if (options.json === true) {
     printJson({
       schema: 'reelhost.doctor/1',
@@ -134,6 +139,14 @@ function checkWatches(config: UpConfig | undefined): CheckResult[] {
   return folders.map((folder) => warn('watch', `${folder} does not exist`, 'create it, or mount its disk'));
 }
 
+/** Judges the running host, or else one that would start from here. The service's own warning has the same remedy. */
+async function checkLogout({ up }: HostStatus, service: CheckResult): Promise<CheckResult[]> {
+  const end = service.state === 'warn' ? undefined : await logoutEnd(up?.alive === true ? up.pid : process.pid);
+  if (end === undefined) return [];
+  const message = up?.alive === true ? end.message : 'a host that you start from here ends when you log out';
+  return [warn('logout', message, end.fix)];
+}
+
 /** The troubles of the running host: a revoked device, for instance. */
 function checkHost({ state, troubles, broker, up }: HostStatus): CheckResult[] {
   if (state === 'not_running') return [skip('host', 'not running')];
@@ -151,8 +164,14 @@ function checkHostSandbox({ warnings }: HostStatus, checks: readonly CheckResult
   return [warn('restart', message, 'restart its service, or run "reelhost stop --wait" and start it again')];
 }
 
-function nextStep(config: UpConfig | undefined, { state, bencher }: HostStatus, isRunner: boolean): string | null {
+function nextStep(
+  config: UpConfig | undefined,
+  { state, bencher }: HostStatus,
+  isRunner: boolean,
+  ofService: string | undefined,
+): string | null {
   if (bencher.alive) return null;
+  if (ofService !== undefined && state === 'not_running') return `start it: ${ofService}`;
   if (config !== undefined) return state === 'not_running' ? 'start it: reelhost up' : null;
   if (isRunner) return 'start it: reelhost bencher up';
   return 'encode a video: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost join https://…';

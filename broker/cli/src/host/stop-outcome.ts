@@ -4,6 +4,7 @@ import { findEntries, inBatches, type JobEntry } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError } from '../exit-codes.js';
+import { serviceStart } from '../service/own-service.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { plain } from '../terminal/terminal.js';
 
@@ -19,8 +20,9 @@ export async function unfinishedLines(host: PathOptions, ids: readonly string[])
   }
   const failed = jobs.filter(({ state, ops }) => state === 'failed' && ops[0]?.errorType === 'executor_lost');
   const queued = jobs.filter(({ endedAt }) => endedAt === null);
+  const start = serviceStart(host) ?? 'reelhost up';
   return [
-    ...queued.map((job) => `${title(job)} did not finish; it runs again at the next start (reelhost up)`),
+    ...queued.map((job) => `${title(job)} did not finish; it runs again at the next start (${start})`),
     ...failed.map((job) => `warning: ${title(job)} was interrupted, and has failed`),
     ...(failed.length === 0 ? [] : [`to resume, run: reelhost retry ${failed.map((job) => shortId(job)).join(' ')}`]),
   ];

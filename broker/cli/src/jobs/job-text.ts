@@ -6,16 +6,22 @@ import { ID_SHOWN } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
 import { failedRunText } from '../client/owner-endings.js';
 import { type Waiting, waitText } from '../client/waiting.js';
+import type { PathOptions } from '../config/paths.js';
+import { serviceStart } from '../service/own-service.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { FOR_GATEWAY, progressText } from '../terminal/progress-text.js';
 import { cut } from '../terminal/table.js';
 import { type Colors, lineWidth, widthOf } from '../terminal/terminal.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 
-export const NO_HOST = 'No host is running. To start the waiting jobs: reelhost up';
 const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
 /** Only the next host decides whether such a job runs again. */
 const INTERRUPTED: Waiting = { ...FOR_HOST, message: 'a host; it was interrupted' };
+
+/** The line below jobs that wait for a host. */
+export function noHostText(host: PathOptions): string {
+  return `No host is running. To start the waiting jobs: ${serviceStart(host) ?? 'reelhost up'}`;
+}
 
 /** Without a host nothing runs, although the journal says so. */
 export function withoutHost(job: JobEntry): JobEntry {

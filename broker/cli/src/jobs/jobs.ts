@@ -14,7 +14,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson, remark } from '../terminal/terminal.js';
 import { jobTable } from './job-table.js';
-import { NO_HOST, resultText, tookText, withoutHost, withResult } from './job-text.js';
+import { noHostText, resultText, tookText, withoutHost, withResult } from './job-text.js';
 import { readTotals, standstillText, summary } from './job-totals.js';
 import { listWarnings } from './list-warnings.js';
 
@@ -87,7 +87,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   if (failure !== undefined) print(`Latest failure: ${shortId(failure)} ${colors.red(plain(resultText(failure)))}`);
   for (const warning of warnings) remark(warning);
   for (const outage of outages) remark(outageText(outage));
-  if (counted.some(({ state }) => state === 'waiting') && !hostRuns) print(NO_HOST);
+  if (counted.some(({ state }) => state === 'waiting') && !hostRuns) print(noHostText(options));
   return ExitCode.done;
 }
 

@@ -25,7 +25,7 @@ import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS, table } from '../terminal/table.js';
 import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult, remark } from '../terminal/terminal.js';
 import { firstFailure, type JobDetails, readDetails } from './job-details.js';
-import { NO_HOST, paint, stateText, stepText, tookText, withoutHost, withResult } from './job-text.js';
+import { noHostText, paint, stateText, stepText, tookText, withoutHost, withResult } from './job-text.js';
 import { retryAdvice, stepAdvice } from './retry-advice.js';
 import { stepLines, unsuccessfulStepNotes } from './step-table.js';
 
@@ -108,7 +108,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors));
   if (job.ops.length > 1) printOps(job, colors);
   if (steps.length > 0) print('', ...stepLines(job, steps, isWhole, colors));
-  if (job.state === 'waiting' && !host.runs) print('', NO_HOST);
+  if (job.state === 'waiting' && !host.runs) print('', noHostText(options));
 
   const section = (title: string, text: string | null | undefined): void => {
     if (!text) return;

@@ -106,9 +106,11 @@ export async function succeeds(command: Command): Promise<boolean> {
 
 /** Runs a program of the system; null when it ended well. */
 export async function faultOf([program, ...args]: Command): Promise<string | null> {
-  // sudo and ssh may leave this out, and systemctl needs it.
-  const runtime = process.env['XDG_RUNTIME_DIR'] ?? `/run/user/${process.getuid?.()}`;
-  const env = { ...process.env, XDG_RUNTIME_DIR: runtime };
-  const { failure, stderr } = await runShort(program, args, { env });
+  const { failure, stderr } = await runShort(program, args, { env: managerEnvironment() });
   return failure === undefined ? null : stderr.trim().split('\n')[0] || failure;
+}
+
+/** sudo and ssh may leave `XDG_RUNTIME_DIR` out, and systemctl needs it. */
+export function managerEnvironment(): NodeJS.ProcessEnv {
+  return { ...process.env, XDG_RUNTIME_DIR: process.env['XDG_RUNTIME_DIR'] ?? `/run/user/${process.getuid?.()}` };
 }

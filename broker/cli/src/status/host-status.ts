@@ -18,6 +18,7 @@ import { expectedExecutors, upTroubles, upWarnings } from '../client/part-troubl
 import { readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
+import { serviceStart } from '../service/own-service.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { modelWarnings } from './model-relay.js';
 import { type OfferStatus, offerWarnings, readOffers } from './offers.js';
@@ -91,7 +92,9 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...stuckTroubles(broker, up?.alive === true ? up.parts : []),
   ];
   const runs = broker.code !== 'broker_not_running' || bridge.alive || bencher.alive || up?.alive === true;
-  const troubles = runs || hint === null ? found : found.map((trouble) => ({ ...trouble, fix: hint }));
+  const start = runs ? undefined : serviceStart(located);
+  const fix = runs ? null : (hint ?? (start && `start its service: ${start}`));
+  const troubles = fix ? found.map((trouble) => ({ ...trouble, fix })) : found;
   const state = !runs ? 'not_running' : troubles.length === 0 ? 'healthy' : 'unhealthy';
   const at = new Date().toISOString();
   const sourceCache = readSourceCache(stateDir, broker);

@@ -12,6 +12,7 @@ import { type PathOptions, runningHost, startCommand } from '../config/paths.js'
 import { hostTimeZone } from '../config/time-zone.js';
 import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { serviceStart } from '../service/own-service.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -56,7 +57,11 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
     ]);
     const lines = table(['name', 'task', 'when', 'next', 'last job', 'arguments'], rows, Number.POSITIVE_INFINITY);
     for (const line of lines) print(line.trimEnd());
-    if (!runs) print('', `No host is running, so no schedule fires. Start it: ${startCommand(options)}`);
+    if (!runs)
+      print(
+        '',
+        `No host is running, so no schedule fires. Start it: ${serviceStart(options) ?? startCommand(options)}`,
+      );
   }
   return ExitCode.done;
 }

@@ -12,6 +12,7 @@ import { LOCAL_HOST } from '../config/local-host-config.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { hostPaths, resumesWithoutConfig } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { earlyEndWarning } from '../service/caller-unit.js';
 import { print, remark } from '../terminal/terminal.js';
 import { runHost } from './host-life.js';
 import type { HostPlan } from './host-parts.js';
@@ -82,6 +83,12 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const placedPlanOf = (next: UpConfig): HostPlan =>
       planOf(lasting && next.socket === config.socket ? { ...next, socket: lasting, loginSocket: next.socket } : next);
     watchParentPipe();
+    // The command that starts a host on demand says this itself.
+    if (config.file !== LOCAL_HOST) {
+      void earlyEndWarning('host', config.stateDir).then((reason) => {
+        if (reason !== undefined) output.log('warn', 'up.ends_early', { reason });
+      });
+    }
     // The predecessor may have taken the first queued command meanwhile, which needs more parts.
     return await runHost(placedPlanOf(config), output, placedPlanOf, reread, options.lazy);
   } finally {
