@@ -6,16 +6,14 @@
  * durable.
  */
 
-import { MAX_JOB_TIMEOUT_MS, quote } from '@reelhost/protocol';
-import { afterField } from '../jobs/dependency-results.js';
 import { beginExecution } from '../jobs/executions.js';
 import { opOf } from '../jobs/job-contents.js';
-import { FIELD_LEVELS, fitsPlainClient, jobMembers, needsFields } from '../jobs/job-view.js';
+import { FIELD_LEVELS, fitsPlainClient } from '../jobs/job-view.js';
 import { inheritForeign, markForeign } from '../jobs/ownership.js';
-import { countSent, isBehind } from '../jobs/pacing.js';
+import { isBehind } from '../jobs/pacing.js';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
-import { type Job, moveJob, reservationOf, type Secrets } from '../model/job.js';
+import { type Job, moveJob, type Secrets } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
@@ -34,17 +32,14 @@ import { after, type Core, hostTime } from '../state.js';
 import { findDeadlock } from '../steps/deadlock.js';
 import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../steps/lending.js';
 import { parentExecutionOf } from '../steps/step-records.js';
-import { stepRulesOf } from '../steps/step-rules.js';
+import { sendExecute } from './execute-message.js';
 import { beginFirstStarts, queueFirstStarts } from './first-starts.js';
 import { seekLateTasks } from './late-tasks.js';
-import { awaitCopies, mayPin } from './pinned-sources.js';
+import { awaitCopies } from './pinned-sources.js';
 import { lackOfRoom, type Placement, place, stoppingDependency } from './placement.js';
 import { awaitSecrets, brokerError, conclude, jobDue } from './settlement.js';
 import { limitTime } from './time-limits.js';
 import { WithheldJobs } from './withheld-jobs.js';
-
-/** Fits a 32-bit timer. A longer timeout would end the connection of a Python executor of 0.2.0. */
-const MAX_TOLD_MS = 24 * 86_400_000;
 
 type Head = { readonly lane: Lane; readonly job: Job };
 type Reserved = Head & { readonly peer: Peer };
@@ -232,7 +227,7 @@ function sortByOp(core: Core, task: string): void {
 }
 
 function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): Execution {
-  const { task, queue, sessionId, cwd, umask } = job.definition;
+  const { task, sessionId } = job.definition;
   moveJob(job, 'executing');
   if (peer.isForeign) markForeign(core, job, 'served');
   inheritForeign(core, job);
@@ -262,37 +257,12 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, clock, job, session, peer);
   execution.terms = termsOf(core, job, peer, needs, parentExecutionOf(core, job));
   if (needs !== null) execution.terms = { ...execution.terms, ...takeResources(core, job, needs) };
-  const { units } = execution.terms;
   const limit = limitOf(job, peer.rules);
   if (limit !== undefined) execution.terms = { ...execution.terms, limit };
-  const timeoutMs = timeoutOf(execution);
   beginExecution(core, execution);
-  limitTime(core, execution, timeoutMs);
+  limitTime(core, execution, timeoutOf(execution));
   core.records.jobs.add(job);
-  const ids = `"request_id":"${id}","reservation_id":"${reservationOf(id)}","execution_id":"${id}","job_id":"${job.id}"`;
-  const head = `{"version":1,"type":"execute",${ids},"task":${quote(task)},"args":`;
-  const toldMs = Math.min(
-    timeoutMs,
-    extension ? MAX_TOLD_MS : Math.max(MAX_JOB_TIMEOUT_MS, core.settings.maxTimeoutMs),
-  );
-  let tail = `,"timeout_ms":${toldMs}`;
-  if (extension) {
-    if (limit !== undefined) tail += ',"timeout_enforced":true';
-    if (toldMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
-    tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
-    if (units !== undefined) tail += jobMembers({ units });
-    const stepRules = stepRulesOf(core, job);
-    if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
-    if (job.priority !== 0) tail += `,"priority":${job.priority}`;
-    if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
-    // Another user could make the owner's files writable, and put code into them.
-    if (umask !== undefined) tail += `,"umask":${job.foreign === 'submitted' ? umask | core.world.umask : umask}`;
-    if (job.foreign === 'submitted') tail += ',"foreign":true';
-    if (sessionId !== null) tail += `,"session_id":${quote(sessionId)}`;
-    if (session !== null && mayPin(session, peer)) tail += ',"may_pin":true';
-  }
-  core.effects.push({ kind: 'execute', to: peer.id, head, job, secrets, tail: `${tail}}` });
-  countSent(core, peer, head.length + job.argsBytes + Math.max(0, secrets?.growth ?? 0) + tail.length);
+  sendExecute(core, execution, peer, needs, secrets);
   return execution;
 }
 
