@@ -1,6 +1,7 @@
 /**
  * Assigns due jobs to executors, once per turn, in the order of {@link runsBefore}. A job takes its slot and all its
  * resources in one step, so there is no deadlock. One that lacks resources claims them against all later jobs.
+ * {@link decide} has the rule for each job, and {@link carryOut} acts on it.
  *
  * The job and its START are records of this turn. `execute` is an effect of the turn, so it leaves only when they are
  * durable.
@@ -8,9 +9,7 @@
 
 import { beginExecution } from '../jobs/executions.js';
 import { opOf } from '../jobs/job-contents.js';
-import { FIELD_LEVELS, fitsPlainClient } from '../jobs/job-view.js';
 import { inheritForeign, markForeign } from '../jobs/ownership.js';
-import { isBehind } from '../jobs/pacing.js';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
 import { type Job, moveJob, type Secrets } from '../model/job.js';
@@ -26,23 +25,27 @@ import { beginLoad, mayLoad, reviewResidents, unloadUnused } from '../sharing/re
 import { makeRoom, type Wish } from '../sharing/room.js';
 import { hasOwners } from '../sharing/servers.js';
 import { requestStart } from '../sharing/standby.js';
-import { orderOfRound } from '../sharing/turns.js';
+import { orderOfRound, residentOf } from '../sharing/turns.js';
 import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
 import { findDeadlock } from '../steps/deadlock.js';
-import { ancestorsOf, lendersAmong, loanFault, takeResources } from '../steps/lending.js';
+import { ancestorsOf, lendersAmong, takeResources } from '../steps/lending.js';
 import { parentExecutionOf } from '../steps/step-records.js';
+import { type Decision, decide, type Head, type Reserved, type Round } from './decision.js';
 import { sendExecute } from './execute-message.js';
 import { beginFirstStarts, queueFirstStarts } from './first-starts.js';
 import { seekLateTasks } from './late-tasks.js';
 import { awaitCopies } from './pinned-sources.js';
-import { lackOfRoom, type Placement, place, stoppingDependency } from './placement.js';
+import type { Placement } from './placement.js';
 import { awaitSecrets, brokerError, conclude, jobDue } from './settlement.js';
 import { limitTime } from './time-limits.js';
 import { WithheldJobs } from './withheld-jobs.js';
 
-type Head = { readonly lane: Lane; readonly job: Job };
-type Reserved = Head & { readonly peer: Peer };
+/**
+ * How a round goes on after a job. `nextJob`: the job has left its lane, so the one behind it gets a decision too.
+ * `otherLanes`: it stays, and blocks its lane. `newRound`: the heads of the lanes are out of date.
+ */
+type Next = 'nextJob' | 'otherLanes' | 'newRound';
 
 /** How often a job that cleans up looks whether the work before it has stopped. */
 const LOOK_MS = 200;
@@ -86,75 +89,73 @@ function runRound(core: Core, wishes: Wish[]): Reserved[] {
   const heads = servedHeads(core);
   if (heads.items.length === 0) return [];
   const budget = new Budget(core);
-  // Jobs whose executor has to start leave their lanes for this round, so that those behind them reserve its other slots.
-  const reserved: Reserved[] = [];
-  const withheld = new WithheldJobs(core, budget);
+  const round: Round = { budget, reserved: [], withheld: new WithheldJobs(core, budget), wishes };
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
-    const { lane, job } = head;
-    if (
-      job.blockers > 0 ||
-      stoppingDependency(core, job) !== undefined ||
-      core.outages.probeBefore(job) !== undefined
-    ) {
+    const next = carryOut(core, round, head, decide(core, round, head));
+    if (next === 'newRound') break;
+    if (next === 'nextJob') pushHead(core, heads, head.lane);
+  }
+  round.withheld.putBack();
+  return round.reserved;
+}
+
+function carryOut(core: Core, round: Round, { lane, job }: Head, decision: Decision): Next {
+  const { budget } = round;
+  switch (decision.kind) {
+    case 'holdBack':
       core.lanes.drop(lane);
       holdBack(core, job);
-      pushHead(core, heads, lane);
-      continue;
-    }
-    const placement = place(core, job, lane.route, budget);
-    if (placement.obstacle === 'loan') {
-      failStep(core, job, loanFault(core, ancestorsOf(core, job), placement.needs) as string);
-      // Its end may have changed the heads of other lanes, and asks for another round.
-      break;
-    }
-    if (placement.obstacle !== null) {
+      return 'nextJob';
+    case 'failStep':
+      // Its end may change the heads of other lanes, and asks for another round.
+      failStep(core, job, decision.why);
+      return 'newRound';
+    case 'wait':
       if (job.step !== null) checkDeadlockSoon(core);
-      claim(core, job, placement, budget);
-      continue;
-    }
-    const { peer, needs } = placement;
-    const wish = lackOfRoom(core, job, needs);
-    if (wish !== null) {
-      wishes.push(wish);
-      claim(core, job, { ...placement, obstacle: 'resource' }, budget);
-      continue;
-    }
-    if (peer.isPlaceholder) {
-      if (reserved.filter((other) => other.peer === peer).length >= peer.maxConcurrency) {
-        claim(core, job, { ...placement, obstacle: 'slot' }, budget);
-        continue;
-      }
-      const resident = core.residents.get(needs?.shared?.executor ?? '');
-      if (resident === undefined) requestStart(core, peer);
-      else if (mayLoad(core, resident)) beginLoad(core, resident);
-      budget.reserve(job.definition.queue, needs);
-      if (needs !== null) core.claims.push({ job, needs, peer });
-      reserved.push({ lane, job, peer });
+      claim(core, job, decision.placement, budget);
+      return 'otherLanes';
+    case 'evict':
+      round.wishes.push(decision.wish);
+      claim(core, job, { ...decision, obstacle: 'resource' }, budget);
+      return 'otherLanes';
+    case 'awaitSlot':
+      claim(core, job, { ...decision, obstacle: 'slot' }, budget);
+      return 'otherLanes';
+    case 'reserve':
+      reserve(core, round, { lane, job, peer: decision.peer }, decision.needs);
       core.lanes.drop(lane);
-      pushHead(core, heads, lane);
-      continue;
-    }
-    if (isBehind(core, peer)) {
-      if (withheld.add(lane, job, peer, needs)) pushHead(core, heads, lane);
-      continue;
-    }
-    const { secrets } = job;
-    core.lanes.drop(lane);
-    if (secrets === 'missing') awaitSecrets(core, job);
-    else if (peer.extension || fitsPlainWorker(core, job, secrets)) {
-      if (!awaitCopies(core, job, peer)) {
-        const { terms } = start(core, job, peer, secrets, needs);
-        budget.take(countedNeeds(core, terms));
-      }
-    } else {
+      return 'nextJob';
+    case 'withhold':
+      return round.withheld.add(lane, job, decision.peer, decision.needs) ? 'nextJob' : 'otherLanes';
+    case 'awaitSecrets':
+      core.lanes.drop(lane);
+      awaitSecrets(core, job);
+      return 'nextJob';
+    case 'reroute':
+      core.lanes.drop(lane);
       core.lanes.insert(job, { ...lane.route, large: true });
       core.dispatchWanted = true;
-      break;
-    }
-    pushHead(core, heads, lane);
+      return 'newRound';
+    case 'awaitCopies':
+      core.lanes.drop(lane);
+      awaitCopies(core, job);
+      return 'nextJob';
+    case 'start':
+      core.lanes.drop(lane);
+      budget.take(countedNeeds(core, start(core, job, decision.peer, decision.secrets, decision.needs).terms));
+      return 'nextJob';
   }
-  withheld.putBack();
-  return reserved;
+}
+
+/** Has the job's executor started, and keeps the job's slot and resources from later jobs meanwhile. */
+function reserve(core: Core, round: Round, reserved: Reserved, needs: Needs | null): void {
+  const { job, peer } = reserved;
+  const resident = residentOf(core, needs);
+  if (resident === undefined) requestStart(core, peer);
+  else if (mayLoad(core, resident)) beginLoad(core, resident);
+  round.budget.reserve(job.definition.queue, needs);
+  if (needs !== null) core.claims.push({ job, needs, peer });
+  round.reserved.push(reserved);
 }
 
 /** While a pause or a drain holds new work, an awaited job must not stand in a lane behind a job that is held. */
@@ -208,11 +209,6 @@ function servedHeads(core: Core): Heap<Head> {
     for (const lane of lanes.of(task)) pushHead(core, served, lane);
   }
   return served;
-}
-
-/** Whether a plain Tay connection can take the job. Too large a message makes it drop all its work. */
-function fitsPlainWorker(core: Core, job: Job, secrets: Secrets | null): boolean {
-  return fitsPlainClient(core, job.args ?? core.archive.readArgs(job), FIELD_LEVELS, secrets?.growth);
 }
 
 /** Moves the jobs of a task into a lane for each op. */

@@ -10,17 +10,24 @@ import type { Session } from '../model/session.js';
 import { type Core, log } from '../state.js';
 import { conclude, jobDue } from './settlement.js';
 
-/** Holds a job that has left its lane, if it must wait for copies. @returns whether it does */
-export function awaitCopies(core: Core, job: Job, peer: Peer): boolean {
-  const session = core.sessions.get(job.definition.sessionId ?? '');
+/** Whether a job must wait for copies before it goes to this executor. */
+export function needsCopies(core: Core, job: Job, peer: Peer): boolean {
+  const session = sessionOf(core, job);
   if (session === undefined) return false;
-  if (session.awaitsCopies === null) {
-    if (endsSession(job) || knowsPins(peer, session.task) || !core.world.hasPins(session.id)) return false;
-    core.effects.push({ kind: 'unpinSession', sessionId: session.id, jobId: job.id });
-  }
+  if (session.awaitsCopies !== null) return true;
+  return !endsSession(job) && !knowsPins(peer, session.task) && core.world.hasPins(session.id);
+}
+
+/** Holds a job that {@link needsCopies} and has left its lane. */
+export function awaitCopies(core: Core, job: Job): void {
+  const session = sessionOf(core, job) as Session;
+  if (session.awaitsCopies === null) core.effects.push({ kind: 'unpinSession', sessionId: session.id, jobId: job.id });
   session.awaitsCopies = job;
   moveJob(job, 'scheduled');
-  return true;
+}
+
+function sessionOf(core: Core, { definition: { sessionId } }: Job): Session | undefined {
+  return sessionId === null ? undefined : core.sessions.get(sessionId);
 }
 
 /** `jobId` needed the copies. It may have been cancelled since, and another job may wait in its place. */

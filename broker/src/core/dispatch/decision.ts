@@ -1,0 +1,90 @@
+/** The scheduler's rule for one job. dispatch.ts asks it for each job in the order of the queue, and carries it out. */
+
+import { FIELD_LEVELS, fitsPlainClient } from '../jobs/job-view.js';
+import { isBehind } from '../jobs/pacing.js';
+import type { Job, Secrets } from '../model/job.js';
+import type { Needs } from '../model/needs.js';
+import type { Peer } from '../model/peer.js';
+import type { Lane } from '../model/ready-lanes.js';
+import type { Budget } from '../sharing/budget.js';
+import type { Wish } from '../sharing/room.js';
+import type { Core } from '../state.js';
+import { ancestorsOf, loanFault } from '../steps/lending.js';
+import { needsCopies } from './pinned-sources.js';
+import { lackOfRoom, type Placement, place, stoppingDependency } from './placement.js';
+import type { WithheldJobs } from './withheld-jobs.js';
+
+/** The first job of a lane. */
+export type Head = { readonly lane: Lane; readonly job: Job };
+export type Reserved = Head & { readonly peer: Peer };
+
+/** What the earlier jobs of one round of dispatching have taken or asked for. */
+export interface Round {
+  readonly budget: Budget;
+  /** The jobs whose executor has to start. They leave their lanes for this round, so that the next ones reserve its other slots. */
+  readonly reserved: Reserved[];
+  readonly withheld: WithheldJobs;
+  /** The needs of the jobs that wait only for resident executors to make way. */
+  readonly wishes: Wish[];
+}
+
+/** The executor that is to get a job, and what the job takes there. */
+type Target = { readonly peer: Peer; readonly needs: Needs | null };
+
+export type Decision =
+  | { readonly kind: 'holdBack' }
+  | { readonly kind: 'failStep'; readonly why: string }
+  | { readonly kind: 'wait'; readonly placement: Placement }
+  | ({ readonly kind: 'evict'; readonly wish: Wish } & Target)
+  | ({ readonly kind: 'awaitSlot' | 'reserve' | 'withhold' } & Target)
+  | { readonly kind: 'awaitSecrets' | 'reroute' | 'awaitCopies' }
+  | ({ readonly kind: 'start'; readonly secrets: Secrets | null } & Target);
+
+/**
+ * Decides what happens to the job at the head of a lane. The first rule that applies decides:
+ *
+ *  1. `holdBack`: a dependency runs again or is still stopping, or a service that the job needs is down.
+ *  2. `failStep`: it is a step that needs more than its ancestors can ever leave it.
+ *  3. `wait`: no executor can take it now. placement.ts lists the obstacles.
+ *  4. `evict`: a resident executor must exit first.
+ *  5. `awaitSlot`: its executor is on standby, and earlier jobs have reserved all slots.
+ *  6. `reserve`: its executor is on standby, and must start for it.
+ *  7. `withhold`: its executor has not read its earlier jobs yet.
+ *  8. `awaitSecrets`: a restart has lost its secrets.
+ *  9. `reroute`: it is too large for its executor, which speaks plain Tay.
+ * 10. `awaitCopies`: its session's pinned sources must become copies first.
+ * 11. `start`: nothing is in its way.
+ *
+ * It changes nothing in the core. But `place` advances the round's budget to this job, so ask in the order of the queue.
+ */
+export function decide(core: Core, round: Round, { lane, job }: Head): Decision {
+  if (isBlocked(core, job)) return { kind: 'holdBack' };
+  const placement = place(core, job, lane.route, round.budget);
+  if (placement.obstacle === 'loan')
+    return { kind: 'failStep', why: loanFault(core, ancestorsOf(core, job), placement.needs) as string };
+  if (placement.obstacle !== null) return { kind: 'wait', placement };
+  const { peer, needs } = placement;
+  const wish = lackOfRoom(core, job, needs);
+  if (wish !== null) return { kind: 'evict', wish, peer, needs };
+  if (peer.isPlaceholder && isFullyReserved(round, peer)) return { kind: 'awaitSlot', peer, needs };
+  if (peer.isPlaceholder) return { kind: 'reserve', peer, needs };
+  if (isBehind(core, peer)) return { kind: 'withhold', peer, needs };
+  const { secrets } = job;
+  if (secrets === 'missing') return { kind: 'awaitSecrets' };
+  if (!peer.extension && !fitsPlainWorker(core, job, secrets)) return { kind: 'reroute' };
+  if (needsCopies(core, job, peer)) return { kind: 'awaitCopies' };
+  return { kind: 'start', peer, needs, secrets };
+}
+
+function isBlocked(core: Core, job: Job): boolean {
+  return job.blockers > 0 || stoppingDependency(core, job) !== undefined || core.outages.probeBefore(job) !== undefined;
+}
+
+function isFullyReserved({ reserved }: Round, peer: Peer): boolean {
+  return reserved.filter((other) => other.peer === peer).length >= peer.maxConcurrency;
+}
+
+/** Whether a plain Tay connection can take the job. Too large a message makes it drop all its work. */
+function fitsPlainWorker(core: Core, job: Job, secrets: Secrets | null): boolean {
+  return fitsPlainClient(core, job.args ?? core.archive.readArgs(job), FIELD_LEVELS, secrets?.growth);
+}
