@@ -8,6 +8,13 @@ export function withShortIds(message: string): string {
     .replace(/(?:an executor that serves |executor task:)reelhost\.command(?:-uses)?\.v1/g, 'the command executor');
 }
 
+/** The end of a reason that names work which only a restart of its executor may end. A list has no room for it. */
+export function restartAdvice(message: string): string | undefined {
+  return /; ((?:an attempt of job|job|executor) [^;]+; if [^;]+, a restart of that executor frees .+)$/.exec(
+    withShortIds(message),
+  )?.[1];
+}
+
 /** Reasons that differ only in counts and job ids are told once. */
 export function withoutFigures(message: string): string {
   return message.replace(/\b(?:\d{1,9}|[0-9a-f]{32})\b/g, '');

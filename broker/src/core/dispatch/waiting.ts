@@ -14,6 +14,7 @@ import { hasOwners } from '../sharing/servers.js';
 import { countedNeeds, lenderOf, ownUnits } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from '../steps/lending.js';
+import { missingReportText } from './missing-reports.js';
 import { holdAgainst, lackOfRoom, place, stoppingDependency } from './placement.js';
 import { firstStartsText, idleHolders, loadsView, residentHolders, roomView } from './resident-views.js';
 import { routeOf } from './settlement.js';
@@ -23,6 +24,11 @@ const NAMED_JOBS = 3;
 const PAUSED: WaitingView = { reason: 'paused', message: 'the host to take work again: it is paused' };
 
 export function waitingView(core: Core, job: Job): WaitingView | undefined {
+  const view = causeView(core, job);
+  return view && { ...view, message: view.message + missingReportText(core, job, view) };
+}
+
+function causeView(core: Core, job: Job): WaitingView | undefined {
   if (job.state === 'executing') return busyView(core, job);
   if (isFinal(job.state)) return undefined;
   if (job.blockers > 0) {

@@ -1,0 +1,29 @@
+/**
+ * Explains a wait behind ended work of a plain executor. Tay's Python client sends no report after some errors of a
+ * task, and the broker cannot tell that from a task that still runs. So only the owner can end such a wait. Changes nothing.
+ */
+import type { WaitingView } from '@reelhost/protocol';
+import type { Execution } from '../model/execution.js';
+import { isFinal, type Job } from '../model/job.js';
+import { serversOf } from '../sharing/servers.js';
+import type { Core } from '../state.js';
+
+/** Continues the message of a wait with the first such work that is in the job's way. Empty if there is none. */
+export function missingReportText(core: Core, job: Job, { reason, jobs = [] }: WaitingView): string {
+  const servers = reason === 'slot' ? serversOf(core, job).filter(({ extension }) => !extension) : [];
+  for (const [id, { isLeftover, jobId }] of core.holds) {
+    const execution = isLeftover ? core.executions.get(id) : undefined;
+    if (execution === undefined || execution.extension) continue;
+    if (jobs.includes(jobId) || servers.some((peer) => peer === execution.connection)) return unreported(execution);
+  }
+  // After a reconnect the client counts work of which the broker knows nothing.
+  const full = servers.find(({ refusingUntil, leaving }) => refusingUntil > core.now.mono && !leaving);
+  if (full === undefined) return '';
+  return `; executor ${full.name ?? full.runtimeId} refuses jobs; if that lasts, a restart of that executor frees its slots`;
+}
+
+function unreported({ job, terms, runtimeId }: Execution): string {
+  const what = `${isFinal(job.state) ? '' : 'an attempt of '}job ${job.id}`;
+  const held = terms.needs === null ? 'slot' : 'slot and resources';
+  return `; ${what} has ended without a report from executor ${terms.name ?? runtimeId}; if none comes, a restart of that executor frees its ${held}`;
+}
