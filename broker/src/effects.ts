@@ -39,7 +39,9 @@ export class Effects {
   }
 
   #write(connection: Connection): void {
-    if (!connection.flush()) {
+    // Tay's client reads nothing until it has written its pong, which may wait behind its large requests.
+    const owesPong = (this.parts.engine.view.peers.get(connection.id)?.owedPongs ?? 0) > 0;
+    if (!connection.flush(!owesPong)) {
       this.parts.log.warn({ event: 'peer.cut_off', connection: connection.id, reason: 'slow_consumer' });
     } else if (connection.holdsMuch) this.parts.onCongested();
     this.giveReceipt(connection);

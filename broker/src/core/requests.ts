@@ -20,6 +20,7 @@ import {
   reportFailed,
   reportInterrupted,
   reportOutput,
+  reportPong,
   reportProgress,
   reportStarted,
   reportSucceeded,
@@ -89,7 +90,7 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   },
   unregister_tasks: unregisterTasks,
   heartbeat: (core, peer, request) => reply(core, peer, 'heartbeat_ok', request.request_id, ''),
-  pong: (core, peer, request) => reply(core, peer, 'accepted', request.request_id, ''),
+  pong: reportPong,
   register_schedules: (core, peer, request) =>
     refuse(core, peer, request, 'bulk_scheduling_unsupported', 'declare schedules one by one with schedule'),
   enqueue,

@@ -69,7 +69,15 @@ export type Input =
 /** What the shell may see of a connection. */
 export type PeerView = Pick<
   Readonly<Peer>,
-  'mode' | 'extension' | 'silentSince' | 'inFlight' | 'rules' | 'silenceMs' | 'owedOutcomes' | 'withheldOrderBytes'
+  | 'mode'
+  | 'extension'
+  | 'silentSince'
+  | 'inFlight'
+  | 'rules'
+  | 'silenceMs'
+  | 'owedOutcomes'
+  | 'withheldOrderBytes'
+  | 'owedPongs'
 >;
 
 /** What the shell may see of the state. `records` and `effects` are those of the open turn. */

@@ -107,8 +107,11 @@ export class Connection {
     return this.#texts.push(text) === 1;
   }
 
-  /** Writes what was queued. False when the peer is so far behind that it was cut off. */
-  flush(): boolean {
+  /**
+   * Writes what was queued. False when the peer is so far behind that it was cut off.
+   * `mayPause`: whether its own requests may be made to wait until it has read more.
+   */
+  flush(mayPause = true): boolean {
     if (this.#texts.length === 0 || !this.socket.writable) return true;
     const bytes = encodeFrames(this.#texts);
     this.#texts = [];
@@ -119,7 +122,7 @@ export class Connection {
       this.destroy();
       return false;
     }
-    if (waiting > PAUSE_BYTES && this.#unpacedChars > UNPACED_CHARS) {
+    if (mayPause && waiting > PAUSE_BYTES && this.#unpacedChars > UNPACED_CHARS) {
       this.congested = true;
       this.socket.pause();
     }

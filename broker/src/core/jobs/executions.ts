@@ -5,6 +5,7 @@ import { type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
 import { type Core, isDead, push } from '../state.js';
 import { awaitEnd, hasStoppingSteps, keepLeftover, keepTurn, releaseHold, takeHold } from './holds.js';
+import { probeStart } from './start-probe.js';
 
 /** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
 export function beginExecution(core: Core, execution: Execution): void {
@@ -100,4 +101,5 @@ export function stopExecution(
   const why = peer.extension ? `,"reason":"${reason}"` : '';
   const id = execution.executionId;
   push(core, peer, 'cancel_execution', `,"reservation_id":"${reservationOf(id)}","execution_id":"${id}"${why}`);
+  if (!peer.extension) probeStart(core, peer, id);
 }

@@ -18,6 +18,8 @@ export class Execution implements StoredExecution {
   stderr: string | undefined;
   /** Whether its executor has reported `started`; not durable. */
   started = false;
+  /** How many pings have asked whether it will ever start; not durable. See jobs/start-probe.ts. */
+  pings = 0;
   /** A coordinator with work of its own; not durable. */
   isBusy = false;
   /** The detail of its latest progress within its time limit, if that has the stage `waiting`; not durable. */

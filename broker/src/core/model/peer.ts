@@ -99,6 +99,8 @@ export class Peer {
   refusingUntil = 0;
   /** If the peer missed a `ping`: monotonic ms of its last message. Otherwise null. */
   silentSince: number | null = null;
+  /** Unanswered pings to a plain executor. See jobs/start-probe.ts. */
+  owedPongs = 0;
   /** The broker is closing this connection. */
   leaving = false;
   closed = false;

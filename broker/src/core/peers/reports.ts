@@ -10,6 +10,7 @@ import { holdTimeLimit } from '../dispatch/time-limits.js';
 import { freeExecution } from '../jobs/executions.js';
 import { releaseHold } from '../jobs/holds.js';
 import { opOf, programFailure } from '../jobs/job-contents.js';
+import { takePong } from '../jobs/start-probe.js';
 import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
@@ -97,6 +98,16 @@ export function reportStarted(core: Core, peer: Peer, request: RequestOf<'starte
   const execution = findExecution(core, peer, request);
   if (execution === null) return;
   execution.started = true;
+  reply(core, peer, 'accepted', request.request_id, '');
+}
+
+/** `pong`. It may show that a plain executor has dropped an execution, which then gets no report. */
+export function reportPong(core: Core, peer: Peer, request: RequestOf<'pong'>): void {
+  const dropped = takePong(core, peer, request.ping_id);
+  if (dropped !== null) {
+    log(core, 'info', 'execution.never_started', { ...loggedIds(core, dropped.job), runtimeId: peer.runtimeId });
+    freeExecution(core, dropped, true);
+  }
   reply(core, peer, 'accepted', request.request_id, '');
 }
 

@@ -1,0 +1,48 @@
+/**
+ * Finds the executions that a plain executor has dropped before their start. If Tay's Python client reads `execute` and
+ * `cancel_execution` together, it cancels an async task before its first line, and sends nothing about it.
+ *
+ * A timer cannot decide that, because a blocked client may still start a synchronous task. So the broker sends a ping,
+ * and a second one after the pong. The first pong can overtake a `started`, because the client answers it before it runs
+ * its new tasks. It cannot read the second ping without having run them, and it writes its messages in order.
+ */
+import type { Execution } from '../model/execution.js';
+import type { Peer } from '../model/peer.js';
+import { after, type Core, push } from '../state.js';
+
+/** Time for an executor that is not blocked to send `started` or its report. */
+const PROBE_AFTER_MS = 1000;
+const PINGS = 2;
+
+/** Call it when a plain executor is asked to stop an execution. */
+export function probeStart(core: Core, peer: Peer, executionId: string): void {
+  after(core, PROBE_AFTER_MS, () => {
+    const execution = findUnstarted(core, peer, executionId);
+    if (execution?.pings === 0) ping(core, peer, execution);
+  });
+}
+
+/** Takes a pong. Returns the execution of which it proves that it will never start, or null. */
+export function takePong(core: Core, peer: Peer, pingId: string): Execution | null {
+  peer.owedPongs = Math.max(0, peer.owedPongs - 1);
+  const execution = findUnstarted(core, peer, pingId.slice(0, pingId.lastIndexOf('/')));
+  if (execution === null || execution.pings === 0 || pingId !== latestPingId(execution)) return null;
+  if (execution.pings === PINGS) return execution;
+  ping(core, peer, execution);
+  return null;
+}
+
+function findUnstarted(core: Core, peer: Peer, executionId: string): Execution | null {
+  const execution = core.executions.get(executionId);
+  return execution?.connection === peer && execution.phase === 'detached' && !execution.started ? execution : null;
+}
+
+function ping(core: Core, peer: Peer, execution: Execution): void {
+  execution.pings++;
+  peer.owedPongs++;
+  push(core, peer, 'ping', `,"ping_id":"${latestPingId(execution)}"`);
+}
+
+function latestPingId({ executionId, pings }: Execution): string {
+  return `${executionId}/${pings}`;
+}
