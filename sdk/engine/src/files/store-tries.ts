@@ -48,21 +48,24 @@ export class StoreTries {
     this.#away = undefined;
   }
 
-  /** Waits before the next try. @throws StoreFailed if there is none, Cancelled */
-  async again(problem: Response | Error): Promise<void> {
+  /** Waits before the next try. @returns the problem in words @throws StoreFailed if there is no next try, Cancelled */
+  async again(problem: Response | Error): Promise<string> {
     const pauseMs = this.#nextPause(problem);
+    let why: string;
     if (problem instanceof Response) {
       const { status, url } = problem;
       const body = await startOf(problem);
+      why = `the object store failed: it answered ${status}${explainStoreAnswer(status, body, new URL(url).search)}`;
       const isProxyPage = (status === 404 || status >= FIRST_PROXY_STATUS) && !STORE_ERROR.test(body);
       // 403 may mean that the URL is too old, and the next try has a new one.
-      if (pauseMs === undefined || !(status === 403 || isProxyPage || isTransientStoreAnswer(status, body))) {
-        const words = explainStoreAnswer(status, body, new URL(url).search);
-        throw new StoreFailed(`the object store failed: it answered ${status}${words}`, status);
-      }
-    } else if (pauseMs === undefined)
-      throw new StoreFailed(`the object store failed: ${problem.cause ?? problem.message}`);
+      if (pauseMs === undefined || !(status === 403 || isProxyPage || isTransientStoreAnswer(status, body)))
+        throw new StoreFailed(why, status);
+    } else {
+      why = `the object store failed: ${problem.cause ?? problem.message}`;
+      if (pauseMs === undefined) throw new StoreFailed(why);
+    }
     await sleep(pauseMs, this.signal);
+    return why;
   }
 
   #nextPause(problem: Response | Error): number | undefined {

@@ -82,7 +82,7 @@ it('says once that an upload begins again, however often the store is away, and 
   const store = createServer(async (request, response) => {
     await buffer(request);
     requests += 1;
-    if (requests < 3) response.writeHead(502).end();
+    if (requests < 3) response.writeHead(502).end('no disk');
     else stop.abort();
   });
   onTestFinished(() => store.close().closeAllConnections());
@@ -98,7 +98,7 @@ it('says once that an upload begins again, however often the store is away, and 
   await expect(work).rejects.toMatchObject({ code: 'cancelled' });
   const startedOver = { type: 'progress', label: 'stage a', stage: 'upload', percent: 0 };
   expect(onEvent.mock.calls.flat()).toMatchObject([
-    { type: 'warning', why: 'stage a: the upload begins again: the store answered 502' },
+    { type: 'warning', why: 'stage a: the upload begins again: the object store failed: it answered 502 (no disk)' },
     startedOver,
     startedOver,
   ]);

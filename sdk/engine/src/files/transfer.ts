@@ -94,10 +94,8 @@ export async function upload(
         await answer.body?.cancel().catch(() => undefined);
         return { bytes: content.bytes, sha256: hash.digest('hex') };
       }
-      await tries.again(answer);
-      if (done > 0)
-        setback =
-          answer instanceof Response ? `the store answered ${answer.status}` : String(answer.cause ?? answer.message);
+      const why = await tries.again(answer);
+      if (done > 0) setback = why;
     } catch (error) {
       const expectsRoom = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
       if (!expectsRoom || mayWait?.((error as Error).message) !== true) throw error;
