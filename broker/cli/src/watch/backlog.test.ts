@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
-import { isRemote, look } from './folder.js';
+import { isRemote, look, writtenNow } from './folder.js';
 
 vi.mock('./folder.js', { spy: true });
 
@@ -83,6 +83,19 @@ it('scans a slow folder when the timer for its next scan fires a millisecond ear
   writeFileSync(inFolder('new.txt'), 'x');
   expect(await poll(1_000)).toBeUndefined();
   expect(await poll(backlog.msUntilScan - 1)).toBe('new.txt');
+});
+
+it.runIf(process.platform === 'linux')('does not scan less often because it has waited for a CPU', async () => {
+  const { poll } = watch(1);
+  // The search for writers takes three seconds, of which this process computes for a hundredth.
+  const cpuUsage = vi.spyOn(process, 'cpuUsage').mockReturnValue({ user: 10_000, system: 20_000 });
+  onTestFinished(() => cpuUsage.mockRestore());
+  writtenNow.mockImplementationOnce(async () => {
+    vi.advanceTimersByTime(3_000);
+    return new Set([inFolder('000.txt')]);
+  });
+  expect(await poll()).toBeUndefined();
+  expect(await poll(2_000)).toBe('000.txt');
 });
 
 it("does not trust a folder's times within a tick of its last change", async () => {

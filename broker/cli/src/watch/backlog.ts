@@ -97,8 +97,9 @@ export class Backlog {
   async next(running: ReadonlySet<string>, slots: number): Promise<Work> {
     if (this.#isOutdated === undefined || this.msUntilScan <= TIMER_SLACK_MS) {
       const startedAt = performance.now();
-      if (this.#growing.size > 0 || (this.#isOutdated?.() ?? true)) await this.#list(running, slots);
-      this.#nextScanAt = startedAt + (performance.now() - startedAt) / SCAN_SHARE;
+      const isDue = this.#growing.size > 0 || (this.#isOutdated?.() ?? true);
+      const waitedMs = isDue ? await this.#list(running, slots) : 0;
+      this.#nextScanAt = startedAt + (performance.now() - startedAt - waitedMs) / SCAN_SHARE;
     }
     const ready = await this.#choose(running, slots);
     if (ready.length === 0 && this.#isOutdated === undefined) return this.next(running, slots);
@@ -152,7 +153,8 @@ export class Backlog {
     this.#growing.add(name);
   }
 
-  async #list(running: ReadonlySet<string>, slots: number): Promise<void> {
+  /** @returns the part of its time that was no work, see {@link cpuWait} */
+  async #list(running: ReadonlySet<string>, slots: number): Promise<number> {
     const { folder, out, options, voice } = this.setup;
     const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
     this.#isOutdated = undefined;
@@ -175,12 +177,15 @@ export class Backlog {
     this.#due = new Map(still.map((film) => [film.name, film]));
     this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
     this.#isOutdated = outdatedCheck(found, listedAt);
+    const waited = cpuWait();
     const written = slots > 0 ? await writtenNow(still) : new Set();
+    const waitedMs = waited();
     for (const film of still) if (written.has(film.path)) this.#putBack(film);
     const news = open.filter(
       ({ name }) => this.#growing.has(name) && !running.has(name) && voice.isNews(name, 'growing'),
     );
     if (news[0] !== undefined) voice.tell({ event: 'arrived', file: news[0].name, more: news.length - 1 });
+    return waitedMs;
   }
 
   /** What `{out}` is for a file, relative to the output folder. */
@@ -281,4 +286,17 @@ export class Backlog {
     if (!this.#isFat || this.#memory.of(film.name)?.identity === usual) return usual;
     return identityOf(this.#command, film, true);
   }
+}
+
+/**
+ * On Linux the search for writers only computes, so all its other time is a wait for a CPU. If that counted as work, each
+ * second of it would delay the next scan by twenty. Elsewhere a child process does the work.
+ * @returns a function that tells the milliseconds of waiting since this call
+ */
+function cpuWait(): () => number {
+  const [startedAt, before] = [performance.now(), process.cpuUsage()];
+  return () => {
+    const { user, system } = process.cpuUsage(before);
+    return process.platform === 'linux' ? Math.max(0, performance.now() - startedAt - (user + system) / 1_000) : 0;
+  };
 }

@@ -209,9 +209,10 @@ function writtenOnLinux(films: readonly Film[]): Set<string> {
         if (!readlinkSync(file).startsWith('/')) continue;
         const { dev, ino } = statSync(file, { bigint: true });
         const path = byFile.get(`${dev}:${ino}`);
+        if (path === undefined) continue;
         // The last two bits of the flags: 1 writes, 2 reads and writes.
         const flags = /^flags:\s+\d*(\d)$/m.exec(readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'latin1'))?.[1];
-        if (path !== undefined && Number(flags) % 4 !== 0) written.add(path);
+        if (Number(flags) % 4 !== 0) written.add(path);
       } catch {
         // The process has closed it, or it belongs to another user.
       }
