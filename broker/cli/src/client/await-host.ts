@@ -2,11 +2,11 @@
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
 import { type RunningHost, startCommand } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { serviceStart } from '../service/own-service.js';
 import { asCommandError } from './broker-access.js';
 import { codeOf, connect } from './connection.js';
 import { enclosingJob } from './enclosing-job.js';
 import { type AskOptions, askAcrossRestarts } from './next-broker.js';
+import { serviceStart } from './own-service.js';
 import { parentShell } from './parent-shell.js';
 
 /** How long a host that is just starting may take. */

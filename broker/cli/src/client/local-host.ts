@@ -332,7 +332,7 @@ async function startHost(attempt: Attempt): Promise<void> {
   });
   child.unref();
   // systemd is asked while the host starts, so the command takes no longer.
-  const warning = import('../service/caller-unit.js').then((unit) => unit.earlyEndWarning('caller', stateDir));
+  const warning = import('./caller-unit.js').then((unit) => unit.earlyEndWarning('caller', stateDir));
   attempt.started = { pid: child.pid, warning };
 }
 

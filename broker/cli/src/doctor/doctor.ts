@@ -7,14 +7,14 @@
 import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
+import { logoutEnd } from '../client/caller-unit.js';
 import { confirmFfmpegFault, readFfmpegFaults } from '../client/ffmpeg-fault.js';
 import { versionWarnings } from '../client/host-version.js';
+import { serviceStart } from '../client/own-service.js';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
 import { type HostPaths, hostPaths, type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { logoutEnd } from '../service/caller-unit.js';
-import { serviceStart } from '../service/own-service.js';
 import { checkService } from '../service/service-check.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { sourceCacheWarnings } from '../status/source-cache.js';

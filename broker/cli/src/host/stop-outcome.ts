@@ -2,9 +2,9 @@
 import { withBroker } from '../client/broker-access.js';
 import { findEntries, inBatches, type JobEntry } from '../client/history.js';
 import { shortId } from '../client/job-ids.js';
+import { serviceStart } from '../client/own-service.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError } from '../exit-codes.js';
-import { serviceStart } from '../service/own-service.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { plain } from '../terminal/terminal.js';
 

@@ -1,14 +1,6 @@
-/** Whether the service of a user goes on when nobody is logged in. logind keeps a file for each user who may linger. */
-import { existsSync } from 'node:fs';
+/** Whether the service of a user goes on when nobody is logged in. */
 import { userInfo } from 'node:os';
-import { join } from 'node:path';
-
-const LINGERING = '/var/lib/systemd/linger';
-
-/** Whether the user's `user@.service` outlasts their last logout. */
-export function lingers(user: string): boolean {
-  return existsSync(join(LINGERING, user));
-}
+import { lingers } from '../client/systemd.js';
 
 /** The drawback and its cure; null where there is none, and on systems without logind. */
 export function lingerFault(user: string = userInfo().username): { message: string; fix: string } | null {

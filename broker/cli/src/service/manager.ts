@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { managerEnvironment, unitFile } from '../client/systemd.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { runShort } from '../short-program.js';
 import { LAUNCHD_LABEL, launchdJob, type Service, systemdUnit } from './service-file.js';
@@ -48,8 +49,7 @@ export function managerOf(mode: 'system' | 'user'): Manager {
       forget: [],
     };
   }
-  const folder = mode === 'user' ? join(homedir(), '.config/systemd/user') : '/etc/systemd/system';
-  const file = join(folder, 'reelhost.service');
+  const file = unitFile(mode);
   const systemctl = (...args: string[]): Command => ['systemctl', ...(mode === 'user' ? ['--user'] : []), ...args];
   return {
     name: 'systemd',
@@ -108,9 +108,4 @@ export async function succeeds(command: Command): Promise<boolean> {
 export async function faultOf([program, ...args]: Command): Promise<string | null> {
   const { failure, stderr } = await runShort(program, args, { env: managerEnvironment() });
   return failure === undefined ? null : stderr.trim().split('\n')[0] || failure;
-}
-
-/** sudo and ssh may leave `XDG_RUNTIME_DIR` out, and systemctl needs it. */
-export function managerEnvironment(): NodeJS.ProcessEnv {
-  return { ...process.env, XDG_RUNTIME_DIR: process.env['XDG_RUNTIME_DIR'] ?? `/run/user/${process.getuid?.()}` };
 }

@@ -57,20 +57,6 @@ WantedBy=default.target
 `;
 }
 
-/** Reads back what {@link systemdUnit} has written. A missing line gives no words. @throws SyntaxError for other escapes */
-export function readSystemdUnit(unit: string): { command: string[]; reload: string[]; env: Record<string, string> } {
-  const wordsOf = (key: string): string[] =>
-    unit
-      .split('\n')
-      .filter((line) => line.startsWith(`${key}=`))
-      .flatMap((line) => line.match(/"(?:[^"\\]|\\.)*"/g) ?? [])
-      .map((word) => (JSON.parse(word) as string).replaceAll('%%', '%'));
-  const commandOf = (key: string): string[] =>
-    wordsOf(key).map((word, at) => (at === 0 ? word : word.replaceAll('$$', '$')));
-  const env = Object.fromEntries(wordsOf('Environment').map((pair) => pair.split(/=(.*)/s)));
-  return { command: commandOf('ExecStart'), reload: commandOf('ExecReload'), env };
-}
-
 function systemdCommand([program, ...args]: Service['command']): string {
   return [systemdWord(program), ...args.map((word) => systemdWord(word).replaceAll('$', '$$$$'))].join(' ');
 }

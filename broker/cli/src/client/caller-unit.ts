@@ -5,9 +5,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { runShort } from '../short-program.js';
-import { lingers } from './linger.js';
-import { managerEnvironment } from './manager.js';
 import { serviceStart } from './own-service.js';
+import { lingers, managerEnvironment } from './systemd.js';
 
 /** Where a process lies among the units of systemd. */
 export interface UnitPlace {

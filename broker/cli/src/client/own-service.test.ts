@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { hostPaths } from '../config/paths.js';
-import { managerOf } from './manager.js';
+import { managerOf } from '../service/manager.js';
 import { serviceStart } from './own-service.js';
 
 const START = 'systemctl --user start reelhost';
