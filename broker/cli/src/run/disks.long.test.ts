@@ -6,6 +6,7 @@ import { requires, Scope, TestFleet } from '@reelhost/fixtures/harness';
 import { preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { User } from '../../tests/user.js';
+import { backUpResults } from '../watch/task-backups.js';
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 120_000 });
 const programs = new Scope();
@@ -166,6 +167,17 @@ for (const [sandbox, needs] of Object.entries(SANDBOXES)) {
       const pass = 'reelhost run -- -y -i Clip.MP4 -an -c:v libx264 -b:v 50k -pass $pass passes.mp4';
       await user.succeeds(disk, `for pass in 1 3 2; do ${pass}; done`);
       expect(framesOf(user.at(disk, 'passes.mp4'))).toBe(FRAMES);
+    });
+
+    it("copies a task's results on exFAT again only if they have changed, although it stores no ctime", async () => {
+      const backUp = async (script: string): Promise<number> => {
+        shell(user.at('exfat'), `mkdir -p results; ${script}; touch -d 2020-01-01 results/a.txt`);
+        return (await backUpResults(user.at('exfat/results/a'))).length;
+      };
+      const counts = [];
+      for (const script of ['echo 1 >results/a.txt', 'true', 'echo 2 >results/a.txt'])
+        counts.push(await backUp(script));
+      expect([counts, shell(user.at('exfat/results'), 'cat .a.txt.*')]).toEqual([[1, 0, 1], '1\n2\n']);
     });
 
     it("finds a filter's default file on exFAT", async () => {

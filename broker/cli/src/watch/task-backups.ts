@@ -137,7 +137,11 @@ async function isUnchanged(file: Entry, backup: Entry): Promise<boolean> {
   const [ours, theirs] = [file.stats, backup.stats];
   const gapNs = ours.mtimeNs - theirs.mtimeNs;
   const hasSameTime = -TIME_STEP_NS < gapNs && gapNs < TIME_STEP_NS;
-  if (ours.size !== theirs.size || !hasSameTime || !isNewer(backup, file)) return false;
+  if (ours.size !== theirs.size || !hasSameTime) return false;
+  // FAT and exFAT report the mtime as the ctime, so no backup would ever be newer.
+  if (ours.isFile() && theirs.ino !== ours.ino && theirs.ctimeNs === theirs.mtimeNs)
+    return haveSameBytes(file.path, backup.path);
+  if (!isNewer(backup, file)) return false;
   if (ours.isSymbolicLink()) {
     const [target, kept] = await Promise.all(
       [file, backup].map(({ path }) => fs.readlink(path, 'latin1').catch(() => '')),
