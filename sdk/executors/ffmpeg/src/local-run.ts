@@ -62,8 +62,9 @@ import {
   refuseReplacedInputs,
   refuseTakenOutputs,
 } from './local/refusals.js';
-import { existing, madeFiles, placeInputs, prepareFolder } from './local/work-folder.js';
+import { existing, linkFiles, madeFiles, placeInputs, prepareFolder } from './local/work-folder.js';
 import type { MediaServices } from './ops/services.js';
+import type { ShownFile } from './sandbox/sandbox.js';
 
 /** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
 const MAX_LISTED_BYTES = 3_500_000;
@@ -170,7 +171,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
     // The log names the inputs as the user did.
     if (links !== undefined) renamed.typed.set(`${links}/`, '');
     checkInput();
-    const command = { verdict, renamed, shown, links, run: runIn(folder, job) };
+    const command = { verdict, renamed, shown, links, run: runIn(folder, job, links, shown) };
     const end = await encode(coordinator, command, checkInput);
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
@@ -272,11 +273,23 @@ function listed(outputs: { path: string; bytes: number }[]): JsonObject {
 }
 
 /** The bounds of a gateway's session do not hold for the person's own disk. What the host needs stays free. */
-function runIn(folder: string, { stateDir, context, services }: LocalJob): OpRun<MediaServices> {
+function runIn(
+  folder: string,
+  { stateDir, context, services }: LocalJob,
+  links: string | undefined,
+  shown: readonly ShownFile[],
+): OpRun<MediaServices> {
   const isSameDisk = statSync(folder).dev === statSync(stateDir).dev;
   const hostReserveBytes = isSameDisk ? context.terms.hostReserveBytes : 0;
   const endless = { maxOutputBytes: Number.POSITIVE_INFINITY, sessionQuotaBytes: Number.POSITIVE_INFINITY };
-  const own = { ...services, ...endless };
+  // The links to the inputs lie in the temporary folder too.
+  const prepare: MediaServices['prepare'] = async () => {
+    const fault = await services.prepare?.();
+    const isSameHome = links?.startsWith(`${services.environment['HOME']}/`) === true;
+    if (fault === undefined && isSameHome && !existsSync(links)) linkFiles(links, shown);
+    return fault;
+  };
+  const own = { ...services, ...endless, prepare };
   return {
     files: folderFiles(folder, { ...own, hostReserveBytes }),
     sessionDir: folder,

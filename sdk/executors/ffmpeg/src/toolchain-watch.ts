@@ -1,14 +1,15 @@
 /**
  * Keeps the toolchain usable while the executor runs.
  *
- * Systems clean temporary folders, so missing scratch files are made again before a job. If ffmpeg or its sandbox
- * cannot start, that is a fault of the host: it is reported, and the toolchain is opened anew until it works. A fault
- * never opens files or a network that the sandbox had closed.
+ * Systems clean temporary folders, so missing scratch files are made again before each job and each program. If ffmpeg
+ * or its sandbox cannot start, that is a fault of the host: it is reported, and the toolchain is opened anew until it
+ * works. A fault never opens files or a network that the sandbox had closed.
  */
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type ExecutorFault, sandboxStrength } from '@reelhost/daemon/executor-fault';
 import { removeTree } from '@reelhost/daemon/folder-tree';
+import { claimPrivateFolder, hasRoom } from '@reelhost/daemon/internal';
 import { openScratch } from '@reelhost/session-ops/process/scratch';
 import { sandboxAdvice } from './probe/advice.js';
 import { askFfmpeg } from './probe/capabilities.js';
@@ -62,7 +63,7 @@ export class ToolchainWatch {
     return this.#fault;
   }
 
-  /** Call before a job. Starts no process while all is well. @returns the fault that keeps the job from running */
+  /** Call before a job or a program. Starts no process while all is well. @returns the fault that keeps the job from running */
   async prepare(): Promise<ExecutorFault | undefined> {
     return this.#isIntact() ? undefined : this.check();
   }
@@ -114,6 +115,13 @@ export class ToolchainWatch {
     return seen?.isDirectory() === true && seen.uid === process.getuid?.();
   }
 
+  /** Running jobs know the folder by its path, so it returns there if that place is still private and has room. */
+  #remakeScratch(): boolean {
+    const isOurs = (folder: string): boolean => claimPrivateFolder([folder]) !== undefined;
+    const base = dirname(this.#scratch);
+    return isOurs(base) && hasRoom(base) && isOurs(this.#scratch);
+  }
+
   async #tryStart(): Promise<void> {
     const { programs, environment, home, sandbox } = this.toolchain;
     const problemIn = async (by: Sandbox): Promise<string | undefined> => {
@@ -137,7 +145,7 @@ export class ToolchainWatch {
   }
 
   async #reopen(): Promise<void> {
-    if (!this.#ownsScratch()) this.#scratch = await openScratch('ffmpeg');
+    if (!this.#ownsScratch() && !this.#remakeScratch()) this.#scratch = await openScratch('ffmpeg');
     const mode = this.request.mode === 'off' ? 'off' : 'auto';
     const found = await openToolchain({ ...this.request, scratch: this.#scratch, mode });
     if (!this.#accepts(found)) return;

@@ -30,6 +30,7 @@ export function sandboxedProbe(cwd: string, run: OpRun<MediaServices>, checkInpu
     const verdict = await judgeArgv({ tool: 'ffprobe', argv, session, version: programs.version }, run.signal);
     checkInput();
     if (verdict.verdict === 'deny') return { exitCode: 1, stderrTail: withTypedNames(verdict.message, names) };
+    await run.services.prepare?.();
     const scratch = mkdtempSync(join(environment['HOME'] ?? tmpdir(), 'probe-'));
     try {
       const sessionDir = join(scratch, 'work');

@@ -199,6 +199,8 @@ export async function execute(
   { onStdout, onStderr, onStarted, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'onStarted' | 'stdio'>,
   { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
+  // The temporary folder may have been cleaned since the job's last program. A fault shows below, if it matters.
+  await op.services.prepare?.();
   const { sandbox, programs, environment, programLost, findFault } = op.services;
   const inner = programs[name];
   const logStart = new HeadBuffer(WRAPPER_ERROR_BYTES);

@@ -20,7 +20,7 @@ import type { MediaServices } from './services.js';
 export async function withRebuiltArgv<T>(
   checked: ArgvAllowance,
   options: RebuildOptions,
-  { environment, programs, resources }: MediaServices,
+  { environment, programs, resources, prepare }: MediaServices,
   work: (argv: string[], scripts: string[]) => Promise<T>,
 ): Promise<T> {
   const scripts = new Map<string, string>();
@@ -33,6 +33,7 @@ export async function withRebuiltArgv<T>(
       return [scriptOption(option, programs.version), path];
     },
   });
+  if (scripts.size > 0) await prepare?.();
   try {
     for (const [path, graph] of scripts) await writeFile(path, graph, { mode: 0o400, flag: 'wx' }).catch(unwritable);
     return await work(argv, [...scripts.keys()]);
