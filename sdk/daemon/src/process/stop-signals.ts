@@ -10,16 +10,27 @@ import { basename } from 'node:path';
 import { isatty } from 'node:tty';
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
+/** systemd ends a login with SIGTERM and SIGHUP at once, and the kernel may deliver them in either order. */
+const SAME_REQUEST_MS = 250;
 
 /**
  * Calls `stop` for each signal that asks this process to end; a second call means: stop now. Returns
  * a function that ends this. SIGHUP never hurries: the system sends one when a terminal closes, and its shell another.
+ * A SIGTERM that comes together with it does not hurry either.
  * While `isReload` returns true, SIGHUP is left to the caller's own listener.
  */
 export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: () => boolean): () => void {
   let mayHangUp = !isHangUpIgnored();
+  let hasJustHungUp = false;
+  const endPair = (): void => {
+    hasJustHungUp = false;
+  };
   const onSignal = (signal: NodeJS.Signals): void => {
     if (signal === 'SIGHUP' && (!mayHangUp || isReload?.() === true)) return;
+    if (signal === 'SIGTERM' && hasJustHungUp) return endPair();
+    hasJustHungUp = signal === 'SIGHUP';
+    // After a stall, timers fire before the signals that wait.
+    if (hasJustHungUp) setTimeout(() => setImmediate(endPair), SAME_REQUEST_MS).unref();
     mayHangUp = false;
     stop(signal);
   };
