@@ -9,15 +9,17 @@ import (
 )
 
 // startContext calls a function when its command starts. Package exec has no hook for that, but Start asks whether the
-// context is done before it reads Env.
+// context is done before it reads Env. It asks again when the process exists, which calls onAsked.
 type startContext struct {
 	context.Context
 	once    sync.Once
 	onStart func()
+	onAsked func()
 }
 
 func (c *startContext) Done() <-chan struct{} {
 	c.once.Do(c.onStart)
+	c.onAsked()
 	return c.Context.Done()
 }
 

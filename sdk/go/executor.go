@@ -200,6 +200,11 @@ func (r *runner) stop(grace time.Duration) {
 	r.link.do(func(now time.Time) { r.core.Stop(now, grace) })
 }
 
+func (r *runner) isStopping() (isStopping bool) {
+	r.link.do(func(time.Time) { isStopping = r.core.IsStopping() })
+	return isStopping
+}
+
 // leave lets the last messages out, and ends the programs of jobs that were stopped.
 func (r *runner) leave() {
 	r.link.lines.Wait()
@@ -260,8 +265,12 @@ func (r *runner) run(ctx context.Context, order *core.Order, terms core.Terms) {
 	job := r.job(order, terms)
 	job.stopped = ctx.Done()
 	var report core.Report
+	var isSignalled bool
 	defer func() {
 		job.close()
+		if isSignalled && r.isStopping() {
+			report = core.StopReport(core.Stopping, ErrStopping.Error())
+		}
 		if report.Kind == "" {
 			report = failureReport(&panicError{message: "the handler ended its goroutine"}, terms, "")
 		}
@@ -271,7 +280,7 @@ func (r *runner) run(ctx context.Context, order *core.Order, terms core.Terms) {
 	defer close(done)
 	defer context.AfterFunc(ctx, func() { r.watchEnd(ctx, done, order, job.Log) })()
 
-	report = reportOf(ctx, r.tasks[order.Task], job, order.Args, terms)
+	report, isSignalled = reportOf(ctx, r.tasks[order.Task], job, order.Args, terms)
 }
 
 // watchEnd notices a job that ignores the end of its context.
@@ -349,24 +358,24 @@ func (r *runner) job(order *core.Order, terms core.Terms) *Job {
 }
 
 // reportOf runs a handler and describes its end. A panic fails the job alone, also one in the methods of its result or
-// its error.
-func reportOf(ctx context.Context, task *task, job *Job, args json.RawMessage, terms core.Terms) (report core.Report) {
-	failed := func(err error) core.Report {
+// its error. isSignalled: the failure is that of a program which a shutdown may have ended.
+func reportOf(ctx context.Context, task *task, job *Job, args json.RawMessage, terms core.Terms) (report core.Report, isSignalled bool) {
+	failed := func(err error) (core.Report, bool) {
 		if ctx.Err() != nil {
-			return stopReport(ctx)
+			return stopReport(ctx), false
 		}
-		return failureReport(err, terms, job.directory)
+		return failureReport(err, terms, job.directory), job.notes.endedByStopSignal(err)
 	}
 	defer func() {
 		if reason := recover(); reason != nil {
-			report = failed(&panicError{fmt.Sprint(reason), string(debug.Stack())})
+			report, isSignalled = failed(&panicError{fmt.Sprint(reason), string(debug.Stack())})
 		}
 	}()
 	value, err := task.handler(ctx, job, args)
 	if err != nil {
 		return failed(err)
 	}
-	return resultReport(value, task.ops != nil, terms)
+	return resultReport(value, task.ops != nil, terms), false
 }
 
 func stopReport(ctx context.Context) core.Report {

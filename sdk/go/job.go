@@ -37,6 +37,7 @@ type Job struct {
 	report    func(progress json.RawMessage)
 	runner    *runner
 	stopped   <-chan struct{}
+	notes     programNotes
 
 	after          []core.Dependency
 	isAfterUnknown bool
@@ -106,6 +107,9 @@ func (j *Job) close() {
 // started get SIGTERM, and SIGKILL after five seconds. What is left when the job ends has five seconds to finish, and
 // is then ended in the same way. It is also killed when this process is.
 //
+// Return the command's error, or wrap it with %w. If a shutdown has ended the program, the job then counts as
+// interrupted, and not as failed.
+//
 // Env is set: it has all variables of this process, secrets included, and REELHOST_OWNER, which finds the children that
 // leave the process group. Outside a session it has REELHOST_JOB_ID, so that a script can make steps of the job. Append
 // to it to add a variable. Assign a new slice to pass nothing else.
@@ -122,6 +126,7 @@ func (j *Job) DaemonCommand(ctx context.Context, name string, args ...string) *e
 func (j *Job) command(ctx context.Context, keepsDaemons bool, name string, args []string) *exec.Cmd {
 	start := &startContext{Context: ctx, onStart: func() {}}
 	command := exec.CommandContext(start, name, args...)
+	start.onAsked = func() { j.notes.noteStart(command) }
 	command.Dir = j.directory
 	command.WaitDelay = killAfter
 	if command.Err == nil {

@@ -25,6 +25,11 @@ const sameSignalTime = 500 * time.Millisecond
 func Main(e *Executor) {
 	e.signals = make(chan os.Signal, 1)
 	signal.Notify(e.signals, syscall.SIGTERM, syscall.SIGINT)
+	if os.Getenv("REELHOST_EXECUTOR_NAME") != "" && !signal.Ignored(syscall.SIGHUP) {
+		// Under `up` there is no terminal to lose. systemd adds SIGHUP to its SIGTERM, which must not kill the process.
+		// Children would inherit signal.Ignore, so the signal goes to a channel that nobody reads.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	if isHeld(os.Stdin) {
 		pipe := takeStdin()

@@ -102,6 +102,7 @@ func (p *programs) add(ctx context.Context, owner owner, command *exec.Cmd) (str
 		command.SysProcAttr.Pgid = g.leader.Process.Pid
 	}
 	command.Cancel = func() error {
+		owner.job.notes.cancelled.Store(command.Process.Pid, true)
 		g.terminate(command.Process.Pid)
 		return nil
 	}

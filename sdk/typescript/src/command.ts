@@ -14,6 +14,7 @@ import { basename } from 'node:path';
 import type { LeftoverPeriod } from '@reelhost/protocol/internal';
 import { TaskError } from './errors.js';
 import { hostSettings } from './host-settings.js';
+import { endedByStopSignal, interruptIfStopping } from './interruption.js';
 import { nextProgramMarker } from './own-process.js';
 import type { OutputSink } from './printed-output.js';
 import { ProcessTree } from './process-tree.js';
@@ -124,13 +125,14 @@ export async function runCommand(
         ...(signalled !== undefined && { signalled }),
       });
     const isRead = await withinDrain(closed);
+    const { stdout, stderr, isTooLong } = output();
+    if (!isTooLong && endedByStopSignal(program, { exitCode: code, signal: ended })) await interruptIfStopping(signal);
     signal.throwIfAborted();
     if (killed.length > 0) {
       warn(`killed ${killed.join(', ')}, still running ${LEFTOVER_GRACE_MS / 1_000} s after ${name} had exited`);
     }
     if (!isRead)
       warn(`a process outside the job still has the output of ${name} open; what it writes from now on is lost`);
-    const { stdout, stderr, isTooLong } = output();
     if (isTooLong) throw new TaskError('command_failed', `${name} wrote more than ${maxOutputBytes} bytes`);
     if (check && code !== 0) {
       const how = code === null ? `was ended by ${ended}` : `ended with code ${code}`;

@@ -32,6 +32,7 @@ import type { TaskDefinition } from './task-definition.js';
 export interface RunsOutlet {
   /** Whether reports may be sent. `hello_ok` must come first: it lists the executions that the broker still wants. */
   mayReport(): boolean;
+  isStopping(): boolean;
   requestId(): string;
   send(text: string): void;
   /** Ends the process once the other jobs are done. */
@@ -191,6 +192,7 @@ export class ExecutorRuns {
     const fields = { jobId: order.job_id, task: order.task };
     const run = new Run(order, this.#abort.graceMs, {
       limits: () => this.limits,
+      isStopping: () => this.#outlet.isStopping(),
       fetchOutcome: this.#outlet.fetchOutcome,
       progress: (report) => this.#sendProgress(order, report),
       decided: (report) => this.#sendOutcome(order, report),

@@ -87,6 +87,7 @@ export class LocalExecutor implements Executor, LinkOwner {
     this.#link = new Link(options.socketPath, this);
     const outlet = {
       mayReport: () => this.#isGreeted(),
+      isStopping: () => this.state === 'stopping',
       requestId: () => this.#requestId(),
       send: (text: string) => this.#link.send(text),
       restart: () => this.#restart(),

@@ -36,6 +36,9 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   // Outside `up` the program may read data from its standard input. A read that has begun needs its descriptor too.
   if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
+  // Under `up` there is no terminal to lose. systemd adds SIGHUP to its SIGTERM, and that would turn the stop into a crash.
+  const ignore = (): void => undefined;
+  if (hostSettings().name !== undefined) process.on('SIGHUP', ignore);
   if (isWatched) {
     process.stdin.on('end', parentGone).on('error', parentGone).resume();
     // The type of stdin does not know that a pipe has unref().
@@ -45,7 +48,7 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
     executor.start().catch(() => undefined);
     await executor.finished;
   } finally {
-    process.off('SIGTERM', stop).off('SIGINT', stop);
+    process.off('SIGTERM', stop).off('SIGINT', stop).off('SIGHUP', ignore);
     if (isWatched) process.stdin.off('end', parentGone).off('error', parentGone).pause();
     unrefOpenClients();
     setTimeout(() => event('executor.lingering', {}), LINGERING_MS).unref();

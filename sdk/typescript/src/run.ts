@@ -21,6 +21,7 @@ import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
+import { onInterruption } from './interruption.js';
 import { JobPrograms } from './job-programs.js';
 import { type OutputSink, printingTo } from './printed-output.js';
 import { type JobLog, type TaskContext, taskContext } from './task-context.js';
@@ -37,6 +38,8 @@ export interface RunHooks {
   /** Receives the latest progress every {@link PROGRESS_INTERVAL_MS}, or every report if `isTest` is set. */
   progress(report: ProgressReport): void;
   readonly isTest?: boolean;
+  /** Whether the executor has begun to stop. */
+  isStopping?(): boolean;
   readonly fetchOutcome: OutcomeFetcher;
   /** The outcome, while programs of the job still keep its slot and resources. `ended` repeats it. */
   decided?(report: Report): void;
@@ -188,8 +191,18 @@ export class Run {
   }
 
   #abortController(): AbortController {
-    this.#controller ??= new AbortController();
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      onInterruption(this.#controller.signal, () => this.#interrupt());
+    }
     return this.#controller;
+  }
+
+  /** A program that outlives its handler has no say in the outcome. */
+  #interrupt(): boolean {
+    if (this.#handlerEnd !== undefined || this.#hooks.isStopping?.() !== true) return false;
+    this.abort('stopping');
+    return true;
   }
 
   #jobPrograms(): JobPrograms {

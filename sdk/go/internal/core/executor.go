@@ -230,6 +230,9 @@ func (e *Executor) Stop(now time.Time, grace time.Duration) {
 	e.advance()
 }
 
+// IsStopping tells whether an orderly stop has begun.
+func (e *Executor) IsStopping() bool { return e.stopping }
+
 // advance carries an orderly stop on as far as it can go.
 func (e *Executor) advance() {
 	if !e.stopping || e.phase == ended {

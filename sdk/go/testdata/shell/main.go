@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"time"
 
 	"reelhost"
 )
@@ -14,6 +15,10 @@ type args struct {
 	First  string
 	Script string
 	Keep   bool
+	// Program replaces the shell of Script.
+	Program string
+	// CancelAt names a file. Once it exists, the context of Script ends.
+	CancelAt string
 }
 
 func shell(ctx context.Context, job *reelhost.Job, in args) (string, error) {
@@ -24,7 +29,21 @@ func shell(ctx context.Context, job *reelhost.Job, in args) (string, error) {
 	if in.First != "" {
 		command(ctx, "sh", "-c", in.First).Run()
 	}
-	return os.Getenv("WHO"), command(ctx, "sh", "-c", in.Script).Run()
+	if in.CancelAt != "" {
+		ctx = untilExists(ctx, in.CancelAt)
+	}
+	return os.Getenv("WHO"), command(ctx, cmp.Or(in.Program, "sh"), "-c", in.Script).Run()
+}
+
+func untilExists(parent context.Context, file string) context.Context {
+	ctx, cancel := context.WithCancel(parent)
+	go func() {
+		defer cancel()
+		for _, err := os.Stat(file); err != nil && ctx.Err() == nil; _, err = os.Stat(file) {
+			time.Sleep(20 * time.Millisecond)
+		}
+	}()
+	return ctx
 }
 
 func main() {

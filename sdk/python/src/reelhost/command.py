@@ -37,6 +37,10 @@ MAX_OUTPUT_BYTES = 64 * 1024**2
 """Bytes of standard output, where the caller names no limit."""
 _MAX_STDERR_BYTES = 256 * 1024
 _DRAIN_WITHIN = 1.0
+_TERMINATED = 143
+"""How a shell, or a program that follows its custom, reports SIGTERM."""
+_FFMPEG_SIGNALLED = 255
+"""ffmpeg catches SIGTERM, closes its unfinished output, and exits with this code."""
 
 
 class _Cancellable(Protocol):
@@ -49,6 +53,8 @@ class _Cancellable(Protocol):
     def log(self) -> logging.LoggerAdapter[logging.Logger]: ...
 
     def _check_stop(self) -> None: ...
+
+    def _interrupt_if_stopping(self) -> None: ...
 
     def _note_leftovers(self, since: float, killed: bool, signalled: float | None) -> None: ...
 
@@ -153,6 +159,11 @@ def name_of(argv: Sequence[str | os.PathLike[str]]) -> str:
     return os.path.basename(argv if isinstance(argv, str) else argv[0])
 
 
+def _ended_by_stop_signal(name: str, code: int) -> bool:
+    """Whether a program has ended as the signals of a shutdown would end it."""
+    return code in (-signal.SIGTERM, -signal.SIGHUP, _TERMINATED) or (name == "ffmpeg" and code == _FFMPEG_SIGNALLED)
+
+
 def run(
     job: _Cancellable,
     argv: Sequence[str | os.PathLike[str]],
@@ -235,6 +246,8 @@ def run(
     if not any(thread.is_alive() for thread in threads):
         process.stdout.close()
         process.stderr.close()
+    if _ended_by_stop_signal(name, code) and not too_much.is_set() and not cut_off.done():
+        job._interrupt_if_stopping()
     job._check_stop()
     if cut_off.done():
         raise TaskError("cancelled", f"{name} was ended, because its handler had ended")

@@ -161,9 +161,11 @@ class Executor:
             if pipe is not None:
                 spawn("reelhost-stdin", lambda: stop_requests.wait_for_end(pipe) and say(stop_requests.PARENT_GONE))
             for left in stop_requests.graces(listen, host_settings.stop_grace() if grace is None else grace):
-                LOG.info("stopping, %d jobs run", len(self._jobs))
+                running = len(self._jobs)
                 connection.link.is_exiting = True
+                # The log may be slow, and the core must know of the stop before a signalled program's end is judged.
                 connection.call(partial(ExecutorCore.stop, grace=left))
+                LOG.info("stopping, %d jobs run", running)
         self.stop()
 
     def start(self) -> Connection[ExecutorCore]:
@@ -233,6 +235,7 @@ class Executor:
         """Does what the core wants, at once. The connection holds its lock."""
         if isinstance(event, Run):
             job = self._jobs[event.order.execution_id] = self._job(event.order)
+            job._interrupt = partial(self._tell, lambda core, now: core.interrupt(event.order.execution_id, now))
             task = self._task_of(event.order)
             if task is not None and inspect.iscoroutinefunction(task.handler):
                 self._loop.submit(self._work_async(event.order, job, task))
@@ -342,6 +345,7 @@ class Executor:
             if not isinstance(error, (TaskError, asyncio.CancelledError)):
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)
             report = failure(error, terms.max_error_bytes, terms.extension, job._folder)
+        job._interrupt = None
         came_first = job.reason is None
 
         def outcome() -> Report:

@@ -44,7 +44,10 @@ def words() -> Iterator[tuple[Callable[[], bytes], Callable[[bytes], None]]]:
         if threading.current_thread() is not threading.main_thread():
             yield lambda: ours.recv(1), say
             return
-        before = {number: signal.signal(number, lambda *_: None) for number in _SIGNALS}
+        # Under `up` there is no terminal to lose. systemd adds SIGHUP to its SIGTERM, which must not kill the process.
+        # Children would inherit SIG_IGN, so it gets a handler too.
+        ignored = [signal.SIGHUP] if host_settings.is_supervised() and _is_default(signal.SIGHUP) else []
+        before = {number: signal.signal(number, lambda *_: None) for number in (*_SIGNALS, *ignored)}
         file = signal.set_wakeup_fd(theirs.fileno())
 
         def restore() -> None:
@@ -54,11 +57,20 @@ def words() -> Iterator[tuple[Callable[[], bytes], Callable[[bytes], None]]]:
             for number, handler in before.items():
                 signal.signal(number, handler)
 
+        def listen() -> bytes:
+            while (word := ours.recv(1))[0] in ignored:
+                pass
+            return word
+
         _restore = restore
         try:
-            yield lambda: ours.recv(1), say
+            yield listen, say
         finally:
             restore()
+
+
+def _is_default(number: signal.Signals) -> bool:
+    return signal.getsignal(number) == signal.SIG_DFL
 
 
 def graces(listen: Callable[[], bytes], grace: float) -> Iterator[float]:

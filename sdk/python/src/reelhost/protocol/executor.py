@@ -250,6 +250,12 @@ class ExecutorCore(Link):
         self._leave_at = now + grace + LAST_GRACE + FAREWELL
         self._go_on_stopping(now)
 
+    def interrupt(self, execution_id: str, now: float) -> None:
+        """Ends the grace period of one job. It does nothing unless this executor is stopping."""
+        execution = self._executions.get(execution_id)
+        if execution is not None and self._leave_at is not None:
+            self._cancel(execution, "stopping", now)
+
     def end(self, error: BrokerError | None = None) -> None:
         for execution in self._executions.values():
             if execution.state == "running" and execution.reason is None:

@@ -1,0 +1,40 @@
+/**
+ * Ends a job as interrupted before its executor's grace period is over. At a shutdown, a service manager signals the
+ * job's programs together with their executor, so their end says nothing about the job.
+ */
+import { basename } from 'node:path';
+
+/** How a program has ended. */
+export interface ProgramExit {
+  readonly exitCode: number | null;
+  readonly signal: string | null;
+}
+
+/** How a shell, or a program that follows its custom, reports SIGTERM. */
+const TERMINATED = 143;
+/** ffmpeg catches SIGTERM, closes its unfinished output, and exits with this code. */
+const FFMPEG_SIGNALLED = 255;
+
+/** By the abort signal of a job, which reaches all code that starts a program for it. */
+const interrupters = new WeakMap<AbortSignal, () => boolean>();
+
+/** Whether a program has ended as the signals of a shutdown would end it. */
+export function endedByStopSignal(program: string, { exitCode, signal }: ProgramExit): boolean {
+  if (signal === 'SIGTERM' || signal === 'SIGHUP' || exitCode === TERMINATED) return true;
+  return exitCode === FFMPEG_SIGNALLED && basename(program) === 'ffmpeg';
+}
+
+/**
+ * If the job's executor is stopping, ends the job's grace period now, which fires `jobSignal`.
+ * @returns whether the executor is stopping
+ */
+export async function interruptIfStopping(jobSignal: AbortSignal): Promise<boolean> {
+  // Node may report a child's exit before a signal that this process has received at the same moment.
+  await new Promise((resolve) => setImmediate(resolve));
+  return interrupters.get(jobSignal)?.() ?? false;
+}
+
+/** Registers what {@link interruptIfStopping} does for a job. */
+export function onInterruption(jobSignal: AbortSignal, interrupt: () => boolean): void {
+  interrupters.set(jobSignal, interrupt);
+}
