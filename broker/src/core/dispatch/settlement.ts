@@ -371,6 +371,10 @@ export function restartsForFree({ job, session, idempotent, extension }: Executi
 function afterInterruption(core: Core, execution: Execution): Fate {
   const { job, extension, terms, cause, stderr } = execution;
   const executor = `executor ${terms.name ?? execution.runtimeId}`;
+  if (!terms.excused && execution.isGivenUp && isStepOfOp(core, job)) {
+    // Here it would run beside its own leftovers. Its sender repeats the op in an empty folder.
+    return { to: 'discarded', error: brokerError('executor_lost', `${executor} was stopped while the job ran`) };
+  }
   if (terms.excused || execution.isGivenUp) {
     // A stop that no supervisor announced may be the job's doing, such as a SIGTERM for lack of memory.
     if (isRepeatable(execution)) return { to: 'available', behind: !terms.excused };
@@ -391,6 +395,10 @@ function afterInterruption(core: Core, execution: Execution): Fate {
     return { to: 'discarded', error: { ...brokerError('interrupted_too_often', text), stderr } };
   }
   return extension ? { to: 'available', behind: true } : { to: 'retryable', error, uncounted: true };
+}
+
+function isStepOfOp(core: Core, { step }: Job): boolean {
+  return typeof core.jobs.get(step?.parent ?? '')?.definition.sessionId === 'string';
 }
 
 /** A restart lost the secrets of this job. It ends if nobody sends them again in time. */

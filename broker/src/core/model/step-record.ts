@@ -39,6 +39,8 @@ export interface StepCourse {
   readonly mayBeServer?: true | undefined;
   /** Its parent has gone past its failure, and has not failed by itself since. */
   readonly isPassed?: true | undefined;
+  /** It has succeeded after a shutdown had cut off an earlier step, so its result is not replayed. */
+  readonly followsCutOff?: true | undefined;
   /** The path of a step that came before this one, and had run again when this one was last replayed. */
   readonly staleAfter?: string | undefined;
   /** Why the latest request for its name was refused. */

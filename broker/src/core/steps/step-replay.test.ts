@@ -67,6 +67,11 @@ class Script extends SharedHost {
     this.end(id, 'failed');
   }
 
+  /** The script's executor begins to stop, and no supervisor has announced that. */
+  signalExecutor() {
+    this.request(this.runs.get(this.id).connection, 'unregister_tasks', { tasks: ['script'] });
+  }
+
   /** Ends the attempt, and starts the next. */
   again(how: 'crash' | 'failed' | 'exit code' | 'cancel') {
     if (how === 'cancel') this.ask('cancel', { job_id: this.id, wait_ms: 0 });
@@ -82,6 +87,33 @@ class Script extends SharedHost {
     expect([...this.#live]).toEqual([this.id]);
   }
 }
+
+describe('when a shutdown reaches a script before the supervisor', () => {
+  it.each(['before', 'after'])('repeats the step that was stopped %s its executor, and what followed it', (when) => {
+    const h = new Script();
+    h.step('fetch');
+    const train = h.begin('train');
+    if (when === 'after') h.signalExecutor();
+    h.stop(train.id);
+    if (when === 'before') h.signalExecutor();
+    h.step('cleanup');
+    h.again('crash');
+    expect([h.step('fetch'), h.step('train'), h.step('cleanup')]).toEqual([
+      'replayed completed',
+      'ran completed',
+      'ran completed',
+    ]);
+  });
+
+  it('keeps the steps that end by themselves in the grace period', () => {
+    const h = new Script();
+    h.signalExecutor();
+    h.step('gpu', 'failed');
+    h.step('cpu');
+    h.again('crash');
+    expect([h.step('gpu'), h.step('cpu')]).toEqual(['replayed discarded', 'replayed completed']);
+  });
+});
 
 describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
   it.each(['crash', 'cancel'] as const)('replays a failure that the script went past, after a %s', (how) => {

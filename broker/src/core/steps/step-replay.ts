@@ -4,6 +4,7 @@
  */
 import { executionOf } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
+import type { Execution } from '../model/execution.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import { isNestedIn, pathKey, type StepCourse, type StepLedger, type StepRecord } from '../model/step-record.js';
 import type { Core } from '../state.js';
@@ -12,7 +13,7 @@ import { isStopped } from './unfinished-steps.js';
 
 /** Whether a request with the same arguments gets this finished job back. */
 export function isReplayable(job: Job, { course }: StepRecord): boolean {
-  return !hasFailed(job) || course.isPassed === true;
+  return hasFailed(job) ? course.isPassed === true : course.followsCutOff !== true;
 }
 
 /** The course of a step whose request gets a new job. */
@@ -58,8 +59,24 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
   const { firstEnded = ledger.requests } = record.course;
   const mayBeServer = (isStopped(job) && hasSpannedStep(core, ledger, record)) || undefined;
   const failed = hasFailed(job) ? ledger.requests : undefined;
-  recordStep(core, { ...record, course: { ...record.course, firstEnded, failed, mayBeServer } });
-  if (!hasFailed(job)) passFailures(core, ledger, record);
+  const followsCutOff = (!hasFailed(job) && wasAskedAfterCutOff(core, execution, ledger, record)) || undefined;
+  recordStep(core, { ...record, course: { ...record.course, firstEnded, failed, mayBeServer, followsCutOff } });
+  if (!hasFailed(job) && !followsCutOff) passFailures(core, ledger, record);
+}
+
+/**
+ * A shutdown may reach a script and its step before the supervisor has closed the host to further steps. The script's
+ * executor has then withdrawn its tasks. What the script runs next, such as the cleanup in its trap, builds on nothing.
+ */
+function wasAskedAfterCutOff(core: Core, script: Execution, { records }: StepLedger, step: StepRecord): boolean {
+  if (script.terms.excused || script.connection?.tasks.size !== 0) return false;
+  for (const { askedIn, job: id, course } of records.values()) {
+    const { failed = Number.POSITIVE_INFINITY, isPassed } = course;
+    if (askedIn !== step.askedIn || failed >= step.course.asked || isPassed === true) continue;
+    const job = findJob(core, id);
+    if (job !== null && job !== 'expired' && (isStopped(job) || job.error?.type === 'executor_lost')) return true;
+  }
+  return false;
 }
 
 /** Whether its shell has asked for another step since, which has ended by itself. */
