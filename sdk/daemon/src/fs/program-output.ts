@@ -16,6 +16,8 @@ const MAX_PATH_BYTES = 4_096;
 /** Linux takes at least 128 KiB of arguments and variables, with a pointer and a NUL for each. */
 const MAX_ARGUMENTS_BYTES = 120_000;
 const ARGUMENT_OVERHEAD_BYTES = 9;
+/** A shell reports the signal N as this exit code plus N. */
+const SIGNALLED = 128;
 
 /** Whether a file or folder has changed since {@link watchChanges}. */
 export type IsChanged = (stats: Stats) => boolean;
@@ -88,9 +90,12 @@ export async function flushFileSystems(
   const absolute = names.filter((name) => name !== '').map((name) => (isAbsolute(name) ? name : `${root}/${name}`));
   const paths = absolute.filter((path) => path.length < MAX_PATH_BYTES);
   const isLinux = process.platform === 'linux';
+  const script = isLinux ? FLUSH_FILE_SYSTEMS : START_FLUSH;
   for (const batch of inBatches(new Set([root, ...paths]))) {
-    const { exitCode, stderr } = await run(isLinux ? FLUSH_FILE_SYSTEMS : START_FLUSH, batch, signal);
-    if (exitCode !== 0) throw new Error(stderr || 'sync was killed');
+    let end = await run(script, batch, signal);
+    // A shutdown signals every process once, and then lets them finish.
+    if (end.exitCode === null || end.exitCode > SIGNALLED) end = await run(script, batch, signal);
+    if (end.exitCode !== 0) throw new Error(end.stderr || 'sync was killed');
   }
   if (!isLinux) await flushNamedFiles(root, paths, isChanged, signal);
 }

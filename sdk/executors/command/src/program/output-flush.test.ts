@@ -1,3 +1,4 @@
+import { runScript } from '@reelhost/daemon/internal';
 import { expect, it } from 'vitest';
 import { flushRun } from './output-flush.js';
 
@@ -22,4 +23,20 @@ it.runIf(process.platform === 'linux').each([
   ['an offered job with an output elsewhere', { session_flushed: true }, ['/s/1/out', '/srv'], [['/s/1/work', '/srv']]],
 ])('%s flushes only the file systems that nobody else flushes for it', async (_, stepRules, outputs, expected) => {
   expect(await flushed(stepRules, outputs)).toEqual(expected);
+});
+
+it.runIf(process.platform === 'linux').each([
+  ['a file system', undefined],
+  ['a declared output', ['/tmp']],
+])('flushes %s although a shutdown kills the first attempt', async (_, outputs) => {
+  for (const killer of ['kill $$', 'sh -c "kill \\$\\$"; exit']) {
+    const ends = [];
+    const run = async (script, paths) => {
+      ends.push(await runScript(ends.length === 0 ? killer : script.replace('sync -f', ':'), paths));
+      return ends.at(-1);
+    };
+    const job = { signal: new AbortController().signal, log: console, progress() {} };
+    await flushRun({ cwd: '/tmp', words: [], outputs, isChanged: () => true }, job, { run });
+    expect(ends.map(({ exitCode }) => exitCode === 0)).toEqual([false, true]);
+  }
 });

@@ -41,6 +41,8 @@ exec sync -d "$@"`;
 const OUTPUT_PROBLEMS: Readonly<Record<number, string>> = { 10: 'ENOENT', 11: 'EACCES' };
 /** It is no regular file, or a folder above it cannot be opened. */
 const NEEDS_FILE_SYSTEM = 12;
+/** A shell reports the signal N as this exit code plus N. */
+const SIGNALLED = 128;
 /** What `sync` says where a file system cannot flush single files or folders, in the words of glibc, musl and uutils. */
 const NOT_FLUSHABLE =
   /(?:Invalid (?:argument|input)|not (?:supported|implemented|permitted)|Permission denied|Bad file descriptor)$/i;
@@ -90,9 +92,12 @@ async function flush(
       // A typo in the declaration must not cost the real output.
       warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is flushed instead`);
       others.push(path, ...words);
+    } else if (exitCode === null || exitCode > SIGNALLED) {
+      // A shutdown has ended the flush, but not the job.
+      others.push(path);
     } else if (exitCode === NEEDS_FILE_SYSTEM || stderr.split('\n').every((line) => NOT_FLUSHABLE.test(line)))
       others.push(path);
-    else throw new Error(stderr || 'sync was killed');
+    else throw new Error(stderr);
   }
   if (others.length > 0) await flushFileSystems(cwd, others, signal, scripts.run, isChanged);
 }

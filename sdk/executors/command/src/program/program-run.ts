@@ -1,6 +1,7 @@
 /** Runs the program of a job at the task's priority, and suspends it while the host may not work. */
 import { basename } from 'node:path';
 import type { TaskContext } from '@reelhost/sdk';
+import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
 import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
@@ -20,6 +21,8 @@ export interface CommandHost {
   readonly hold: WorkHold;
   readonly pipes: PipePool;
   nextMarker(): string;
+  /** Whether a stop signal has come from outside the host. Its sender has probably signalled the programs too. */
+  isShuttingDown(): boolean;
 }
 
 /** `warnings` say what was cut off. They are in the job's log already. */
@@ -139,7 +142,13 @@ export async function runProgram(
   if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
   const warnings = warningsOf(basename(launch.program), outcome, isRead);
   for (const warning of warnings) job.log.warn(warning);
-  return { ...outcome, warnings };
+  if (outcome.stopped !== null || !(await isInterrupted(host, job, launch, outcome))) return { ...outcome, warnings };
+  return { ...outcome, stopped: 'aborted', warnings };
+}
+
+/** Interrupts the job if a shutdown may have ended its program, which can answer SIGTERM with any exit code. */
+async function isInterrupted(host: CommandHost, job: TaskContext, { program }: Launch, end: Ended): Promise<boolean> {
+  return (host.isShuttingDown() || endedByStopSignal(program, end)) && (await interruptIfStopping(job.signal));
 }
 
 function warningsOf(name: string, outcome: Ended, isRead: boolean): string[] {

@@ -11,6 +11,7 @@ import {
   type TaskDefinition,
   TaskError,
 } from '@reelhost/sdk';
+import { interruptIfStopping } from '@reelhost/sdk/internal';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
 import { slashAdvice } from '../files/job-files.js';
 import { outNameOf } from '../files/out-name.js';
@@ -74,7 +75,11 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
       }
       const unused = Object.keys(args).filter((name) => !placeholders.includes(name) && !inputs.includes(name));
       if (unused.length > 0) job.log.info(`the command has no placeholder for: ${unused.join(', ')}`);
-      return runJob(task, host, scripts, job);
+      return runJob(task, host, scripts, job).catch(async (error: unknown) => {
+        // A shutdown also ends the helper processes that prepare a run.
+        if (host.isShuttingDown()) await interruptIfStopping(job.signal);
+        throw error;
+      });
     },
   };
 }

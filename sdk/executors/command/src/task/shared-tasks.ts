@@ -37,6 +37,8 @@ export async function serveShared(log: Logger): Promise<void> {
   await new Promise<void>((resolve) => {
     endSignals = onStopSignal(() => {
       isClosing = true;
+      // `up` stops a task by message. When `up` is gone, standard input ends, and this process signals itself.
+      tasks.isShuttingDown ||= process.stdin.readable;
       tell({ type: 'closing' });
       for (const task of served.values()) task.stop();
       resolve();

@@ -24,6 +24,8 @@ export interface ServedTask {
 }
 
 export class TaskProcess {
+  /** See {@link TaskHost.isShuttingDown}. */
+  isShuttingDown = false;
   readonly #owner = ownerMarker();
   readonly #guardian = createGuardian(this.#owner, true);
   readonly #nextMarker = markerSequence(this.#owner);
@@ -64,6 +66,7 @@ export class TaskProcess {
       resources: this.#resources,
       socket: options.socket,
       nextMarker: this.#nextMarker,
+      isShuttingDown: () => this.isShuttingDown,
     };
     const executor = createExecutor({
       socketPath: options.socket,

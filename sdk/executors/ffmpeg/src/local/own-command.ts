@@ -10,6 +10,7 @@ import { jobFile, type LocalRunOrder } from '@reelhost/daemon/local-run';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { failureReason } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';
 import { abortReason, type OpRun } from '@reelhost/session-ops/ops/op';
 import { type ChildRequest, PROGRESS_FD, runChild } from '@reelhost/session-ops/process/child';
 import { yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
@@ -142,7 +143,8 @@ export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
     const end = await runChild({ ...child, ...sinks, onStarted }, services.guardian);
     endHold();
     if (end.kind === 'not_started') throw new TaskError('ffmpeg_unavailable', `ffmpeg cannot be started (${end.code})`);
-    if (end.stopped !== null) throw abortReason(context.signal);
+    const isInterrupted = endedByStopSignal('ffmpeg', end) && (await interruptIfStopping(context.signal));
+    if (end.stopped !== null || isInterrupted) throw abortReason(context.signal);
     return end;
   };
   return attend(job, { meter: followFfmpeg(order.argv, undefined, run), start });

@@ -9,6 +9,7 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { TaskError } from '@reelhost/sdk';
+import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';
 import { abortReason, type OpRun } from '../ops/op.js';
 import {
   findBreach,
@@ -28,6 +29,8 @@ import type { ResourceBreach } from './resource-watch.js';
 export const MAX_TIMEOUT_SEC = 86_400;
 /** What a shell calls the end by SIGKILL. */
 const KILLED = 137;
+/** How a sandbox reports that its program has died of SIGHUP. */
+const HUNG_UP = 129;
 const KILL_CANCELLED_AFTER_MS = 500;
 
 /** What to run. */
@@ -118,6 +121,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   if (outcome.kind === 'not_started' && outcome.code === 'E2BIG')
     throw new TaskError('argv_not_allowed', `the arguments of ${name} are too long for this system; split the work`);
   if (outcome.kind === 'not_started') throw unavailable(name, outcome.code);
+  const isSignalled = outcome.exitCode === HUNG_UP || endedByStopSignal(name, outcome);
+  const isInterrupted = outcome.stopped === null && isSignalled && (await interruptIfStopping(run.signal));
   if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED)
     breach = new TaskError('memory_limit', `${name} was killed, most likely because memory ran out; ${LESS}`);
   if (breach === undefined && writes) {
@@ -139,7 +144,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       'timeout',
       `${name} did not finish within ${request.timeoutSec ?? MAX_TIMEOUT_SEC} s and was stopped`,
     );
-  if (outcome.stopped !== null) throw abortReason(run.signal);
+  if (outcome.stopped !== null || isInterrupted) throw abortReason(run.signal);
   return outcome;
 }
 
