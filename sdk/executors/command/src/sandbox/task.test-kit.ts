@@ -38,6 +38,7 @@ export async function makeDesk() {
     hold: new WorkHold(),
     pipes: new PipePool(),
     nextMarker: markerSequence(owner),
+    isShuttingDown: () => false,
     resources: new ResourceWatch(resourceBounds()),
     socket: join(root, 'no-broker'),
   };

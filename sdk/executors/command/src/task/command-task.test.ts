@@ -24,6 +24,7 @@ const host = {
   guardian: createGuardian(owner),
   pipes: new PipePool(),
   nextMarker: markerSequence(owner),
+  isShuttingDown: () => false,
 };
 const scope = new Scope();
 afterEach(() => scope.close());
