@@ -83,6 +83,8 @@ export class HostParts {
   #stopPatience: Patience | undefined;
   /** The stop waits for no further step. */
   #isClosing = false;
+  /** The stop has no further question for the broker. */
+  #haveExecutorsLeft = false;
   /** The stop has seen a job with steps. */
   #hasSeenSteps = false;
   /** The stop waits for a job that needs an executor which is gone. */
@@ -212,6 +214,8 @@ export class HostParts {
   }
 
   #mayStart({ kind }: PartPlan): boolean {
+    // Only the broker can tell a stop that the executors have no jobs left.
+    if (kind === 'broker') return this.#stopPatience !== 'none' && !this.#haveExecutorsLeft;
     return kind === 'executor' ? !this.#isClosing : !this.isStopping;
   }
 
@@ -238,6 +242,7 @@ export class HostParts {
     await this.#applyPolicy();
     for (const kind of STOP_ORDER) {
       if (kind === 'executor') await this.#untilJobsEnd();
+      this.#haveExecutorsLeft ||= kind === 'broker';
       const parts = this.#around.supervisor.parts.filter((part) => part.kind === kind);
       await Promise.all(parts.map(({ name }) => this.replace(name, patience)));
     }
@@ -256,7 +261,8 @@ export class HostParts {
     // A resident executor's tasks stay offered until now, and would pass for those of a successor that has loaded.
     if (supervisor.part(name)?.resident !== undefined) await this.#applyTogether();
     // During a stop, only the work that a running job waits for has a use for the successor.
-    const isNeeded = (): boolean => this.#hasSeenSteps || this.#hasSeenStall;
+    const isNeeded = (): boolean =>
+      supervisor.part(name)?.kind === 'broker' || this.#hasSeenSteps || this.#hasSeenStall;
     while (this.isStopping && !isNeeded() && this.#hasSuccessor(name)) await wait(LOOK_EVERY_MS);
     if (this.isStopping && !this.#hasSuccessor(name)) return;
     const next = this.#plan.parts.find((part) => part.name === name);
