@@ -79,6 +79,8 @@ export class HostParts {
   /** The parts that have been on standby since the host started. */
   readonly #unstarted = new Set<string>();
   #plan: HostPlan;
+  /** The broker may still refuse the plan. */
+  #isPlanOnTrial = false;
   /** Set once the host stops. */
   #stopPatience: Patience | undefined;
   /** The stop waits for no further step. */
@@ -185,6 +187,7 @@ export class HostParts {
   async change(next: HostPlan): Promise<void> {
     const before = this.#plan;
     this.#plan = next;
+    this.#isPlanOnTrial = true;
     try {
       await this.#around.broker.apply(this.#policy());
     } catch (error) {
@@ -192,6 +195,7 @@ export class HostParts {
       throw error;
     } finally {
       await this.#applyPolicy();
+      this.#isPlanOnTrial = false;
     }
     if (this.isStopping) return this.#startMissing();
     const { restarted, stopped } = changesBetween(before, next);
@@ -263,7 +267,8 @@ export class HostParts {
     // During a stop, only the work that a running job waits for has a use for the successor.
     const isNeeded = (): boolean =>
       supervisor.part(name)?.kind === 'broker' || this.#hasSeenSteps || this.#hasSeenStall;
-    while (this.isStopping && !isNeeded() && this.#hasSuccessor(name)) await wait(LOOK_EVERY_MS);
+    while (this.#isPlanOnTrial || (this.isStopping && !isNeeded() && this.#hasSuccessor(name)))
+      await wait(LOOK_EVERY_MS);
     if (this.isStopping && !this.#hasSuccessor(name)) return;
     const next = this.#plan.parts.find((part) => part.name === name);
     this.#leaving.delete(name);

@@ -33,3 +33,23 @@ it.each([0, 2_000])('a stop that begins while the broker restarts ends, after a 
   checks.checkStopped();
   expect([checks.violations, host.broker.ask('status', { job_id }).job.state]).toEqual([[], 'completed']);
 });
+
+it.each([
+  ['accepts', false],
+  ['refuses', true],
+])('a restart that ends while the broker %s a reload starts one successor, of the right plan', async (_, isRefused) => {
+  const host = await started(executor('work'));
+  checks.restarts('executor work', 'all');
+  await host.request({ type: 'restart', name: 'executor work', patience: 'all' });
+  await host.pass(100);
+  Object.assign(host, { isBrokerSlow: true, isPolicyRefused: isRefused });
+  void checks.reload(`[resources]\ngpu = ["0"]\n${executor('work', 2)}`);
+  await host.pass(10);
+  host.isBrokerSlow = false;
+  await host.pass(2_500);
+  host.isPolicyRefused = false;
+  await host.pass(10_000);
+  checks.checkSettled();
+  expect(checks.violations).toEqual([]);
+  expect(checks.trace.filter((line) => line.endsWith('spawn executor work'))).toHaveLength(2);
+});
