@@ -24,6 +24,7 @@ import type { OutcomeFetcher } from './dependency.js';
 import { BrokerError } from './errors.js';
 import type { EventListener, StuckPolicy } from './executor.js';
 import { ExecutorOutput } from './executor-output.js';
+import { FailedRuns } from './failed-runs.js';
 import { type OutputSink, printingTo } from './printed-output.js';
 import { holdsResources, NO_LIMITS_YET, type ReportLimits, Run } from './run.js';
 import type { TaskDefinition } from './task-definition.js';
@@ -71,6 +72,7 @@ export class ExecutorRuns {
   #waiting: NodeJS.Timeout | undefined;
   readonly #orders = new Map<string, Execute>();
   readonly #runs = new Map<string, Run>();
+  readonly #failed = new FailedRuns();
   /** Reports without a reply: execution id by request id. */
   readonly #reports = new Map<string, string>();
   /**
@@ -199,6 +201,7 @@ export class ExecutorRuns {
       ended: (report) => {
         this.#runs.delete(executionId);
         this.stuck.delete(executionId);
+        if (report.type !== 'succeeded') this.#failed.add(order.job_id, run);
         this.#event('job.finished', { ...fields, outcome: report.type });
         this.perform(this.table.finished(executionId, report));
       },
@@ -207,6 +210,7 @@ export class ExecutorRuns {
       stuck: (cause, graceMs) => this.#stuck(order, cause, graceMs),
     });
     this.#runs.set(executionId, run);
+    this.#failed.supersede(order.job_id);
     this.#event('job.started', { ...fields, attempt: order.attempt ?? 1 });
     void run.start(definition);
   }

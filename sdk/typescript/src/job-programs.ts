@@ -8,7 +8,10 @@ import type { CommandResult } from './command.js';
 import { hasCause } from './core/error-causes.js';
 import { TaskError } from './errors.js';
 
-/** One in so many refused calls takes a moment. A loop that retries every error would block the event loop. */
+/**
+ * One in so many refused calls takes a moment. A loop that retries every error would block the event loop. That call
+ * also fires the signal of an attempt that has a successor, so that a loop which watches the signal ends.
+ */
 const REFUSALS_PER_PAUSE = 100;
 const REFUSAL_PAUSE_MS = 10;
 
@@ -23,9 +26,12 @@ export class JobPrograms {
   readonly #running = new Map<Promise<void>, { readonly name: string; readonly keepDaemons: boolean }>();
   readonly #warn: (message: string) => void;
   #phase: 'open' | 'ending' | 'closed' = 'open';
+  readonly #hasSuccessor: () => boolean;
   #refusals = 0;
 
-  constructor(controller: AbortController, warn: (message: string) => void) {
+  /** @param hasSuccessor whether this executor has begun a later attempt of the job */
+  constructor(controller: AbortController, warn: (message: string) => void, hasSuccessor: () => boolean) {
+    this.#hasSuccessor = hasSuccessor;
     this.#controller = controller;
     this.#warn = warn;
   }
@@ -36,9 +42,8 @@ export class JobPrograms {
     keepDaemons: boolean,
     start: (signal: AbortSignal) => Promise<CommandResult>,
   ): Promise<CommandResult> {
-    const { signal } = this.#controller;
     const name = basename(program);
-    if (this.#phase === 'closed') this.#cutOff(`${name} was not started, because its handler had ended`);
+    const signal = this.#phase === 'closed' ? this.#refuse(name) : this.#controller.signal;
     if (signal.aborted && ++this.#refusals % REFUSALS_PER_PAUSE === 0) {
       const refusal = sleep(REFUSAL_PAUSE_MS, signal, { ref: false }).then(start);
       refusal.catch(() => undefined);
@@ -92,12 +97,29 @@ export class JobPrograms {
     this.#phase = 'closed';
   }
 
+  /** @returns a signal that has fired. The handler's own may remove files that a later attempt has written. */
+  #refuse(name: string): AbortSignal {
+    const { signal } = this.#controller;
+    const warning = `${name} was not started, because its handler had ended`;
+    if (signal.aborted || !this.#hasSuccessor() || this.#refusals + 1 >= REFUSALS_PER_PAUSE) {
+      this.#cutOff(warning);
+      return signal;
+    }
+    if (this.#refusals === 0) this.#warn(warning);
+    return AbortSignal.abort(jobEnded());
+  }
+
   #cutOff(warning: string): void {
     if (this.#controller.signal.aborted) return;
     this.#warn(warning);
-    process.off('unhandledRejection', ignoreJobEnded).on('unhandledRejection', ignoreJobEnded);
-    this.#controller.abort(new JobEnded('cancelled', 'the job has ended; await each run() in its handler'));
+    this.#controller.abort(jobEnded());
   }
+}
+
+/** Makes the error, and lets the process survive if nobody catches it. */
+function jobEnded(): JobEnded {
+  process.off('unhandledRejection', ignoreJobEnded).on('unhandledRejection', ignoreJobEnded);
+  return new JobEnded('cancelled', 'the job has ended; await each run() in its handler');
 }
 
 /** A promise such as `run(…).then(…)` is out of our reach. Any other rejection goes back to Node's own handling. */

@@ -100,6 +100,8 @@ export class Run {
   #isDecided = false;
   #handlerEnd: Report['type'] | undefined;
   #ended = false;
+  /** The executor has begun a later attempt of the job. */
+  hasSuccessor = false;
   #giveUpTimer: NodeJS.Timeout | undefined;
 
   constructor(order: Execute, graceMs: number, hooks: RunHooks) {
@@ -207,7 +209,8 @@ export class Run {
 
   #jobPrograms(): JobPrograms {
     if (this.#programs !== undefined) return this.#programs;
-    this.#programs = new JobPrograms(this.#abortController(), (text) => this.#log('warn', redactLine(text)));
+    const warn = (text: string): void => this.#log('warn', redactLine(text));
+    this.#programs = new JobPrograms(this.#abortController(), warn, () => this.hasSuccessor);
     if (this.#hasSucceeded()) void this.#programs.leave(0);
     else if (this.#handlerEnd !== undefined) this.#programs.close();
     return this.#programs;

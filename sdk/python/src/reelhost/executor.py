@@ -10,6 +10,7 @@ import logging
 import os
 import sys
 import threading
+import weakref
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
@@ -85,6 +86,8 @@ class Executor:
         self._tasks: dict[tuple[str, str | None], _Task] = {}
         """By task key and op. The op is None for a whole task."""
         self._jobs: dict[str, Job] = {}
+        self._last_work: weakref.WeakValueDictionary[str, job_work.JobWork] = weakref.WeakValueDictionary()
+        """That of each job's latest attempt, for as long as a thread of its handler can start a program."""
         self._threads = Threads(self._flush)
         self._loop = Loop()
         self._connection: Connection[ExecutorCore] | None = None
@@ -235,6 +238,9 @@ class Executor:
         """Does what the core wants, at once. The connection holds its lock."""
         if isinstance(event, Run):
             job = self._jobs[event.order.execution_id] = self._job(event.order)
+            if (earlier := self._last_work.get(job.id)) is not None:
+                earlier.has_successor = True
+            self._last_work[job.id] = job._work
             job._interrupt = partial(self._tell, lambda core, now: core.interrupt(event.order.execution_id, now))
             task = self._task_of(event.order)
             if task is not None and inspect.iscoroutinefunction(task.handler):

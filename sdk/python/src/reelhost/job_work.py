@@ -26,7 +26,10 @@ THREAD_GRACE = 30.0
 """How long a thread that may never end keeps the slot."""
 LOOK_INTERVAL = 0.02
 REFUSALS_PER_PAUSE = 100
-"""One in so many refused programs takes a moment. A loop that retries every error would occupy the interpreter."""
+"""One in so many refused programs takes a moment. A loop that retries every error would occupy the interpreter.
+
+That refusal also cancels an attempt that has a successor, so that a loop which watches the job ends.
+"""
 
 current: ContextVar[JobWork | None] = ContextVar("reelhost_work", default=None)
 _pool_thread = threading.local()
@@ -53,6 +56,8 @@ class JobWork:
     def __init__(self) -> None:
         self.programs: set[_Program] = set()
         self.calls: set[_Call] = set()
+        self.has_successor = False
+        """The executor has begun a later attempt, whose files a cleanup of this one could remove."""
         self._refusals = itertools.count(1)
         self._is_closed = False
         self._lock = threading.Lock()
@@ -67,8 +72,10 @@ class JobWork:
             if not self._is_closed:
                 self.programs.add(program)
         if program not in self.programs:
-            on_cut_off()
-            if insists := next(self._refusals) % REFUSALS_PER_PAUSE == 0:
+            insists = next(self._refusals) % REFUSALS_PER_PAUSE == 0
+            if insists or not self.has_successor:
+                on_cut_off()
+            if insists:
                 time.sleep(LOOK_INTERVAL)
             if call is not None and (call.is_given_up or (insists and call.is_overdue)):
                 # A retry loop would catch an ordinary error, and so keep its thread for ever.

@@ -1,0 +1,21 @@
+/** Remembers each job's failed run for as long as something, such as a branch of its handler, refers to it. */
+import type { Run } from './run.js';
+
+export class FailedRuns {
+  readonly #byJob = new Map<string, WeakRef<Run>>();
+  readonly #collected = new FinalizationRegistry<string>((jobId) => {
+    if (this.#byJob.get(jobId)?.deref() === undefined) this.#byJob.delete(jobId);
+  });
+
+  add(jobId: string, run: Run): void {
+    this.#byJob.set(jobId, new WeakRef(run));
+    this.#collected.register(run, jobId);
+  }
+
+  /** Call it when a run of the job begins. */
+  supersede(jobId: string): void {
+    const earlier = this.#byJob.get(jobId)?.deref();
+    if (earlier !== undefined) earlier.hasSuccessor = true;
+    this.#byJob.delete(jobId);
+  }
+}
