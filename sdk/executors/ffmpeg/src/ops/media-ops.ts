@@ -30,6 +30,7 @@ import type { SandboxCommand } from '../sandbox/sandbox.js';
 import { devicesFor, gpuProblem } from './gpu-access.js';
 import { withRebuiltArgv } from './rebuilt-argv.js';
 import type { MediaServices } from './services.js';
+import { removeUnfinished } from './unfinished-outputs.js';
 
 /** How much of the log's end the answer of `ffprobe` or of a local job carries, bytes. */
 export const STDERR_TAIL_BYTES = 64 * 1024;
@@ -71,7 +72,10 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const taken = await takenOutput(checked.model, run.sessionDir);
   const outcome = await withRebuiltArgv(checked, additions, run.services, (rebuilt, reads) =>
     execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads, pinFolder: checked.pinFolder }),
-  );
+  ).catch(async (error: unknown) => {
+    if (taken === undefined) await removeUnfinished(checked.model, run);
+    throw error;
+  });
   if (taken !== undefined && outcome.exitCode === 0) {
     // ffmpeg 9 exits with 0 where older versions exit with 1, and the old file would pass as the result.
     const refusal = `${log.end(1)}reelhost: ${taken} exists already; add -y to replace it\n`;

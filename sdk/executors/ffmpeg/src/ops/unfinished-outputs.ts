@@ -1,0 +1,18 @@
+/** An engine repeats an interrupted op in the same session. Without `-y`, ffmpeg would then refuse its own unfinished output. */
+import { rm } from 'node:fs/promises';
+import { interruptIfStopping } from '@reelhost/sdk/internal';
+import type { OpRun } from '@reelhost/session-ops/ops/op';
+import { resolveSessionPath } from '@reelhost/session-ops/session/session-path';
+import type { CommandModel } from '../core/argv/model.js';
+import { guardedNames } from '../core/argv/overwriting.js';
+
+/** Removes the outputs of an op that its executor's stop has cut off. Call it only if none of them existed before the op. */
+export async function removeUnfinished(model: CommandModel, { sessionDir, signal }: OpRun): Promise<void> {
+  if (model.global.some(({ name }) => name === 'y') || !signal.aborted || !(await interruptIfStopping(signal))) return;
+  for (const name of guardedNames(model)) {
+    // It refuses a link. A file that stays makes the repeated op fail, and says why.
+    await resolveSessionPath(sessionDir, name)
+      .then(({ absolute }) => rm(absolute, { force: true }))
+      .catch(() => undefined);
+  }
+}
