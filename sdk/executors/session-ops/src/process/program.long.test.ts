@@ -114,10 +114,11 @@ describe('a program of an op', () => {
     // Each child waits for the FIFO before it starts its program, as it waits for a CPU on a busy machine.
     const code = `import os, subprocess
 os.mkfifo("${base}/fifo")
-subprocess.Popen(["sh", "-c", 'for n in 1 2 3 4 5 6 7 8; do sleep 0.15; : > "$0"; done', "${base}/fifo"])
+opener = subprocess.Popen(["sh", "-c", 'while sleep 0.15; do : > "$0"; done', "${base}/fifo"])
 held = b"x" * (120 << 20)
 for _ in range(8):
   os.waitpid(os.posix_spawnp("true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "${base}/fifo", os.O_RDONLY, 0)]), 0)
+opener.kill()
 os._exit(7)`;
     expect(await outcomeOf(python(code), { resources: new ResourceWatch({ ...bounds, tasks: 1_000 }) })).toBe(7);
   });
