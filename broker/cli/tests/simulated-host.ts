@@ -19,7 +19,7 @@ import * as statusFile from '../src/client/status-file.js';
 import { checkConfig, type UpConfig } from '../src/config/config.js';
 import type { PartPlan } from '../src/config/part.js';
 import { runHost } from '../src/up/host-life.js';
-import type { HostPlan } from '../src/up/host-parts.js';
+import type { HostPlan } from '../src/up/host-plan.js';
 import * as partCheck from '../src/up/part-check.js';
 import { planParts } from '../src/up/plan.js';
 import { ResidentProcess } from '../src/up/resident-process.js';

@@ -1,8 +1,8 @@
 /** Which running jobs a stop or a restart waits for before it sends SIGTERM. The others get `stop_sec`. */
+import type { Patience } from '../core/host-state.js';
 import type { BrokerStatus, HeldJob } from './broker-status.js';
 
-/** `unrepeatable`: the jobs that would fail for good if they were interrupted. */
-export type Patience = 'all' | 'unrepeatable' | 'none';
+export type { Patience };
 
 /** The flags of `stop` and `restart`. */
 export interface PatienceFlags {

@@ -1,9 +1,7 @@
 /** One process of `reelhost up`, and the pieces from which its plan is built. */
 import type { ExecutorPolicy } from '@reelhost/protocol';
+import type { PartKind } from '../core/host-state.js';
 import type { PartState } from '../core/supervision.js';
-
-/** The kinds of parts. A command task is an executor. */
-export type PartKind = 'broker' | 'executor' | 'bridge' | 'watch';
 
 /** One process to keep running. */
 export interface PartPlan {

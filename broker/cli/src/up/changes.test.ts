@@ -2,7 +2,8 @@ import { EventEmitter, once } from 'node:events';
 import { expect, it, vi } from 'vitest';
 import { checkConfig } from '../config/config.js';
 import { partsNamed } from './changes.js';
-import { changesBetween, HostParts } from './host-parts.js';
+import { HostParts } from './host-parts.js';
+import { changesBetween } from './host-plan.js';
 import { planParts } from './plan.js';
 
 const places = { mode: 'user' as const, config: '/e/config.toml', stateDir: '/s', socket: '/run/t.sock' };

@@ -4,7 +4,7 @@ import { nearest } from '@reelhost/daemon/nearest';
 import type { UpChanges } from '../client/requests.js';
 import type { PartPlan } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { changesBetween, type HostPlan } from './host-parts.js';
+import { changesBetween, type HostPlan } from './host-plan.js';
 import { requireStartable } from './part-check.js';
 
 /** The command waits a minute for its reply, and later requests, such as `stop`, wait for it too. A check takes 20 s at most. */

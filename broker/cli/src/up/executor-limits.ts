@@ -110,7 +110,7 @@ export class ExecutorLimits {
       if (part === undefined || pid === null || pid !== pidOf(supervisor.part(part.name))) continue;
       if (!before.has(id)) {
         this.log('warn', 'up.part_overdue', { part: part.name, pid, job: jobName({ jobId, task }) });
-        if (!host.isStopping && host.leavesAfter(part.name) === null) void host.replace(part.name, 'all');
+        if (!host.isStopping && host.leavesAfter(part.name) === null) host.replace(part.name, 'all');
         continue;
       }
       // A job that still waits for its overdue work does not count. Its next attempt does.
@@ -118,7 +118,7 @@ export class ExecutorLimits {
       if (!jobs?.every(({ jobId }) => overdue.some((work) => work.job_id === jobId && !work.detached))) continue;
       // The overdue work has had its `stop_sec` already.
       supervisor.hurry(part.name);
-      if (!host.isStopping) void host.replace(part.name, 'none');
+      if (!host.isStopping) host.replace(part.name, 'none');
     }
   }
 }

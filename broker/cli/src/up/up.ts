@@ -15,7 +15,7 @@ import { hostPaths, resumesWithoutConfig } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, remark } from '../terminal/terminal.js';
 import { runHost } from './host-life.js';
-import type { HostPlan } from './host-parts.js';
+import type { HostPlan } from './host-plan.js';
 import { dropInheritance } from './inheritance.js';
 import { lastingSocket } from './lasting-socket.js';
 import { upOutput } from './log.js';
