@@ -20,8 +20,8 @@ export type LoadView = NonNullable<ResourcesView['loads']>[number];
 /** Why a start was killed after this time. */
 export function overdueText(limitMs: number): string {
   const sec = limitMs / 1_000;
-  const advice = `if it needs longer to load, set its timeout_sec above ${sec}, and otherwise check that it connects to $TAY_SOCKET_PATH`;
-  return `it registered no task within ${sec} s; ${advice}`;
+  const next = `its next start gets more time if its timeout_sec is above ${sec}`;
+  return `it registered no task within ${sec} s; ${next}; if it should load sooner, check that it connects to $TAY_SOCKET_PATH`;
 }
 
 /** Its programs inherit this, also those that leave its process group. */
