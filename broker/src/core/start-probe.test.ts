@@ -104,6 +104,60 @@ describe('work that may run keeps its slot until its report', () => {
   });
 });
 
+describe('an executor that has shown that it works without `started`', () => {
+  /** Cancels the worker's job, and expects that no ping comes and that only its report frees the slot. */
+  function expectHeldUntilReport(h: SharedHost, worker: number, job: string) {
+    const next = h.submit('t');
+    h.ask('cancel', { job_id: job });
+    h.pass(20_000);
+    expect([h.has(worker, 'ping'), h.started()]).toEqual([false, []]);
+    expect(h.finish(job)).toEqual([next]);
+  }
+
+  it.each([
+    ['succeeded', {}],
+    ['failed', { error: { type: 'ValueError' } }],
+  ])('by a `%s` keeps the slot and resources of a cancelled job', (type, fields) => {
+    const h = new SharedHost({}, GPU);
+    const worker = h.plainWorker(['t'], { runtime_id: 'w' });
+    const [first, second] = [h.submit('t', { retries: 0 }), h.submit('t')];
+    h.started();
+    expect(h.finish(first, type, fields)).toEqual([second]);
+    expectHeldUntilReport(h, worker, second);
+  });
+
+  it.each(['started', 'succeeded'])('by a `%s` after two pongs loses no second slot', (type) => {
+    const { h, worker, next, pong, say } = cancelled(GPU);
+    h.pass(1000);
+    pong();
+    pong();
+    expect([h.started(), say(type)]).toEqual([[next], 'accepted']);
+    expectHeldUntilReport(h, worker, next);
+  });
+
+  it('between the pings keeps the slot', () => {
+    const { h, first, next, pong } = cancelled({}, { max_concurrency: 2 });
+    const [third, fourth] = [h.submit('t'), h.submit('t')];
+    h.pass(1000);
+    pong();
+    expect(h.finish(next)).toEqual([third]);
+    expect([pong(), h.started(), h.finish(first)]).toEqual(['accepted', [], [fourth]]);
+  });
+
+  it('is not one that has only refused a job', () => {
+    const h = new SharedHost();
+    const worker = h.plainWorker(['t'], { runtime_id: 'w' });
+    const job = h.submit('t');
+    h.started();
+    h.finish(job, 'failed', { error: { type: 'ServerError', message: 'executor capacity exceeded' } });
+    h.pass(300);
+    expect(h.started()).toEqual([job]);
+    h.ask('cancel', { job_id: job });
+    h.pass(1000);
+    expect(h.has(worker, 'ping')).toBe(true);
+  });
+});
+
 describe('no ping is sent', () => {
   it.each(['started', 'succeeded'])('after `%s`', (type) => {
     const { h, worker, say } = cancelled();

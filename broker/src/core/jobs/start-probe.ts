@@ -5,6 +5,8 @@
  * A timer cannot decide that, because a blocked client may still start a synchronous task. So the broker sends a ping,
  * and a second one after the pong. The first pong can overtake a `started`, because the client answers it before it runs
  * its new tasks. It cannot read the second ping without having run them, and it writes its messages in order.
+ *
+ * Another executor may omit `started`, or send it late. Once a connection has shown that, only its reports free its slots.
  */
 import type { Execution } from '../model/execution.js';
 import type { Peer } from '../model/peer.js';
@@ -27,12 +29,26 @@ export function takePong(core: Core, peer: Peer, pingId: string): Execution | nu
   peer.owedPongs = Math.max(0, peer.owedPongs - 1);
   const execution = findUnstarted(core, peer, pingId.slice(0, pingId.lastIndexOf('/')));
   if (execution === null || execution.pings === 0 || pingId !== latestPingId(execution)) return null;
-  if (execution.pings === PINGS) return execution;
-  ping(core, peer, execution);
-  return null;
+  if (execution.pings < PINGS) {
+    ping(core, peer, execution);
+    return null;
+  }
+  peer.lastDroppedId = execution.executionId;
+  return execution;
+}
+
+/** Takes a report that is no refusal. Tay's client sends none without a `started` before it. */
+export function noteReport(peer: Peer, { started }: Execution): void {
+  peer.worksUnannounced ||= !started;
+}
+
+/** Takes a message about an execution that is over. Tay's client sends none about one that it has dropped. */
+export function noteLateMessage(peer: Peer, executionId: string): void {
+  peer.worksUnannounced ||= executionId === peer.lastDroppedId;
 }
 
 function findUnstarted(core: Core, peer: Peer, executionId: string): Execution | null {
+  if (peer.worksUnannounced) return null;
   const execution = core.executions.get(executionId);
   return execution?.connection === peer && execution.phase === 'detached' && !execution.started ? execution : null;
 }

@@ -101,6 +101,10 @@ export class Peer {
   silentSince: number | null = null;
   /** Unanswered pings to a plain executor. See jobs/start-probe.ts. */
   owedPongs = 0;
+  /** The latest execution that its pongs have freed. */
+  lastDroppedId: string | null = null;
+  /** It has shown that it may work on a job without `started`, so its pongs prove nothing. */
+  worksUnannounced = false;
   /** The broker is closing this connection. */
   leaving = false;
   closed = false;

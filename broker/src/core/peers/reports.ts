@@ -10,7 +10,7 @@ import { holdTimeLimit } from '../dispatch/time-limits.js';
 import { freeExecution } from '../jobs/executions.js';
 import { releaseHold } from '../jobs/holds.js';
 import { opOf, programFailure } from '../jobs/job-contents.js';
-import { takePong } from '../jobs/start-probe.js';
+import { noteLateMessage, noteReport, takePong } from '../jobs/start-probe.js';
 import { publishProgress } from '../jobs/subscribers.js';
 import type { Execution } from '../model/execution.js';
 import { isFinal, type JobError, reservationOf, TASK_FAILED } from '../model/job.js';
@@ -45,6 +45,7 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
   // After a restart nothing else is known of an old execution.
   if (isPair && ids.execution_id.startsWith(`${core.identity.instance}.`)) {
     core.counters.late++;
+    noteLateMessage(peer, ids.execution_id);
     reply(core, peer, 'accepted', ids.request_id, '');
   } else {
     refuse(core, peer, ids, 'unknown_execution', 'this broker never issued that execution');
@@ -58,6 +59,7 @@ function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false
   if (ids.working === true) return execution && keepWorking(core, peer, ids, execution);
   if (execution !== null && !isHandedBack && peer.name !== null && !peer.hasExited)
     core.finishedJobs.set(peer.name, (core.finishedJobs.get(peer.name) ?? 0) + 1);
+  if (execution !== null && !isHandedBack) noteReport(peer, execution);
   if (execution !== null) learnPace(core, peer, execution);
   else if (endsLeftover(core, peer, ids.execution_id)) releaseHold(core, ids.execution_id);
   if (execution?.phase !== 'detached') return execution;
