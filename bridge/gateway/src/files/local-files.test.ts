@@ -5,7 +5,8 @@ import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { join } from 'node:path';
 import { Scope, until } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import Sqlite from 'better-sqlite3';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { type LocalFiles, type LocalFilesOptions, openBucket, openLocalFiles } from './index.js';
 
 const scope = new Scope();
@@ -310,6 +311,24 @@ it('a clock that is a year ahead for a moment removes no file, even at a start',
   start();
   now = Date.now();
   expect(await (await get('film')).text()).toBe('still here');
+});
+
+it('a sweep that meets a full disk does not end the process, and the next one catches up', async () => {
+  files.close();
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  start({ lifeSec: 1 });
+  passHours(2);
+  await put('video', 'old');
+  now += 2_000;
+  const index = new Sqlite(join(stateDir, 'files', 'files.sqlite'));
+  scope.defer('index', () => void index.close());
+  index.exec("CREATE TRIGGER full BEFORE DELETE ON files BEGIN SELECT RAISE(FAIL, 'full'); END");
+  vi.advanceTimersToNextTimer();
+  expect(blobs()).toHaveLength(1);
+  index.exec('DROP TRIGGER full');
+  vi.advanceTimersToNextTimer();
+  expect(blobs()).toEqual([]);
 });
 
 it('a file can be moved and removed, and is removed when its time is over', async () => {

@@ -68,7 +68,13 @@ export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
     }
   };
   sweep();
-  const timer = setInterval(sweep, SWEEP_MS).unref();
+  const timer = setInterval(() => {
+    try {
+      sweep();
+    } catch {
+      // A full or failing disk must not end the gateway. Its uploads report the fault, and the next sweep catches up.
+    }
+  }, SWEEP_MS).unref();
   return {
     presign: async ({ method, key, maxBytes = DEFAULT_MAX_BYTES, orgId = ONLY_ORG, evictable }) => {
       const expires = Math.floor(settings.now() / 1_000) + URL_LIFE_SEC[method];
