@@ -11,6 +11,7 @@ import type { Fleet } from './encode/job-group.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './encode/request.js';
 import { GatewayAway, Refused } from './errors.js';
 import { type FileStore, gatewayFiles } from './files/file-store.js';
+import { patientStore } from './files/patient-store.js';
 import { OP_LOGS, Places } from './files/places.js';
 import { CONTACT, type Contact, GatewayApi } from './gateway/gateway-api.js';
 import { type JobOrder, oneLine } from './gateway/job.js';
@@ -173,7 +174,8 @@ export class Engine {
 
   /** The store for running work, which waits for the gateway as long as an op does. Cleaning up does not. */
   #filesFor({ timeoutSec = MAX_TIMEOUT_SEC, signal }: WorkOptions): FileStore {
-    return this.#ownFiles ?? gatewayFiles(this.#api, this.#orgId, (timeoutSec + 60) * 1_000, signal);
+    if (this.#ownFiles !== undefined) return patientStore(this.#ownFiles, signal);
+    return gatewayFiles(this.#api, this.#orgId, (timeoutSec + 60) * 1_000, signal);
   }
 
   /** A gateway that is known to be down gets one try, so that a cancel or an error is not delayed. */

@@ -4,6 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { isTransientStoreAnswer } from '@reelhost/media';
+import { isStoreAway } from '@reelhost/media/internal';
 import { AwsV4Signer } from 'aws4fetch';
 import { sendToStore } from '../outgoing.js';
 import { type BucketCredentials, type BucketOptions, defaultRegion } from './bucket-options.js';
@@ -36,6 +37,11 @@ const FIX_OF_DENIAL =
 /** The store refuses the bucket's name, region or credentials. */
 export class BucketMisconfigured extends FileError {}
 
+/** The store, or a proxy before it, answers that the store is away. An engine client repeats a call with `isAway`. */
+class BucketAway extends FileError {
+  readonly isAway = true;
+}
+
 interface Reply {
   readonly status: number;
   readonly text: string;
@@ -49,7 +55,7 @@ function refusal(method: string, { status, text, code }: Reply): FileError {
   const fix = FIX_BY_CODE.get(code) ?? (status === 401 || status === 403 ? FIX_OF_DENIAL : undefined);
   if (fix !== undefined) return new BucketMisconfigured('store_failed', `${said} (${fix})`);
   if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
-  return new FileError('store_failed', said);
+  return isStoreAway(status) ? new BucketAway('store_failed', said) : new FileError('store_failed', said);
 }
 
 /** Makes no request before the first call. */
