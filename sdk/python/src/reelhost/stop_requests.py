@@ -58,7 +58,8 @@ def words() -> Iterator[tuple[Callable[[], bytes], Callable[[bytes], None]]]:
                 signal.signal(number, handler)
 
         def listen() -> bytes:
-            while (word := ours.recv(1))[0] in ignored:
+            # Python writes the number of every signal that has a handler, also one of the program's own.
+            while (word := ours.recv(1)) not in (ENDED, PARENT_GONE) and word[0] not in _SIGNALS:
                 pass
             return word
 
