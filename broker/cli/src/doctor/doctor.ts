@@ -144,7 +144,8 @@ async function checkLogout({ up }: HostStatus, service: CheckResult): Promise<Ch
   const end = service.state === 'warn' ? undefined : await logoutEnd(up?.alive === true ? up.pid : process.pid);
   if (end === undefined) return [];
   const message = up?.alive === true ? end.message : 'a host that you start from here ends when you log out';
-  return [warn('logout', message, end.fix)];
+  // A desktop's owner may want just that, so it must not fail `--strict`.
+  return [{ ...skip('logout', message), fix: end.fix }];
 }
 
 /** The troubles of the running host: a revoked device, for instance. */

@@ -47,7 +47,7 @@ describe.runIf(process.platform === 'linux')('under systemd', () => {
     expect(first.err).toBe(`${STARTING}warning: this host ends when you log out; ${LINGER}\n`);
     expect(JSON.parse(first.out)).toHaveProperty('schema');
     expect((await user.run('submit', '--', 'true')).err).toBe('');
-    expect((await doctor(user)).logout).toMatchObject([{ state: 'warn', fix: LINGER }]);
+    expect((await doctor(user)).logout).toMatchObject([{ state: 'skip', fix: LINGER }]);
     await user.ok('stop', '--wait');
     await user.start('up').says(`"reason":"this host ends when you log out; ${LINGER}"`);
     await user.ok('stop', '--wait');
