@@ -126,7 +126,9 @@ export async function runCommand(
       });
     const isRead = await withinDrain(closed);
     const { stdout, stderr, isTooLong } = output();
-    if (!isTooLong && endedByStopSignal(program, { exitCode: code, signal: ended })) await interruptIfStopping(signal);
+    // The handler may have sent the signal itself, or may have a fallback.
+    if (!isTooLong && endedByStopSignal(program, { exitCode: code, signal: ended }))
+      await interruptIfStopping(signal, 'on_failure');
     signal.throwIfAborted();
     if (killed.length > 0) {
       warn(`killed ${killed.join(', ')}, still running ${LEFTOVER_GRACE_MS / 1_000} s after ${name} had exited`);

@@ -15,8 +15,11 @@ const TERMINATED = 143;
 /** ffmpeg catches SIGTERM, closes its unfinished output, and exits with this code. */
 const FFMPEG_SIGNALLED = 255;
 
+/** `now` ends the job's grace period. `on_failure` lets the handler go on, and keeps its success. */
+export type InterruptWhen = 'now' | 'on_failure';
+
 /** By the abort signal of a job, which reaches all code that starts a program for it. */
-const interrupters = new WeakMap<AbortSignal, () => boolean>();
+const interrupters = new WeakMap<AbortSignal, (when: InterruptWhen) => boolean>();
 
 /** Whether a program has ended as the signals of a shutdown would end it. */
 export function endedByStopSignal(program: string, { exitCode, signal }: ProgramExit): boolean {
@@ -25,16 +28,16 @@ export function endedByStopSignal(program: string, { exitCode, signal }: Program
 }
 
 /**
- * If the job's executor is stopping, ends the job's grace period now, which fires `jobSignal`.
+ * If the job's executor is stopping, interrupts the job, which fires `jobSignal`.
  * @returns whether the executor is stopping
  */
-export async function interruptIfStopping(jobSignal: AbortSignal): Promise<boolean> {
+export async function interruptIfStopping(jobSignal: AbortSignal, when: InterruptWhen = 'now'): Promise<boolean> {
   // Node may report a child's exit before a signal that this process has received at the same moment.
   await new Promise((resolve) => setImmediate(resolve));
-  return interrupters.get(jobSignal)?.() ?? false;
+  return interrupters.get(jobSignal)?.(when) ?? false;
 }
 
 /** Registers what {@link interruptIfStopping} does for a job. */
-export function onInterruption(jobSignal: AbortSignal, interrupt: () => boolean): void {
+export function onInterruption(jobSignal: AbortSignal, interrupt: (when: InterruptWhen) => boolean): void {
   interrupters.set(jobSignal, interrupt);
 }

@@ -21,7 +21,7 @@ import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
-import { onInterruption } from './interruption.js';
+import { type InterruptWhen, onInterruption } from './interruption.js';
 import { JobPrograms } from './job-programs.js';
 import { type OutputSink, printingTo } from './printed-output.js';
 import { type JobLog, type TaskContext, taskContext } from './task-context.js';
@@ -98,6 +98,8 @@ export class Run {
   /** What the handler has returned or thrown, unless the job was stopped first. */
   #outcome: Report | undefined;
   #isDecided = false;
+  /** A shutdown may have ended one of the handler's programs. */
+  #hasLostProgram = false;
   #handlerEnd: Report['type'] | undefined;
   #ended = false;
   /** The executor has begun a later attempt of the job. */
@@ -121,6 +123,7 @@ export class Run {
       }
       report = this.#success(await printingTo(this.#hooks.output, () => definition.handler(args, this.#context())));
     } catch (error) {
+      if (this.#hasLostProgram) this.abort('stopping');
       report = this.#failure(error);
     }
     this.#handlerEnd = report.type;
@@ -195,15 +198,16 @@ export class Run {
   #abortController(): AbortController {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
-      onInterruption(this.#controller.signal, () => this.#interrupt());
+      onInterruption(this.#controller.signal, (when) => this.#interrupt(when));
     }
     return this.#controller;
   }
 
   /** A program that outlives its handler has no say in the outcome. */
-  #interrupt(): boolean {
+  #interrupt(when: InterruptWhen): boolean {
     if (this.#handlerEnd !== undefined || this.#hooks.isStopping?.() !== true) return false;
-    this.abort('stopping');
+    this.#hasLostProgram = true;
+    if (when === 'now') this.abort('stopping');
     return true;
   }
 

@@ -54,7 +54,7 @@ class _Cancellable(Protocol):
 
     def _check_stop(self) -> None: ...
 
-    def _interrupt_if_stopping(self) -> None: ...
+    def _note_stop_signal(self) -> None: ...
 
     def _note_leftovers(self, since: float, killed: bool, signalled: float | None) -> None: ...
 
@@ -247,7 +247,7 @@ def run(
         process.stdout.close()
         process.stderr.close()
     if _ended_by_stop_signal(name, code) and not too_much.is_set() and not cut_off.done():
-        job._interrupt_if_stopping()
+        job._note_stop_signal()
     job._check_stop()
     if cut_off.done():
         raise TaskError("cancelled", f"{name} was ended, because its handler had ended")

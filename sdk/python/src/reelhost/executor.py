@@ -241,7 +241,7 @@ class Executor:
             if (earlier := self._last_work.get(job.id)) is not None:
                 earlier.has_successor = True
             self._last_work[job.id] = job._work
-            job._interrupt = partial(self._tell, lambda core, now: core.interrupt(event.order.execution_id, now))
+            job._is_executor_stopping = self._is_stopping
             task = self._task_of(event.order)
             if task is not None and inspect.iscoroutinefunction(task.handler):
                 self._loop.submit(self._work_async(event.order, job, task))
@@ -258,6 +258,9 @@ class Executor:
         if self._on_stuck == "restart":
             return Log(logging.WARNING, f"{text}; this process exits when its other jobs are done")
         return Log(logging.WARNING, f'{text}; it keeps its slot (on_stuck="restart" ends the process instead)')
+
+    def _is_stopping(self) -> bool:
+        return self._connection is not None and self._connection.link.is_stopping
 
     def _task_of(self, order: Order) -> _Task | None:
         """The task of an order. None when its op is unknown."""
@@ -351,7 +354,8 @@ class Executor:
             if not isinstance(error, (TaskError, asyncio.CancelledError)):
                 job.log.error("job %s (%s) failed", job.id, job.task, exc_info=error)
             report = failure(error, terms.max_error_bytes, terms.extension, job._folder)
-        job._interrupt = None
+            if job._has_lost_program:
+                self._tell(lambda core, now: core.interrupt(order.execution_id, now))
         came_first = job.reason is None
 
         def outcome() -> Report:

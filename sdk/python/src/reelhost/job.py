@@ -69,8 +69,9 @@ class Job:
         self._hook_thread: threading.Thread | None = None
         self._leftovers: tuple[Mapping[str, Any], ...] = ()
         self._work = JobWork()
-        self._interrupt: Callable[[], None] | None = None
-        """Ends the job's grace period, if its executor is stopping. It is None once the handler has ended."""
+        self._is_executor_stopping: Callable[[], bool] = lambda: False
+        self._has_lost_program = False
+        """A shutdown may have ended one of its programs, so a failure of the handler counts as an interruption."""
         self._is_stopped = False
         """From outside. `reason` is also set when a failed job ends its programs."""
         self._lock = threading.Lock()
@@ -196,10 +197,10 @@ class Job:
         if self._is_stopped:
             self.check()
 
-    def _interrupt_if_stopping(self) -> None:
-        """A shutdown signals a job's programs together with their executor, so their end says nothing about the job."""
-        if (interrupt := self._interrupt) is not None:
-            interrupt()
+    def _note_stop_signal(self) -> None:
+        """A shutdown signals a job's programs together with their executor. So may the handler, which then goes on."""
+        if self._is_executor_stopping():
+            self._has_lost_program = True
 
     def _cut_off(self) -> None:
         """The job has failed, and ends or refuses a program. A loop that watches the job must not try again."""

@@ -250,10 +250,13 @@ class ExecutorCore(Link):
         self._leave_at = now + grace + LAST_GRACE + FAREWELL
         self._go_on_stopping(now)
 
+    @property
+    def is_stopping(self) -> bool:
+        return self._leave_at is not None
+
     def interrupt(self, execution_id: str, now: float) -> None:
-        """Ends the grace period of one job. It does nothing unless this executor is stopping."""
-        execution = self._executions.get(execution_id)
-        if execution is not None and self._leave_at is not None:
+        """Ends the grace period of one job of an executor that is stopping."""
+        if (execution := self._executions.get(execution_id)) is not None:
             self._cancel(execution, "stopping", now)
 
     def end(self, error: BrokerError | None = None) -> None:
