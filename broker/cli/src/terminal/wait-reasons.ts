@@ -1,9 +1,12 @@
 /** Shortens the broker's reasons for a wait, for one line of a terminal. */
 
-/** The broker names other jobs by their whole id, which leaves a line no room for the cause. It also names internal tasks. */
+/**
+ * The broker names other jobs by their whole id, which leaves a line no room for the cause. It also names internal tasks.
+ * A job without a report keeps its id: Tay's clients let the broker make ids, whose first 8 characters are the same for 65 s.
+ */
 export function withShortIds(message: string): string {
   return message
-    .replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b/g, '$1$2')
+    .replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b(?! has ended without a report)/g, '$1$2')
     .replace('a free slot of executor task:reelhost.command.v1', 'a free command slot ([commands] concurrency)')
     .replace(/(?:an executor that serves |executor task:)reelhost\.command(?:-uses)?\.v1/g, 'the command executor');
 }
