@@ -22,7 +22,9 @@ export class OutNames {
   readonly #taken = new Set<string>();
   #readBytes = 0;
 
-  constructor(private readonly claims: string) {}
+  constructor(private readonly claims: string) {
+    this.#readNewClaims();
+  }
 
   /** `name` without its extension, or if another file has that, `a-docx`, `a-docx-2` and so on. */
   claim(file: string, name: string, birth?: string): string {
