@@ -254,7 +254,8 @@ function taskDefinition<Own extends object>(
     idempotentOps: [...IDEMPOTENT_SESSION_OPS, ...(definition.idempotentOps ?? [])],
     handler: (args, context) =>
       logged(args, context, services, log, async () => {
-        return (await runSessionOp(definition.ops, args, context, services)) as JsonObject;
+        const warn = (msg: string, jobId = context.jobId): void => log.warn({ event: 'job.log', jobId, msg });
+        return (await runSessionOp(definition.ops, args, context, services, warn)) as JsonObject;
       }),
   };
 }

@@ -36,13 +36,13 @@ export interface OpContext {
   readonly timeoutMs: number;
   readonly mayPin?: boolean | undefined;
   progress(report: { stage: string; percent?: number; detail?: string }): void;
-  readonly log?: { warn(text: string): void };
   /** What the broker named when it greeted this executor. */
   readonly terms?: { readonly sessionsDir: string | undefined; readonly hostReserveBytes: number };
 }
 
 /**
- * `own` are the ops of the executor besides those of every session.
+ * `own` are the ops of the executor besides those of every session. `warn` hears an op's warnings, with the id of the
+ * gateway's job if the order names one.
  * @throws TaskError; anything else an op throws is a bug and becomes `internal_error` without its message
  */
 export async function runSessionOp<S extends Services>(
@@ -50,6 +50,7 @@ export async function runSessionOp<S extends Services>(
   args: unknown,
   context: OpContext,
   services: S,
+  warn?: (text: string, jobId: string | undefined) => void,
 ): Promise<Record<string, unknown>> {
   const job = readSessionOrder(args as JsonValue);
   if (typeof job === 'string') throw new TaskError('invalid_args', job);
@@ -84,7 +85,7 @@ export async function runSessionOp<S extends Services>(
       timeLimitMs: context.timeoutMs,
       jobId: job.jobId,
       progress: holdAware((report) => context.progress(report)),
-      warn: (text) => context.log?.warn(text),
+      warn: (text) => warn?.(text, job.jobId),
       services,
     };
     // Another executor, or this one with another sandbox, may have pinned sources here.
