@@ -109,6 +109,7 @@ async function start(flags: Flags, log: EventLog): Promise<{ gateway: Gateway; s
           publicUrl: () => gateway?.publicUrl ?? '',
           maxTotalBytes: flags.filesGib * GIB,
           orgShare: flags.filesShare / 100,
+          onDiskFailure: (error) => log('warn', 'files.disk_failed', { reason: String(error) }),
         })
       : { ...bucket, close: () => undefined };
   try {

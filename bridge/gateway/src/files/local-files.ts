@@ -53,6 +53,7 @@ export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
     orgShare: options.orgShare ?? 0.8,
     spareDiskBytes: options.spareDiskBytes ?? 1024 ** 3,
     stalledAfterMs: options.stalledAfterMs ?? 60_000,
+    onDiskFailure: options.onDiskFailure ?? (() => undefined),
   };
   const transfers = new Transfers(blobs, index, settings);
   const discard = (names: readonly (string | undefined)[]): void => {

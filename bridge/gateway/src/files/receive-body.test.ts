@@ -74,7 +74,8 @@ it.each([
   ['the last flush', 'sync', 1, MIB, 'ENOSPC'],
   ['the flush of the folder', 'sync', 2, MIB, 'EIO'],
 ] as const)('if %s fails, only that upload is refused', async (_what, method, number, bytes, code) => {
-  const { put, get, blobs } = await startStore();
+  const onDiskFailure = vi.fn();
+  const { put, get, blobs } = await startStore({ onDiskFailure });
   await put('video', 'the old one');
   interceptCall(method, number, () => Promise.reject(Object.assign(new Error(`${code}: /a/path`), { code })));
   const refused = await put('video', Buffer.alloc(bytes));
@@ -85,6 +86,7 @@ it.each([
   expect([await get('video'), blobs().length]).toEqual(['the old one', 1]);
   await put('video', 'the new one');
   expect(await get('video')).toBe('the new one');
+  expect(onDiskFailure.mock.calls).toEqual([[expect.objectContaining({ code })]]);
 });
 
 it('if the file cannot get its name in the index, only that upload is refused', async () => {

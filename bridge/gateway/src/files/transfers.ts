@@ -38,6 +38,8 @@ export interface TransferOptions {
   readonly spareDiskBytes: number;
   /** A connection that moves no byte for this long is closed. An upload's wait for the disk does not count. Default 60 s. */
   readonly stalledAfterMs: number;
+  /** Hears the error behind each `store_failed`, of which the client learns only the code. */
+  readonly onDiskFailure: (error: unknown) => void;
 }
 
 /** An engine takes what its runner has sent at once, and no session lives longer than this. */
@@ -83,7 +85,7 @@ export class Transfers {
     request.socket.setTimeout(this.options.stalledAfterMs);
     request.on('error', () => undefined);
     response.on('error', () => undefined);
-    this.#transfer(request, response).catch((error: unknown) => refuse(request, response, error));
+    this.#transfer(request, response).catch((error: unknown) => refuse(request, response, error, this.options));
     return true;
   };
 
@@ -241,11 +243,12 @@ function diskFailure(error: unknown): FileError {
 }
 
 /** Answers with the error. A refused upload is read on for a moment, so that its client sees the answer. */
-function refuse(request: IncomingMessage, response: ServerResponse, error: unknown): void {
+function refuse(request: IncomingMessage, response: ServerResponse, error: unknown, options: TransferOptions): void {
   if (response.headersSent || request.socket.destroyed) {
     request.socket.destroy();
     return;
   }
+  if (!(error instanceof FileError)) options.onDiskFailure(error);
   const known = error instanceof FileError ? error : diskFailure(error);
   const text = JSON.stringify({ error: known.code, message: known.message });
   response.writeHead(known.status, {
