@@ -189,11 +189,11 @@ export class HostProperties {
     this.#check(2, !isAwaited || isExcused, `${task} ${jobId.slice(-4)} is interrupted with ${name}`);
   }
 
-  /** A step runs again if its script does. A restart, unlike a stop, also lets a script wait for a step's next attempt. */
+  /** A step runs again if its script does. A restart, unlike a stop, also lets a script wait for the next attempt. */
   #isRepeatable({ jobId, task, isStep }: Run, isRestart: boolean): boolean {
     const waiter = this.#runs.find(({ awaits }) => awaits === jobId);
     const [isOwn, isWaiters] = [!task.endsWith(ONCE), waiter?.task.endsWith(ONCE) !== true];
-    return isStep ? isWaiters || (isOwn && isRestart) : isOwn && isWaiters;
+    return (isOwn && isRestart) || (isWaiters && (isOwn || isStep));
   }
 
   #runBegins(program: Program, run: Run): void {
