@@ -50,7 +50,7 @@ export interface HostState {
   /** Whether the broker is one of the parts. Any other broker is neither told nor asked. */
   readonly ownsBroker: boolean;
   phase: HostPhase;
-  plan: readonly PlannedPart[];
+  plan: ReadonlyMap<string, PlannedPart>;
   /** The broker may still refuse the plan. */
   isPlanOnTrial: boolean;
   /** By part. */
@@ -108,8 +108,8 @@ export type HostInput =
   | { readonly type: 'stopRequested'; readonly patience: Patience }
   /** These parts should not be on standby. */
   | { readonly type: 'partsNeeded'; readonly names: readonly string[] }
-  /** Answers `stop`: its process is gone, and so are a resident executor's programs. */
-  | { readonly type: 'partStopped'; readonly name: string }
+  /** Answers `stop`: their processes are gone, and so are a resident executor's programs. */
+  | { readonly type: 'partsStopped'; readonly names: ReadonlySet<string> }
   /** These two answer `askBroker`. */
   | { readonly type: 'policyTried'; readonly revision: Revision }
   | { readonly type: 'snapshotTaken'; readonly snapshot: Snapshot }
@@ -131,7 +131,7 @@ export function beginHost(plan: readonly PlannedPart[], ownsBroker: boolean, uns
   return {
     ownsBroker,
     phase: { name: 'running' },
-    plan,
+    plan: byName(plan),
     isPlanOnTrial: false,
     departures: new Map(),
     waitsFor: new Map(),
@@ -142,6 +142,11 @@ export function beginHost(plan: readonly PlannedPart[], ownsBroker: boolean, uns
     asked: 0,
     tried: 0,
   };
+}
+
+/** A step looks at every part that leaves, so it must not search a list for each. */
+export function byName<Part extends PlannedPart>(parts: readonly Part[]): ReadonlyMap<string, Part> {
+  return new Map(parts.map((part) => [part.name, part]));
 }
 
 /** Whether no executor gets a job any more, and none starts. */

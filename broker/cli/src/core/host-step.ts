@@ -7,6 +7,7 @@
  * A part: serving → draining → withdrawing → stopping → releasing → awaitingSuccessor. See `nextDeparture`.
  */
 import {
+  byName,
   copyOf,
   type Departure,
   type HostEffect,
@@ -45,7 +46,7 @@ export function stepHost(
   parts: readonly PresentPart[],
 ): { readonly state: HostState; readonly effects: readonly HostEffect[] } {
   const host = copyOf(before);
-  const step: Step = { host, input, parts: new Map(parts.map((part) => [part.name, part])), effects: [] };
+  const step: Step = { host, input, parts: byName(parts), effects: [] };
   noteInput(step);
   while (advance(step));
   if (host.asked > before.asked) step.effects.unshift({ type: 'askBroker', afterMs: 0 });
@@ -59,7 +60,7 @@ function noteInput(step: Step): void {
   switch (input.type) {
     case 'planProposed':
     case 'planRefused':
-      host.plan = input.plan;
+      host.plan = byName(input.plan);
       host.isPlanOnTrial = input.type === 'planProposed';
       return;
     case 'planAccepted':
@@ -71,7 +72,7 @@ function noteInput(step: Step): void {
     case 'partsNeeded':
       for (const name of input.names) if (!isDraining(host, name)) wake(step, name);
       return;
-    case 'partStopped':
+    case 'partsStopped':
       return;
     case 'policyTried':
       host.tried = Math.max(host.tried, input.revision);
@@ -137,13 +138,13 @@ function nextDeparture(step: Step, name: string, departure: Departure): Departur
     case 'withdrawing':
       return host.tried < departure.since ? departure : stop(step, name);
     case 'stopping':
-      if (input.type !== 'partStopped' || input.name !== name) return departure;
+      if (input.type !== 'partsStopped' || !input.names.has(name)) return departure;
       // A resident executor's tasks stay offered until now, and would pass for those of a successor that has loaded.
       return part?.resident === undefined ? { phase: 'awaitingSuccessor' } : { phase: 'releasing', since: ask(host) };
     case 'releasing':
       return host.tried < departure.since ? departure : { phase: 'awaitingSuccessor' };
     case 'awaitingSuccessor': {
-      const successor = host.plan.find((each) => each.name === name);
+      const successor = host.plan.get(name);
       if (host.isPlanOnTrial || !mayBeReplaced(step, successor)) return departure;
       host.waitsFor.delete(name);
       effects.push({ type: successor === undefined ? 'forget' : 'start', name }, { type: 'publishStatus' });
@@ -179,7 +180,7 @@ function followPlan(step: Step, { restarted, stopped }: PartChanges): void {
     const { kind, isShared } = parts.get(name) ?? {};
     if (!host.departures.has(name)) leave(step, name, 'all', kind === 'executor' && !isShared ? bridges : []);
   }
-  for (const part of host.plan)
+  for (const part of host.plan.values())
     if (!parts.has(part.name) && mayStart(host, part)) effects.push({ type: 'start', name: part.name });
 }
 

@@ -51,7 +51,10 @@ export class HostParts {
   #question: NodeJS.Timeout | undefined;
   #retry: NodeJS.Timeout | undefined;
   readonly #onStopped: (() => void)[] = [];
+  /** The parts that have stopped since the core was last told. */
+  #gone = new Set<string>();
   /** For the parts that leave together. */
+  readonly #reportGoneSoon = oncePerTurn(() => this.#reportGone());
   readonly #askSoon = oncePerTurn(() => this.#askBroker());
   readonly #updateSoon = oncePerTurn(() => this.updatePolicy());
 
@@ -176,7 +179,17 @@ export class HostParts {
 
   async #stopPart(name: string): Promise<void> {
     await this.#around.supervisor.stop(name);
-    this.#take({ type: 'partStopped', name });
+    this.#gone.add(name);
+    // A step looks at every part, so one for each exit would make a stop quadratic. A restart does not wait for the
+    // next turn, or the status would show its part as stopped.
+    if (this.isStopping) void this.#reportGoneSoon();
+    else this.#reportGone();
+  }
+
+  #reportGone(): void {
+    const names = this.#gone;
+    this.#gone = new Set();
+    this.#take({ type: 'partsStopped', names });
   }
 
   async #askBroker(): Promise<void> {
