@@ -54,3 +54,23 @@ it('two downloads to one path both succeed, although the second removes the part
   await writeWhole(path, overtaken());
   expect([readdirSync(dir), readFileSync(path).equals(content)]).toEqual([['a.wav'], true]);
 });
+
+it.each([
+  ['video', 'delivered'],
+  ['older', 'Error: the move failed'],
+])('after the error of a move, a destination of the right size that holds "%s" gives "%s"', async (kept, outcome) => {
+  const server = createServer(({ url }, response) => {
+    response.setHeader('connection', 'close').end(url === '/kept' ? kept : 'video');
+  });
+  scope.defer('store', () => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const store: FileStore = {
+    presign: async ({ key }) => `http://127.0.0.1:${(server.address() as AddressInfo).port}/${key}`,
+    list: async () => [{ key: 'kept', bytes: 5 }],
+    move: () => Promise.reject(new Error('the move failed')),
+    remove: async () => undefined,
+  };
+  const digest = { bytes: 5, sha256: createHash('sha256').update('video').digest('hex') };
+  const delivery = new Places(store, 'f/', undefined).deliver('staged', digest, { key: 'kept' }, () => undefined);
+  expect(await delivery.then(() => 'delivered', String)).toBe(outcome);
+});

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { throwIfCancelled } from '../gateway/gateway-api.js';
 import { type Evictable, type FileStore, removeAll } from './file-store.js';
 import { Leftovers, writeWhole } from './local-files.js';
 import { type Content, type Digest, download, type Moved, readVersion, upload } from './transfer.js';
@@ -75,7 +76,8 @@ export class Places {
     else if (!('key' in to)) await writeStream(to, bytes);
     else {
       for await (const _ of bytes); // Only the digest matters.
-      return await this.#move(key, to.key, digest.bytes);
+      // The destination may hold an earlier object of the same size.
+      return await this.#move(key, to.key, digest.bytes, () => this.holds(to, digest));
     }
     await this.store.remove([key]);
   }
@@ -116,13 +118,15 @@ export class Places {
     return kept;
   }
 
-  async #move(from: string, to: string, bytes: number): Promise<void> {
+  async #move(from: string, to: string, bytes: number, hasContent = async () => true): Promise<void> {
     try {
       await this.store.move(from, to);
     } catch (error) {
       // If the answer to a move was lost, the repeated one finds nothing to move.
       const [there] = await this.store.list(to);
-      if (there?.key !== to || there.bytes !== bytes) throw error;
+      if (there?.key === to && there.bytes === bytes && (await hasContent())) return;
+      throwIfCancelled(this.signal);
+      throw error;
     }
   }
 
