@@ -20,13 +20,17 @@ export class HostWatches {
   #hasEnded = false;
 
   constructor(pieces: HostPieces, guest: GuestWatch) {
-    const { host, log } = pieces;
+    const { host, supervisor, log } = pieces;
     const { socket, stateDir, broker } = host.plan.config;
-    const follow = (): void => this.followBroker();
+    const around = {
+      onUpdate: () => this.followBroker(),
+      hasResidents: () => host.hasResidents,
+      parts: () => supervisor.parts,
+    };
     this.#pieces = pieces;
     this.#guest = guest;
     this.#notifier = new Notifier(socket, stateDir, log);
-    this.#standby = broker.enabled ? new StandbyWatch(socket, follow, () => host.hasResidents) : undefined;
+    this.#standby = broker.enabled ? new StandbyWatch(socket, around) : undefined;
   }
 
   start(): void {

@@ -11,12 +11,13 @@ export function followStandby(standby: StandbyWatch, plan: HostPlan, supervisor:
   const mayLoad = !supervisor.stopUnheld(standby.loads) && !hasUnheldModel(plan, supervisor);
   for (const load of standby.loads) if (load.state !== 'loading' || mayLoad) supervisor.followLoad(load);
   const needed: string[] = [];
-  for (const { name, executor, isOurs, state } of supervisor.parts) {
+  for (const part of supervisor.parts) {
+    const { name, executor, isOurs, state } = part;
     if (executor === undefined) continue;
     if (state.phase === 'running' && state.hasCrashed && standby.isConnected(executor, state.pid))
       supervisor.noteConnected(name);
     if (!isOurs) continue;
-    const wish = standby.wishFor(executor, offers);
+    const wish = standby.wishFor(part, offers);
     if (wish === 'run') needed.push(name);
     if (wish !== 'stop') continue;
     // A sandbox that breaks meanwhile must be a fault, as it is for a running executor.

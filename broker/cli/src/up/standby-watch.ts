@@ -5,10 +5,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { sandboxStrength } from '@reelhost/daemon/executor-fault';
 import { OFFERS_TASK, type Offer, offerStates } from '@reelhost/daemon/internal';
-import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
+import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
 import { connect, inspect } from '../client/connection.js';
-import { OFFER_PARTS } from '../config/part.js';
+import { OFFER_PARTS, type PartView } from '../config/part.js';
 import type { LoadView } from './resident-process.js';
 
 /** The first job may already wait, so this is shorter than the backoff of the SDK. It doubles. */
@@ -18,21 +18,31 @@ const MAX_RETRY_MS = 1_000;
 /** What an executor should do, by the broker's last update. */
 type Wish = 'stop' | 'stay' | 'run';
 
+/** What the watch needs from the host. */
+interface WatchSurroundings {
+  readonly onUpdate: () => void;
+  readonly hasResidents: () => boolean;
+  readonly parts: () => readonly PartView[];
+}
+
 export class StandbyWatch {
   #client: BrokerClient | undefined;
   #runtimes: readonly RuntimeInfo[] | undefined;
+  /** The starts of our executors that the broker has confirmed as idle, see {@link startOf}. */
+  #idleStarts: readonly string[] = [];
   #hasEnded = false;
   /** The holds of resident executors, by the broker's last update. */
   loads: readonly LoadView[] = [];
 
-  constructor(socket: string, onUpdate: () => void, hasResidents: () => boolean) {
-    void this.#follow(socket, onUpdate, hasResidents);
+  constructor(socket: string, around: WatchSurroundings) {
+    void this.#follow(socket, around);
   }
 
-  wishFor(executor: string, offers: readonly Offer[]): Wish {
-    if (this.#runtimes === undefined) return 'stay';
+  wishFor(part: PartView, offers: readonly Offer[]): Wish {
+    const { executor } = part;
+    if (executor === undefined || this.#runtimes === undefined) return 'stay';
     const standby = placeholderOf(executor, this.#runtimes)?.standby;
-    if (standby === 'stopping') return 'stop';
+    if (standby === 'stopping') return this.#idleStarts.includes(startOf(part)) ? 'stop' : 'stay';
     return standby === 'stopped' && !isNeededForOffers(executor, offers, this.#runtimes) ? 'stay' : 'run';
   }
 
@@ -56,7 +66,7 @@ export class StandbyWatch {
     void this.#client?.close();
   }
 
-  async #follow(socket: string, onUpdate: () => void, hasResidents: () => boolean): Promise<void> {
+  async #follow(socket: string, { onUpdate, hasResidents, parts }: WatchSurroundings): Promise<void> {
     for (let retryMs = FIRST_RETRY_MS; !this.#hasEnded; retryMs = Math.min(retryMs * 2, MAX_RETRY_MS)) {
       let client: BrokerClient | undefined;
       try {
@@ -65,8 +75,10 @@ export class StandbyWatch {
         this.#client = client;
         for await (const runtimes of client.watchRegistry()) {
           retryMs = FIRST_RETRY_MS;
+          const idleStarts = await confirmIdle(client, parts(), runtimes);
           this.loads = hasResidents() ? ((await inspect(client, 'resources')).data.loads ?? []) : [];
           this.#runtimes = runtimes;
+          this.#idleStarts = idleStarts;
           onUpdate();
         }
       } catch {
@@ -79,6 +91,28 @@ export class StandbyWatch {
       await wait(retryMs, undefined, { ref: false });
     }
   }
+}
+
+/**
+ * An update names only the executor, and may be so old that a successor has taken a job since. So the broker is asked
+ * again, and its answer counts only for the starts that preceded the question. A later start gets an update of its own.
+ */
+async function confirmIdle(
+  client: BrokerClient,
+  parts: readonly PartView[],
+  update: readonly RuntimeInfo[],
+): Promise<string[]> {
+  const isIdleIn = (runtimes: readonly (RuntimeInfo | RuntimeView)[], part: PartView): boolean =>
+    runtimes.some(({ name, standby }) => name === part.executor && standby === 'stopping');
+  const asked = parts.filter((part) => part.isOurs && part.state.phase === 'running' && isIdleIn(update, part));
+  if (asked.length === 0) return [];
+  const { data } = await inspect(client, 'runtimes');
+  return asked.filter((part) => isIdleIn(data, part)).map(startOf);
+}
+
+/** Tells a running part from its successors. A pid would not, because tasks share a process. */
+function startOf({ name, state }: PartView): string {
+  return `${name} ${state.since}`;
 }
 
 function placeholderOf(executor: string, runtimes: readonly RuntimeInfo[]): RuntimeInfo | undefined {
