@@ -9,6 +9,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { Places } from './places.js';
 import { writeSmall } from './transfer.js';
 
+const UNOPENED_FD = 2 ** 31 - 1;
 const scope = new Scope();
 const handle = await open(import.meta.filename);
 const FILE: FileHandle = Object.getPrototypeOf(handle);
@@ -22,7 +23,7 @@ afterEach(() => {
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
 it.each<[string, string, (path: string) => void]>([
-  ['write', 'EBADF', () => vi.spyOn(FILE, 'fd', 'get').mockReturnValue(-1)],
+  ['write', 'EBADF', () => vi.spyOn(FILE, 'fd', 'get').mockReturnValue(UNOPENED_FD)],
   ['flush', 'EIO', () => vi.spyOn(FILE, 'sync').mockRejectedValueOnce(failure('EIO'))],
   ['rename', 'EISDIR', (path) => mkdirSync(path)],
 ])(
