@@ -62,7 +62,9 @@ export function unitPlace(cgroups: string): UnitPlace | undefined {
 
 /** Whether a service with this output of `systemctl show` kills all its processes as soon as its command has returned. */
 export function endsWithCommand(properties: string, role: 'caller' | 'host', pid: number): boolean {
-  const get = (name: string): string | undefined => new RegExp(`^${name}=(.*)$`, 'm').exec(properties)?.[1];
+  const lines = properties.split('\n');
+  const get = (name: string): string | undefined =>
+    lines.find((line) => line.startsWith(`${name}=`))?.slice(name.length + 1);
   const kills = get('KillMode') === 'control-group' || get('KillMode') === 'mixed';
   if (!kills || get('RemainAfterExit') !== 'no' || get('ExitType') === 'cgroup') return false;
   // A unit without a `Type` is `simple`, and ends with its main process too.

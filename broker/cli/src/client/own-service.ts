@@ -25,7 +25,7 @@ function readSystemdUnit(unit: string): { command: string[]; reload: string[]; e
     unit
       .split('\n')
       .filter((line) => line.startsWith(`${key}=`))
-      .flatMap((line) => line.match(/"(?:[^"\\]|\\.)*"/g) ?? [])
+      .flatMap((line) => line.match(/"(?:[^"\\]|\\.)*"?/g) ?? [])
       .map((word) => (JSON.parse(word) as string).replaceAll('%%', '%'));
   const commandOf = (key: string): string[] =>
     wordsOf(key).map((word, at) => (at === 0 ? word : word.replaceAll('$$', '$')));
