@@ -22,6 +22,7 @@ export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './co
 export * from './contracts/task-sandbox.js';
 export * from './fs/backups.js';
 export { isSocketBorrowed, markSocketBorrowed, reclaimSocket } from './fs/borrowed-socket.js';
+export * from './fs/disk-errors.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { haveSameBytes } from './fs/same-bytes.js';
