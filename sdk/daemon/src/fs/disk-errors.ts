@@ -1,7 +1,15 @@
+import { constants } from 'node:os';
+
 /** The errors by which a disk or a share says that it cannot answer. None of them says whether a file exists. */
 export const DISK_ERRORS = ['EIO', 'ENOTCONN', 'ECONNABORTED', 'ESTALE', 'EHOSTDOWN'] as const;
 
 /** @param error what a call of the file system has thrown. A socket's errors have some of the same codes */
+export function diskErrorCode(error: unknown): (typeof DISK_ERRORS)[number] | undefined {
+  const { code, errno } = (error ?? {}) as NodeJS.ErrnoException;
+  // libuv has no name for ESTALE, so Node reports it as an unknown error with its number.
+  return errno === -constants.errno.ESTALE ? 'ESTALE' : DISK_ERRORS.find((known) => known === code);
+}
+
 export function isDiskError(error: unknown): error is NodeJS.ErrnoException {
-  return DISK_ERRORS.some((code) => code === (error as NodeJS.ErrnoException | undefined)?.code);
+  return diskErrorCode(error) !== undefined;
 }
