@@ -127,7 +127,7 @@ test.runIf(requires('linux'))("the manual's command restores a folder with its l
   shell('cd out/report; ln -s page.csv latest.csv; ln -s /nowhere lost; ln -s "a b" dir; mkdir -m 750 empty');
   shell('cd out/report; chmod 555 "a b/deep"; chmod 751 . kept');
   await backUp();
-  shell('cd out/report; echo two > page.csv; echo two > "a b/deep/x"; ln -sfn empty dir');
+  shell('cd out/report; echo two > page.csv; echo two > "a b/deep/x"; ln -sfn empty dir; ln -sfn /elsewhere lost');
   await backUp();
   shell('cd out/report; echo three > page.csv; chmod 700 empty; cp -a . ../../expected');
   await backUp();
