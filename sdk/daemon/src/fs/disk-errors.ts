@@ -1,3 +1,5 @@
+import { accessSync } from 'node:fs';
+
 import { constants } from 'node:os';
 
 /** The errors by which a disk or a share says that it cannot answer. None of them says whether a file exists. */
@@ -12,4 +14,19 @@ export function diskErrorCode(error: unknown): (typeof DISK_ERRORS)[number] | un
 
 export function isDiskError(error: unknown): error is NodeJS.ErrnoException {
   return diskErrorCode(error) !== undefined;
+}
+
+/** For a `catch` in which every other error means that the file is absent, or that the call is not supported. */
+export function throwIfDiskError(error: unknown): undefined {
+  if (isDiskError(error)) throw error;
+}
+
+/** Like `existsSync`, for a caller that would lose data if it took a failing disk for a missing file. @throws a disk error */
+export function pathExists(path: string): boolean {
+  try {
+    accessSync(path);
+    return true;
+  } catch (error) {
+    return throwIfDiskError(error) ?? false;
+  }
 }
