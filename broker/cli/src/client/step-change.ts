@@ -15,6 +15,7 @@ export interface StepWork {
   readonly args?: unknown;
   readonly mergeOutput?: boolean | undefined;
   readonly unchecked?: boolean | undefined;
+  readonly allowDamaged?: boolean | undefined;
   readonly preset?: unknown;
   readonly chunkSec?: unknown;
   /** The names of `--env`. */
@@ -77,6 +78,7 @@ function factsOf(work: StepWork): Map<string, unknown> {
     facts.set(at === 0 ? 'its program' : `argument ${at}`, word);
   for (const [key, value] of Object.entries(fieldsOf(work.args))) facts.set(`argument ${key}`, value);
   facts.set('--merge-output', work.mergeOutput).set('--unchecked', work.unchecked).set('--chunk', work.chunkSec);
+  facts.set('--allow-damaged', work.allowDamaged);
   return isCommand ? facts.set('--env', work.variables?.toSorted()).set('--stdin', work.hasStdin) : facts;
 }
 

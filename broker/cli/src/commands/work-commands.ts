@@ -21,7 +21,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .argument('[args...]', 'after "--": the command; the word ffmpeg is optional')
     .option('--preset <name>', 'use a preset (see: reelhost presets): --preset web-1080p in.mov [out.mp4]')
     .addOption(new Option('--dry-run', 'with a preset: print the plan and encode nothing').conflicts('detach'))
-    .option('--allow-damaged', 'with a preset: encode the readable part of a damaged input')
+    .option('--allow-damaged', 'encode the readable part of a damaged input')
     .option('-y, --replace', 'overwrite an existing output')
     .option('--detach', 'print the id of the job and do not wait')
     .option('--unchecked', 'skip validation and the sandbox for this job')
@@ -51,7 +51,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
       addExtensions,
     )
     .option('--preset <name>', 'use a preset (see: reelhost presets)')
-    .option('--allow-damaged', 'with a preset: encode the readable part of a damaged input')
+    .option('--allow-damaged', 'encode the readable part of a damaged input')
     .option('--subfolders', 'include subfolders, and mirror them in the output')
     .option('--once', 'process the files that are there now, then exit')
     .option('--retry', 'try failed files again')

@@ -52,11 +52,8 @@ export interface PresetFlags {
 /** Undefined for the user's own command. @throws CommandError usage */
 export function presetOrder({ preset, dryRun = false, allowDamaged = false }: PresetFlags): PresetOrder | undefined {
   if (preset !== undefined) return { name: findPreset(preset).name, dryRun, allowDamaged };
-  if (!dryRun && !allowDamaged) return undefined;
-  throw new CommandError(
-    ExitCode.usage,
-    `${dryRun ? '--dry-run' : '--allow-damaged'} needs --preset NAME (see: reelhost presets)`,
-  );
+  if (!dryRun) return undefined;
+  throw new CommandError(ExitCode.usage, '--dry-run needs --preset NAME (see: reelhost presets)');
 }
 
 /** @throws CommandError usage, with the nearest name */

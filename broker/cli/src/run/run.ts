@@ -105,7 +105,9 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     remark('and an unfinished output stays. Do this only with media and a command that you trust.');
   }
   const ffmpeg = meantFfmpeg(words[0] ?? '');
-  const command = { argv, cwd: process.cwd(), unchecked: options.unchecked === true, preset, ffmpeg, ...distribution };
+  const unchecked = options.unchecked === true;
+  const allowDamaged = preset === undefined ? options.allowDamaged : undefined;
+  const command = { argv, cwd: process.cwd(), unchecked, preset, allowDamaged, ffmpeg, ...distribution };
   // Any other run reports the executor's own refusal, as a failed job.
   const isDeferred = options.detach === true || options.after !== undefined;
   const refusal = isDeferred ? await refusalOf(command) : undefined;
@@ -138,6 +140,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     let id = begun ?? newJobId();
     if (begun !== undefined) remark(`job ${id.slice(0, 8)} is already running this command; following it`);
     const work = [command.argv, command.cwd, command.unchecked, command.preset, command.chunkSec];
+    // A step without the flag must keep the hash that earlier releases have stored.
+    if (command.allowDamaged === true) work.push(true);
     const terms = { ...(await jobOptions(client, options)), ...(step && stepTerms(step, work)) };
     const argv = await savePipedLists(command.argv, stateDir, id);
     pipes = await openPipes(argv, stateDir, runningHost(options).socket);

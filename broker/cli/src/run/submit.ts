@@ -33,6 +33,7 @@ export interface Command extends Distribution {
   readonly unchecked?: boolean;
   readonly found?: FoundFile;
   readonly preset?: PresetOrder | undefined;
+  readonly allowDamaged?: boolean | undefined;
   readonly pipes?: LocalPipes | undefined;
   readonly ffmpeg?: string | undefined;
 }
