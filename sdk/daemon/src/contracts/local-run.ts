@@ -108,6 +108,8 @@ export interface FoundFile {
   readonly results: readonly string[];
   /** Those results are of another file that had this name, so what the job replaces is kept as a backup. */
   readonly needsBackup?: boolean;
+  /** The watch's output folder; absolute. The job never creates it, and fails as `output_folder` while it is missing. */
+  readonly outFolder?: string | undefined;
 }
 
 /** Size and time of a regular file; undefined for anything else. A changed file has another mark. */

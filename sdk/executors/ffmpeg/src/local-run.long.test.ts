@@ -150,3 +150,23 @@ it('an order that others can write, or that belongs to another user, is none', a
     expect(await codeOf(run(argv, (file) => chownSync(file, 4_321, 4_321)))).toBe('not_local');
   expect(readdirSync(films)).not.toContain('stolen.mov');
 });
+
+it("a watch's encode creates folders only below an output folder that exists", async () => {
+  await run(['-f', 'lavfi', '-i', 'testsrc2=size=64x64:rate=10', '-t', '1', 'queued.mov']);
+  const [path, mountPoint, outFolder] = ['queued.mov', 'nas', 'nas/done'].map((name) => join(films, name));
+  const argv = ['-i', path, '-c', 'copy', join(outFolder, 'a/b.mov')];
+  const found = { path, mark: fileMark(path), results: [] };
+  mkdirSync(mountPoint);
+  const { mtimeMs } = statSync(mountPoint);
+  await expect(run(argv, undefined, { ...found, outFolder })).rejects.toMatchObject({ code: 'output_folder' });
+  expect(statSync(mountPoint).mtimeMs).toBe(mtimeMs);
+
+  mkdirSync(outFolder);
+  await run(argv, undefined, { ...found, outFolder });
+  expect(readdirSync(outFolder, { recursive: true })).toEqual(['a', 'a/b.mov']);
+
+  // An order of an earlier release names no output folder.
+  rmSync(outFolder, { recursive: true });
+  await run(argv, undefined, found);
+  expect(readdirSync(outFolder, { recursive: true })).toEqual(['a', 'a/b.mov']);
+});

@@ -6,37 +6,25 @@
  * socket can choose them. Ops of sessions do not pass here, and this file is not in their table.
  *
  * Order of events: order → safe names → validator → hidden folder beside the output → ffmpeg, with the inputs shown
- * read-only → each output gets its final name (delivery.ts) → the folder is removed. A job that was interrupted begins
+ * read-only → each output gets its final name (job-outputs.ts) → the folder is removed. A job that was interrupted begins
  * again, unless its outputs were complete.
  */
 
 import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import {
-  flushFileSystems,
-  keepBackups,
-  keptResultsText,
-  runScript,
-  stateDirOf,
-  watchChanges,
-} from '@reelhost/daemon/internal';
+import { flushFileSystems, runScript, stateDirOf, watchChanges } from '@reelhost/daemon/internal';
 import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
-  type FinishedFile,
-  fileMark,
   isStdin,
   jobFile,
-  noteFinished,
   noteWorkFolder,
   readFinished,
   readLocalOrder,
   sweepWorkFolders,
   workFolderName,
 } from '@reelhost/daemon/local-run';
-import { writeWhole } from '@reelhost/daemon/whole-file';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
 import type { LocalContext } from '@reelhost/session-ops/serve';
@@ -47,11 +35,13 @@ import { onThisHost } from './chunked/host-runner.js';
 import { EXIT_OPTIONS } from './core/argv/command-line.js';
 import { releaseOf } from './core/argv/version.js';
 import { isDiskFull } from './core/disk-full.js';
-import { areComplete, behindLinks, bringBeside, flushAll, giveNames } from './local/delivery.js';
+import { areComplete, giveNames } from './local/delivery.js';
 import { FoundInput } from './local/found-input.js';
+import { deliver, listed } from './local/job-outputs.js';
 import { JobTurns } from './local/job-turns.js';
 import { realPath } from './local/local-names.js';
 import { renameFiles, withTypedNames } from './local/names.js';
+import { requireOutFolder } from './local/out-folder.js';
 import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './local/own-command.js';
 import { type PresetEnd, runPreset } from './local/preset-run.js';
 import {
@@ -62,12 +52,10 @@ import {
   refuseReplacedInputs,
   refuseTakenOutputs,
 } from './local/refusals.js';
-import { existing, linkFiles, madeFiles, placeInputs, prepareFolder } from './local/work-folder.js';
+import { existing, linkFiles, placeInputs, prepareFolder } from './local/work-folder.js';
 import type { MediaServices } from './ops/services.js';
 import type { ShownFile } from './sandbox/sandbox.js';
 
-/** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
-const MAX_LISTED_BYTES = 3_500_000;
 const turns = new JobTurns();
 
 /** @returns outputs with their size, notices, and the end of the log @throws TaskError not_local, argv_not_allowed, ffmpeg_failed … */
@@ -154,6 +142,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const isDry = preset?.dryRun === true;
   if (found === undefined && !isDry) refuseTakenOutputs(verdict.model, names);
 
+  requireOutFolder(order);
   // Beside the main output, which then needs no copy.
   const [main] = [
     ...guardedOutputs(verdict.model, names),
@@ -211,65 +200,6 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
       },
     },
   );
-}
-
-/** @returns the report, with the outputs and the notices of their delivery */
-async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObject): Promise<JsonObject> {
-  const { order, stateDir } = job;
-  const { jobId } = job.context;
-  const { verdict, renamed, shown, run } = command;
-  const { found } = order;
-  const guarded = guardedOutputs(verdict.model, renamed.names);
-  const isForced = verdict.model.global.some(({ name }) => name === 'y');
-  const notices = [...((report['notices'] ?? []) as JsonObject[])];
-  const notice = (code: string, message: string): void => {
-    // A watch is meant to create folders. One notice of a kind is enough for a sequence.
-    const isExpected = code === 'folder_created' && found !== undefined;
-    if (!isExpected && !notices.some((known) => known['code'] === code)) notices.push({ code, message });
-  };
-  const made = await madeFiles(run.sessionDir, shown);
-  // Only now are the names of segments and pictures known.
-  const targets = made.map((name) => realPath(renamed.names, name));
-  refuseReplacedInputs(targets, verdict, renamed.names);
-  const finished: FinishedFile[] = [];
-  try {
-    for (const [at, name] of made.entries()) {
-      const to = realPath(renamed.names, name);
-      const replaces = isForced || (found?.results.includes(fileMark(to) ?? '') ?? !guarded.includes(to));
-      const mark = `${jobId.slice(0, 8)}${at === 0 ? '' : `-${at}`}`;
-      const terms = { replaces, creator: order, mark, madeIn: dirname(run.sessionDir), notice };
-      // Only a link that the user named is followed: others may write in the output folder of a watch.
-      const target = found === undefined && guarded.includes(to) ? behindLinks(to) : to;
-      finished.push(await bringBeside(join(run.sessionDir, name), target, terms));
-    }
-    await flushAll(finished);
-    if (found?.needsBackup === true) {
-      const old = finished.filter(({ replaces, to }) => replaces && existsSync(to)).map(({ to }) => to);
-      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old)));
-    }
-    const whole = { ...report, notices };
-    if (finished.length > 0) {
-      writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
-      noteFinished(stateDir, jobId, finished);
-    }
-    const outputs = await giveNames(finished);
-    for (const [at, { to, instead }] of finished.entries())
-      if (outputs[at]?.path === instead) notice('name_taken', `${to} is taken; the output is ${instead}`);
-    return { ...whole, ...listed(outputs) };
-  } finally {
-    for (const { beside } of finished) await rm(beside, { force: true });
-  }
-}
-
-function listed(outputs: { path: string; bytes: number }[]): JsonObject {
-  let room = MAX_LISTED_BYTES;
-  const end = outputs.findIndex((output) => {
-    room -= Buffer.byteLength(JSON.stringify(output)) + 1;
-    return room < 0;
-  });
-  if (end < 0) return { outputs };
-  const bytes = outputs.slice(end).reduce((sum, output) => sum + output.bytes, 0);
-  return { outputs: outputs.slice(0, end), omittedOutputs: { count: outputs.length - end, bytes } };
 }
 
 /** The bounds of a gateway's session do not hold for the person's own disk. What the host needs stays free. */

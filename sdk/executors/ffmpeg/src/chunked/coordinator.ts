@@ -10,6 +10,7 @@ import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/local-run'
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
 import { realPath } from '../local/local-names.js';
+import { explainedByOutFolder, requireOutFolder } from '../local/out-folder.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
 import { Modes } from './modes.js';
 import { Reporter } from './reporter.js';
@@ -49,7 +50,7 @@ export class Coordinator {
 
   /** Runs the whole job, and cleans up after it. A job without chunks passes through. */
   async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
-    const { stateDir, context } = this.job;
+    const { order, stateDir, context } = this.job;
     try {
       const result = await this.#despiteKills(work);
       await this.discard();
@@ -57,7 +58,7 @@ export class Coordinator {
       return result;
     } catch (error) {
       const folder = chunkFolderOf(stateDir, context.jobId);
-      if (folder === undefined) throw error;
+      if (folder === undefined) throw context.signal.aborted ? error : explainedByOutFolder(error, order);
       // The cancel of a part may arrive before the job's own.
       const cancellation = await this.steps.cancellation().catch(() => undefined);
       if (cancellation === 'cancelled') await this.discard();
@@ -76,6 +77,7 @@ export class Coordinator {
     const input = realPath(renamed.names, verdict.inputs[0] ?? '');
     const step = { of: context.jobId, input, mark: markAt(input) };
     const plain = { ...order, preset: undefined, gateway: undefined, chunkSec: undefined, step };
+    requireOutFolder(order);
     this.#isOpen = true;
     return {
       folder: openChunkFolder(stateDir, context.jobId, dirname(run.sessionDir), order),

@@ -1,0 +1,79 @@
+/** Decides where each file of a local job's work folder goes and what it may replace. delivery.ts moves the files. */
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { keepBackups, keptResultsText } from '@reelhost/daemon/internal';
+import { type FinishedFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/local-run';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import type { JsonObject } from '@reelhost/sdk';
+import { behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
+import { realPath } from './local-names.js';
+import { requireOutFolder } from './out-folder.js';
+import type { LocalJob, PreparedCommand } from './own-command.js';
+import { guardedOutputs, refuseReplacedInputs } from './refusals.js';
+import { madeFiles } from './work-folder.js';
+
+/** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
+const MAX_LISTED_BYTES = 3_500_000;
+
+/** @returns the report, with the outputs and the notices of their delivery */
+export async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObject): Promise<JsonObject> {
+  const { order, stateDir } = job;
+  const { jobId } = job.context;
+  const { verdict, renamed, shown, run } = command;
+  const { found } = order;
+  const guarded = guardedOutputs(verdict.model, renamed.names);
+  const isForced = verdict.model.global.some(({ name }) => name === 'y');
+  const notices = [...((report['notices'] ?? []) as JsonObject[])];
+  const notice = (code: string, message: string): void => {
+    // A watch is meant to create folders. One notice of a kind is enough for a sequence.
+    const isExpected = code === 'folder_created' && found !== undefined;
+    if (!isExpected && !notices.some((known) => known['code'] === code)) notices.push({ code, message });
+  };
+  const made = await madeFiles(run.sessionDir, shown);
+  requireOutFolder(order);
+  // Only now are the names of segments and pictures known.
+  const targets = made.map((name) => realPath(renamed.names, name));
+  refuseReplacedInputs(targets, verdict, renamed.names);
+  const finished: FinishedFile[] = [];
+  try {
+    for (const [at, name] of made.entries()) {
+      const to = realPath(renamed.names, name);
+      const replaces = isForced || (found?.results.includes(fileMark(to) ?? '') ?? !guarded.includes(to));
+      const mark = `${jobId.slice(0, 8)}${at === 0 ? '' : `-${at}`}`;
+      const terms = { replaces, creator: order, mark, madeIn: dirname(run.sessionDir), notice };
+      // Only a link that the user named is followed: others may write in the output folder of a watch.
+      const target = found === undefined && guarded.includes(to) ? behindLinks(to) : to;
+      requireOutFolder(order);
+      finished.push(await bringBeside(join(run.sessionDir, name), target, terms));
+    }
+    await flushAll(finished);
+    if (found?.needsBackup === true) {
+      const old = finished.filter(({ replaces, to }) => replaces && existsSync(to)).map(({ to }) => to);
+      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old)));
+    }
+    const whole = { ...report, notices };
+    if (finished.length > 0) {
+      writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
+      noteFinished(stateDir, jobId, finished);
+    }
+    const outputs = await giveNames(finished);
+    for (const [at, { to, instead }] of finished.entries())
+      if (outputs[at]?.path === instead) notice('name_taken', `${to} is taken; the output is ${instead}`);
+    return { ...whole, ...listed(outputs) };
+  } finally {
+    for (const { beside } of finished) await rm(beside, { force: true });
+  }
+}
+
+/** The fields of a job's result that name its outputs. */
+export function listed(outputs: { path: string; bytes: number }[]): JsonObject {
+  let room = MAX_LISTED_BYTES;
+  const end = outputs.findIndex((output) => {
+    room -= Buffer.byteLength(JSON.stringify(output)) + 1;
+    return room < 0;
+  });
+  if (end < 0) return { outputs };
+  const bytes = outputs.slice(end).reduce((sum, output) => sum + output.bytes, 0);
+  return { outputs: outputs.slice(0, end), omittedOutputs: { count: outputs.length - end, bytes } };
+}

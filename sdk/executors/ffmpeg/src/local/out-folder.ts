@@ -1,0 +1,31 @@
+/**
+ * An encode of a watch creates folders only below the watch's output folder. If that folder is missing, its share may
+ * be unmounted, and a later mount would hide whatever the job wrote in its place.
+ */
+import { statSync } from 'node:fs';
+import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import { TaskError } from '@reelhost/sdk';
+
+/** Call it right before anything that creates missing folders. @throws TaskError output_folder */
+export function requireOutFolder(order: LocalRunOrder): void {
+  const error = outFolderError(order);
+  if (error !== undefined) throw error;
+}
+
+/** An unmount makes any call of a running job fail, with an error for which the watch would blame the video. */
+export function explainedByOutFolder(error: unknown, order: LocalRunOrder): unknown {
+  const own = outFolderError(order);
+  return (own?.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT' ? own : error;
+}
+
+function outFolderError({ found }: LocalRunOrder): TaskError | undefined {
+  if (found?.outFolder === undefined) return undefined;
+  try {
+    statSync(`${found.outFolder}/`);
+    return undefined;
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    const problem = code === 'ENOENT' ? 'is missing; mount its disk, or create it' : `cannot be used (${code})`;
+    return new TaskError('output_folder', `the output folder ${found.outFolder} ${problem}`, { cause });
+  }
+}
