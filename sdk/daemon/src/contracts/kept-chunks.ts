@@ -6,6 +6,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { pathExists } from '../fs/disk-errors.js';
 import { removeTree } from '../fs/folder-tree.js';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { makePrivateFolder } from '../fs/private-folder.js';
@@ -37,16 +38,24 @@ export function openChunkFolder(stateDir: string, jobId: string, parent: string,
     renameSync(join(stateDir, NOTES, other), join(stateDir, NOTES, jobId));
   }
   const folder =
-    chunkFolderOf(stateDir, jobId) ?? join(parent, `${workFolderName(randomBytes(16).toString('hex'))}-chunks`);
+    chunkFolderOf(stateDir, jobId, pathExists) ??
+    join(parent, `${workFolderName(randomBytes(16).toString('hex'))}-chunks`);
   writeNote(stateDir, jobId, { schema: 'reelhost.kept-chunks/1', folder, command, isFree: false });
   makePrivateFolder(folder);
   return folder;
 }
 
-/** Undefined if the job has none. Beside a shared output, somebody else could have put a link in its place. */
-export function chunkFolderOf(stateDir: string, jobId: string): string | undefined {
+/**
+ * Undefined if the job has none. Beside a shared output, somebody else could have put a link in its place.
+ * @param exists the default takes a disk error for a missing folder
+ */
+export function chunkFolderOf(
+  stateDir: string,
+  jobId: string,
+  exists: (path: string) => boolean = existsSync,
+): string | undefined {
   const folder = readNote(stateDir, jobId)?.folder;
-  if (folder === undefined || !existsSync(folder)) return undefined;
+  if (folder === undefined || !exists(folder)) return undefined;
   return lstatSync(folder).isDirectory() ? folder : undefined;
 }
 

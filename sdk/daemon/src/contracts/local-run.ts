@@ -36,6 +36,8 @@ export interface LocalRunOrder {
   readonly found?: FoundFile;
   /** The executor plans the command for this input. `argv` then only names the input and the output. */
   readonly preset?: PresetOrder | undefined;
+  /** A read error does not fail the user's own command. A preset has this in `preset`. */
+  readonly allowDamaged?: boolean | undefined;
   /** The user's group, which `newgrp` may have changed. */
   readonly gid?: number | undefined;
   /** The part of the user's environment that ffmpeg gets. */

@@ -6,7 +6,11 @@ import { localFiles } from './local/local-files.js';
 import { sessionFiles } from './session-files.js';
 
 parentPort?.on('message', ({ tool, argv, session, version, local, pins }: ArgvOrder) => {
-  const files = typeof session === 'string' ? sessionFiles(session, pins) : localFiles(session);
+  let diskError: Error | undefined;
+  const onDiskError = (error: Error): void => {
+    diskError = error;
+  };
+  const files = typeof session === 'string' ? sessionFiles(session, pins) : localFiles(session, onDiskError);
   const pinned = pins && [...pins.keys()];
   const verdict = checkArgv({
     tool,
@@ -16,6 +20,8 @@ parentPort?.on('message', ({ tool, argv, session, version, local, pins }: ArgvOr
     pinned,
     local: typeof session === 'string' ? undefined : local,
   });
+  // The validator also checks the neighbours of some outputs, and a broken one must not fail the command.
+  if (verdict.verdict === 'deny' && diskError !== undefined) throw diskError;
   let answer: ArgvAnswer = verdict;
   if (verdict.verdict === 'allow') {
     const { rebuild: _, ...facts } = verdict;

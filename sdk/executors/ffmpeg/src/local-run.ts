@@ -104,8 +104,9 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
     return { ...report, ...listed(await giveNames(finished)), exitCode: 0, stderrTail: '', durationMs: 0 };
   }
   const scratch = mkdtempSync(join(services.environment['HOME'] ?? tmpdir(), 'lists-'));
-  const input = order.found && new FoundInput(order.found);
+  let input: FoundInput | undefined;
   try {
+    input = order.found && new FoundInput(order.found);
     return await runRenamed(coordinator, scratch, () => input?.check());
   } finally {
     input?.close();

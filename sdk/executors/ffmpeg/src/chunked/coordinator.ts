@@ -2,13 +2,15 @@
  * The life of a local job that leaves its encoding to other jobs, here (host-runner.ts) or on the fleet (fleet-run.ts).
  * Its modes are in modes.ts. Its folder of chunks survives every failure that a retry could fix.
  */
-import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { StreamingFfprobe } from '@reelhost/chunked';
+import { isDiskError, pathExists } from '@reelhost/daemon/internal';
 import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/local-run';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
+import { asDiskFailure } from '../local/disk-failures.js';
 import { realPath } from '../local/local-names.js';
 import { explainedByOutFolder, requireOutFolder } from '../local/out-folder.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
@@ -56,15 +58,14 @@ export class Coordinator {
       await this.discard();
       rmSync(jobFile(stateDir, context.jobId, 'token'), { force: true });
       return result;
-    } catch (error) {
-      const folder = chunkFolderOf(stateDir, context.jobId);
-      if (folder === undefined) throw context.signal.aborted ? error : explainedByOutFolder(error, order);
-      // The cancel of a part may arrive before the job's own.
-      const cancellation = await this.steps.cancellation().catch(() => undefined);
-      if (cancellation === 'cancelled') await this.discard();
-      else if (cancellation === 'interrupted') await this.steps.cancelAll();
-      else if (!context.signal.aborted) throw await this.#afterFailure(asTaskError(error, folder), folder);
-      throw error;
+    } catch (cause) {
+      const error = asDiskFailure(cause, order);
+      throw await this.#cleanUp(error).catch(async (later: unknown) => {
+        if (!isDiskError(later)) return later;
+        // The folder cannot be read, so its chunks stay.
+        if (!context.signal.aborted) await this.steps.cancelAll();
+        return error;
+      });
     } finally {
       this.reporter.end();
       await this.steps.close();
@@ -76,7 +77,14 @@ export class Coordinator {
     const { preset, variables } = order;
     const input = realPath(renamed.names, verdict.inputs[0] ?? '');
     const step = { of: context.jobId, input, mark: markAt(input) };
-    const plain = { ...order, preset: undefined, gateway: undefined, chunkSec: undefined, step };
+    const plain = {
+      ...order,
+      preset: undefined,
+      gateway: undefined,
+      chunkSec: undefined,
+      allowDamaged: undefined,
+      step,
+    };
     requireOutFolder(order);
     this.#isOpen = true;
     return {
@@ -122,6 +130,19 @@ export class Coordinator {
     }
   }
 
+  /** @returns the error for the job */
+  async #cleanUp(error: unknown): Promise<unknown> {
+    const { order, stateDir, context } = this.job;
+    const folder = chunkFolderOf(stateDir, context.jobId, pathExists);
+    if (folder === undefined) return context.signal.aborted ? error : explainedByOutFolder(error, order);
+    // The cancel of a part may arrive before the job's own.
+    const cancellation = await this.steps.cancellation().catch(() => undefined);
+    if (cancellation === 'cancelled') await this.discard();
+    else if (cancellation === 'interrupted') await this.steps.cancelAll();
+    else if (!context.signal.aborted) return await this.#afterFailure(asTaskError(error, folder), folder);
+    return error;
+  }
+
   async #afterFailure(error: unknown, folder: string): Promise<unknown> {
     await this.steps.cancelAll();
     const names = readdirSync(folder, { recursive: true }).map(String);
@@ -142,9 +163,9 @@ export class Coordinator {
 /** A step may start before its coordinator is back, or after its end. @throws TaskError */
 export function refuseStaleStep({ order: { step }, stateDir }: LocalJob): void {
   if (step === undefined) return;
-  if (chunkFolderOf(stateDir, step.of) === undefined)
+  if (chunkFolderOf(stateDir, step.of, pathExists) === undefined)
     throw new TaskError('output_folder', 'the folder of the chunks was removed during the encode');
-  if (!existsSync(step.input)) throw new TaskError('input_missing', `there is no file ${step.input}`);
+  if (!pathExists(step.input)) throw new TaskError('input_missing', `there is no file ${step.input}`);
   if (markAt(step.input) !== step.mark)
     throw new TaskError('input_changed', `${step.input} changed during the encode; run it again`);
 }

@@ -2,10 +2,11 @@
  * The outputs of a fleet job, in its folder of chunks. A download gets its name only when it is complete and flushed, and
  * that name has the stamp of the inputs. So a job that was killed before its delivery finds them and does not encode again.
  */
-import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { link, rename } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { stampOf } from '@reelhost/chunked/internal';
+import { pathExists } from '@reelhost/daemon/internal';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { EncodeResult } from '@reelhost/engine';
 import { TaskError } from '@reelhost/sdk';
@@ -38,13 +39,13 @@ export class FleetOutputs {
 
   /** The result of an earlier run, if all its outputs are here. Otherwise it removes them, for their space. */
   recover(): EncodeResult | undefined {
-    if (this.#paths.length === 0 || !this.#paths.every((path) => existsSync(path))) {
+    if (this.#paths.length === 0 || !this.#paths.every((path) => pathExists(path))) {
       for (const name of readdirSync(this.folder))
         if (/^(?:output|result)-/.test(name)) rmSync(join(this.folder, name));
       return undefined;
     }
     // A kill between the download and the record costs only the log and the notices.
-    const saved = existsSync(this.#record) ? (JSON.parse(readFileSync(this.#record, 'utf8')) as EncodeResult) : {};
+    const saved = pathExists(this.#record) ? (JSON.parse(readFileSync(this.#record, 'utf8')) as EncodeResult) : {};
     const result = { log: '', chunks: 1, notices: [], ...saved, outputs: this.#paths };
     return { ...result, notices: [RESUMED, ...result.notices] };
   }

@@ -29,6 +29,7 @@ import { MediaError } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
 import { Spool } from '../local/command-log.js';
+import { isExcusedStep } from '../local/disk-failures.js';
 import { realPath } from '../local/local-names.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
 import { type PresetEnd, presetFailure, reportOf } from '../local/preset-run.js';
@@ -206,10 +207,13 @@ async function runAtOnce(
   try {
     return { exitCode: 0, stderrTail: String((await runHere({ ...job, order, context }))['stderrTail']) };
   } catch (error) {
-    if (!(error instanceof TaskError) || error.code !== 'ffmpeg_failed') throw error;
+    if (!(error instanceof TaskError)) throw error;
+    const stderrTail = String(error.details?.['stderrTail']);
+    if (isExcusedStep(job.order, error.details)) return { exitCode: 1, stderrTail };
+    if (error.code !== 'ffmpeg_failed') throw error;
     const exitCode = Number(error.details?.['exitCode']);
     if (SIGNALLED.includes(exitCode)) throw new TaskError('killed', 'ffmpeg was killed');
-    return { exitCode, stderrTail: String(error.details?.['stderrTail']) };
+    return { exitCode, stderrTail };
   } finally {
     removeLocalOrder(job.stateDir, context.jobId);
   }

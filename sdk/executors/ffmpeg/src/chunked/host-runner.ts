@@ -28,6 +28,7 @@ import { expectSuccess, type PipelineRunner } from '@reelhost/chunked/pipeline';
 import type { Plan } from '@reelhost/media';
 import type { JsonObject } from '@reelhost/sdk';
 import { hostRoom } from '@reelhost/session-ops/session/disk-usage';
+import { allowsDamage } from '../local/disk-failures.js';
 import type { PreparedCommand } from '../local/own-command.js';
 import { type OnePass, type PresetChunks, type PresetEnd, reportOf } from '../local/preset-run.js';
 import { otherProgram } from '../local/refusals.js';
@@ -158,7 +159,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     let end: StepEnd = { exitCode: 0, stderrTail: '' };
     reporter.show(0, 'in one piece');
     for (const words of [...covers, ['-y', ...options, output]]) {
-      end = await steps.run(this.#place.orderOf(words), job.context.signal, ({ percent = 0 }) =>
+      const order = { ...this.#place.orderOf(words), allowDamaged: allowsDamage(job.order) };
+      end = await steps.run(order, job.context.signal, ({ percent = 0 }) =>
         reporter.show(percent / 100, 'in one piece'),
       );
       if (end.exitCode !== 0) break;

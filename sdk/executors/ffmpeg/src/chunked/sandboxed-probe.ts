@@ -9,10 +9,11 @@ import { TaskError } from '@reelhost/sdk';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
 import { judgeArgv } from '../argv-judge.js';
+import { executeChecked } from '../local/disk-failures.js';
 import { NewNames } from '../local/local-names.js';
 import { withTypedNames } from '../local/names.js';
 import { linkFiles, prepareFolder } from '../local/work-folder.js';
-import { execute, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
+import { STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 
 const NO_LIMIT = 0;
@@ -42,6 +43,7 @@ export function sandboxedProbe(cwd: string, run: OpRun<MediaServices>, checkInpu
         onStdout: (chunk: Buffer) => onStdout(decoder.write(chunk)),
         onStderr: (chunk: Buffer) => log.feed(chunk),
       };
+      const execute = executeChecked({ files: verdict.model.files, nameOf: (text) => withTypedNames(text, names) });
       const { exitCode } = await execute('ffprobe', verdict.rebuild(), NO_LIMIT, { ...run, sessionDir }, sinks, {
         files,
       });

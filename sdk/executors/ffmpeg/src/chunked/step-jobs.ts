@@ -26,6 +26,7 @@ import {
   partsQueue,
   TaskError,
 } from '@reelhost/sdk';
+import { isExcusedStep } from '../local/disk-failures.js';
 import type { LocalJob } from '../local/own-command.js';
 import type { Reporter } from './reporter.js';
 
@@ -87,6 +88,9 @@ export class StepJobs {
       if (isOld) continue;
       const { type, message, details, retryable } = outcome.state === 'completed' ? OUTPUT_LOST : outcome.error;
       if (type === 'argv_not_allowed') return { exitCode: 1, stderrTail: `[error] ${message}` };
+      if (isExcusedStep(this.job.order, details)) return { exitCode: 1, stderrTail };
+      // Another try at once would meet the same outage or the same bad sector.
+      if (type === 'disk_unavailable') throw new TaskError(type, message, { retryable });
       const exitCode = Number((details as JsonObject | undefined)?.['exitCode']);
       if (HOST_FAULT.test(type) || SIGNALLED.includes(exitCode)) {
         faults += 1;

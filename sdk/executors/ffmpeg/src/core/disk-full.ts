@@ -15,6 +15,11 @@ const EXIT_CODES: ReadonlySet<number> = new Set([153, 228, 229]);
 const OWN_LINE =
   /^(?:\[[^\]\n]*\] (?=Error |Task |Terminating |av_))?[^\s[:][^:\n]*(?:: (?:-\d+ \()?| -\d+ \()(?:No space left on device|File too large|Dis[ck] quota exceeded)\)?\r?$/m;
 
+/** Whether these words of the operating system mean that it could write no more. */
+export function isLackOfSpace(reason: string): boolean {
+  return OWN_LINE.test(`Error: ${reason}`);
+}
+
 /** Judges a run that has ended. */
 export function isDiskFull(exitCode: number, log: string): boolean {
   return EXIT_CODES.has(exitCode) || OWN_LINE.test(log);

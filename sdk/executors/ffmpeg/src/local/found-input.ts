@@ -17,7 +17,12 @@ export class FoundInput {
     } catch {
       // The validator reports a file that is missing or unreadable.
     }
-    this.#standing = standingOf(found);
+    try {
+      this.#standing = standingOf(found);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
   }
 
   /** @throws TaskError input_changed */
@@ -28,7 +33,11 @@ export class FoundInput {
   }
 
   close(): void {
-    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+    try {
+      if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+    } catch {
+      // A share that has reconnected fails this call. The job's outcome is decided, and nothing was read from here.
+    }
   }
 }
 

@@ -4,18 +4,23 @@
  */
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDiskError } from '@reelhost/daemon/internal';
 import type { SessionFiles } from '../core/argv/session-files.js';
 import { type LocalNames, realPath } from './local-names.js';
 
-/** The view. */
-export function localFiles(names: LocalNames): SessionFiles {
+/** The view. A file that a disk error hides counts as absent, and `onDiskError` gets the error. */
+export function localFiles(names: LocalNames, onDiskError?: (error: Error) => void): SessionFiles {
+  const report = (error: unknown, path: string): void => {
+    if (isDiskError(error)) onDiskError?.(Object.assign(error, { path: realPath(names, path) }));
+  };
   const facts: SessionFiles['facts'] = (path) => {
     try {
       const stat = statSync(realPath(names, path), { bigint: true });
       const id = `${stat.dev}:${stat.ino}`;
       if (stat.isDirectory()) return { kind: 'directory', id };
       return stat.isFile() ? { kind: 'file', bytes: Number(stat.size), id, links: 1 } : { kind: 'other' };
-    } catch {
+    } catch (error) {
+      report(error, path);
       return { kind: 'absent' };
     }
   };
@@ -33,7 +38,8 @@ export function localFiles(names: LocalNames): SessionFiles {
         } finally {
           closeSync(file);
         }
-      } catch {
+      } catch (error) {
+        report(error, path);
         return undefined;
       }
       return { bytes: buffer.toString('latin1', 0, Math.min(length, maxBytes)), whole: length <= maxBytes };
@@ -42,7 +48,8 @@ export function localFiles(names: LocalNames): SessionFiles {
       try {
         // ffmpeg writes in a folder of its own, so a socket in the user's folder is not in its way.
         return readdirSync(realPath(names, folder)).filter((name) => facts(join(folder, name)).kind !== 'other');
-      } catch {
+      } catch (error) {
+        report(error, folder);
         return [];
       }
     },

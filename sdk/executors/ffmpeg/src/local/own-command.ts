@@ -19,11 +19,13 @@ import type { LocalContext } from '@reelhost/session-ops/serve';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 import { devicesFor, gpuProblem } from '../ops/gpu-access.js';
-import { execute, followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
+import { followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import { withRebuiltArgv } from '../ops/rebuilt-argv.js';
 import type { MediaServices } from '../ops/services.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
 import { CommandLog, Spool } from './command-log.js';
+import { executeChecked } from './disk-failures.js';
+import { throwIfStoppedEarly } from './early-stop.js';
 import { withLinkedInputs } from './linked-inputs.js';
 import { realPath } from './local-names.js';
 import { type RenamedArgv, withTypedNames } from './names.js';
@@ -66,7 +68,7 @@ const PROGRESS = `pipe:${PROGRESS_FD}`;
 /** The streams are sockets, which cannot be opened by path. */
 const DEVICES = new Map(['stdin', 'stdout', 'stderr'].map((name, fd) => [`/dev/${name}`, `pipe:${fd}`]));
 
-/** Runs the command in the sandbox. @throws TaskError stream_lost, ffmpeg_failed for a GPU problem of the host, and those of `execute` */
+/** Runs the command in the sandbox. @throws TaskError stream_lost, ffmpeg_failed for a GPU problem of the host, and those of `executeChecked` */
 export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Promise<CommandEnd> {
   const { order, services } = job;
   const { verdict, renamed, shown, links, run } = command;
@@ -93,6 +95,12 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   const reads = await userReads(order.variables ?? {}, ffmpeg, verdict);
   // A glob pattern lists its folder.
   if (links !== undefined) reads.push(links);
+  const execute = executeChecked({
+    files: model.files,
+    nameOf: (text) => withTypedNames(text, renamed),
+    allowDamaged: order.allowDamaged,
+    onExcused: (message) => notices.push({ code: 'input_damaged', message }),
+  });
   const end = await attend(job, {
     meter: followFfmpeg(renamed.argv, verdict.expectedDurationUs, run),
     typed: renamed.typed,
@@ -165,7 +173,9 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
   try {
     stdin = await openPipe(pipes?.stdin);
     stdout = await openPipe(pipes?.stdout);
+    let hasProgress = false;
     const onProgress = (chunk: Buffer): void => {
+      hasProgress = true;
       meter.onStdout(chunk);
       progressFile?.write(chunk);
     };
@@ -178,6 +188,7 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
         log.feed(chunk);
       },
     });
+    if (!hasProgress) await throwIfStoppedEarly(order.argv, context.signal);
     // To ffmpeg, a killed `reelhost run` looks like the end of the input.
     if (pipes?.stdin !== undefined && hasProcessEnded(pipes.pid, pipes.mark)) throw streamLost();
     // The result points to these files, and a chunked encode judges a finished step by its log.

@@ -27,9 +27,11 @@ import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
 import { judgeArgv } from '../argv-judge.js';
 import { type CommandModel, rebuildArgv } from '../core/argv/model.js';
 import { isDiskFull } from '../core/disk-full.js';
-import { execute, followFfmpeg } from '../ops/media-ops.js';
+import { followFfmpeg } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
+import { executeChecked, type FileCheck } from './disk-failures.js';
+import { throwIfStoppedEarly } from './early-stop.js';
 import { withLinkedInputs } from './linked-inputs.js';
 import { type LocalNames, realPath } from './local-names.js';
 
@@ -184,15 +186,22 @@ async function encode(argv: readonly string[], durationSec: number, job: PresetJ
     head.feed(chunk);
     follower.onStderr(chunk);
   };
+  let hasProgress = false;
+  const onStdout: typeof follower.onStdout = (chunk) => {
+    hasProgress = true;
+    follower.onStdout(chunk);
+  };
   job.checkInput();
+  const execute = executeChecked(fileCheck(allowed, job.input, job));
   const { exitCode, durationMs } = await execute(
     'ffmpeg',
     rebuilt,
     NO_LIMIT,
     job.run,
-    { ...follower, onStderr },
+    { ...follower, onStdout, onStderr },
     { files: job.shown },
   );
+  if (!hasProgress) await throwIfStoppedEarly(argv, job.run.signal);
   const stderrTail = follower.end(exitCode);
   return { exitCode, durationMs, stderrTail, log: `${textOf(head)}\n${head.truncated ? stderrTail : ''}` };
 }
@@ -226,9 +235,19 @@ function prober(job: PresetJob, file: 'input' | 'output'): Ffprobe {
     };
     if (file === 'input') job.checkInput();
     const files = file === 'input' ? job.shown : [];
+    const execute = executeChecked(fileCheck(allowed, job[file], job));
     const { exitCode } = await execute('ffprobe', rebuildArgv(allowed), PROBE_TIMEOUT_SEC, job.run, sinks, { files });
     return { exitCode, stdout: textOf(out), stderrTail: textOf(log) };
   };
+}
+
+/** @param read the job's input or output, whichever the command reads */
+function fileCheck({ files }: CommandModel, read: string, { names, output, preset }: PresetJob): FileCheck {
+  const nameOf: FileCheck['nameOf'] = (text) => {
+    const file = files.find(({ name }) => name === text);
+    return file === undefined ? text : realPath(names, file.role === 'input' ? read : output);
+  };
+  return { files, nameOf, allowDamaged: preset.allowDamaged };
 }
 
 async function allow(

@@ -5,7 +5,7 @@
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
-import { listPins, pinFolderOf } from '@reelhost/daemon/internal';
+import { isDiskError, listPins, pinFolderOf } from '@reelhost/daemon/internal';
 import { TaskError, Workspace } from '@reelhost/sdk';
 import { isWellFormed } from '@reelhost/sdk/unicode';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';
@@ -223,7 +223,8 @@ export async function execute(
     if (!(error instanceof TaskError) || error.code !== `${name}_unavailable`) throw error;
     const fault = await findFault?.();
     if (fault !== undefined) throw faultError(fault);
-    programLost(name, error.message);
+    // The trial has just started the program, so a disk error is one of the job's folder.
+    if (!isDiskError(error.cause)) programLost(name, error.message);
     throw error;
   }
   if (end.exitCode === 0) return end;

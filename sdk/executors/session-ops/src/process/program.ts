@@ -120,7 +120,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   // The job's own fault, which must not withdraw the tasks of the host.
   if (outcome.kind === 'not_started' && outcome.code === 'E2BIG')
     throw new TaskError('argv_not_allowed', `the arguments of ${name} are too long for this system; split the work`);
-  if (outcome.kind === 'not_started') throw unavailable(name, outcome.code);
+  if (outcome.kind === 'not_started') throw unavailable(name, outcome.code, outcome);
   const isSignalled = outcome.exitCode === HUNG_UP || endedByStopSignal(name, outcome);
   const isInterrupted = outcome.stopped === null && isSignalled && (await interruptIfStopping(run.signal));
   if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED)
@@ -176,7 +176,7 @@ function resourceError(name: string, { bound, used, allowed }: ResourceBreach): 
       );
 }
 
-function unavailable(name: string, code: string | undefined): TaskError {
+function unavailable(name: string, code: string | undefined, cause?: unknown): TaskError {
   const message = `${name} can no longer be started on this host (${code ?? 'unknown'})`;
-  return new TaskError(`${name}_unavailable`, message, { retryable: true });
+  return new TaskError(`${name}_unavailable`, message, { retryable: true, cause });
 }

@@ -1,0 +1,44 @@
+/** A host whose folder `disk` is a disk that fails on demand, with a video of 100 frames and an older output on it. */
+import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { type DiskCall, type DiskFault, FaultyDisk, Scope } from '@reelhost/fixtures/harness';
+import { ChunkHost } from './chunk-host.js';
+
+export class FaultyEncodes extends ChunkHost {
+  readonly #scope = new Scope();
+  disk!: FaultyDisk;
+  /** Those of the last `run`. */
+  calls: DiskCall[] = [];
+
+  /** The same files are in `backing`, where nothing fails. */
+  async mount(): Promise<void> {
+    this.disk = await FaultyDisk.mount(this.#scope, { dir: this.path('disk') });
+    symlinkSync(this.disk.backing, this.path('backing'));
+    this.makeVideo('small.mp4', 4);
+    // The padding makes ffmpeg read the file in about thirty calls.
+    const padded = '-c:v libx264 -g 25 -b:v 2M -minrate 2M -maxrate 2M -bufsize 100k -nal-hrd cbr -c:a copy';
+    this.ffmpeg(...`-i small.mp4 ${padded} backing/in.mkv`.split(' '));
+  }
+
+  /** @returns the JSON of `reelhost run`, with its exit code */
+  async run(line: string, fault?: DiskFault): Promise<{ code: unknown; id: string; error?: { message: string } }> {
+    writeFileSync(this.path('backing/out.mp4'), 'old');
+    await (fault === undefined ? this.disk.heal() : this.disk.fail(fault));
+    const { code, out } = await this.reelhost(`run --json --replace ${line} disk/out.mp4`);
+    this.calls = await this.disk.heal();
+    return { ...JSON.parse(out), code };
+  }
+
+  get isReplaced(): boolean {
+    return readFileSync(this.path('backing/out.mp4'), 'latin1') !== 'old';
+  }
+
+  get keptChunks(): string[] {
+    const names = this.hidden('backing').flatMap((folder) => readdirSync(this.path(`backing/${folder}`)));
+    return names.filter((name) => name.startsWith('chunk-'));
+  }
+
+  override async close(): Promise<void> {
+    await this.#scope.close();
+    await super.close();
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Fails a local job whose disk has failed, whether ffmpeg or the executor met the error. It never infers one from a
+ * duration. A gateway's ops and `--unchecked` do not pass here, because their exit code belongs to their caller.
+ */
+import { diskErrorCode } from '@reelhost/daemon/internal';
+import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
+import { isLackOfSpace } from '../core/disk-full.js';
+import { execute } from '../ops/media-ops.js';
+import { type CommandFile, DISK_ERROR_TEXTS, type FileError, FileErrors } from './file-errors.js';
+import { failure } from './refusals.js';
+
+export interface FileCheck {
+  readonly files: readonly CommandFile[];
+  /** Gives a file's name, or a log, in the user's terms. */
+  nameOf(text: string): string;
+  readonly allowDamaged?: boolean | undefined;
+  /** Gets the read error that `allowDamaged` has excused. */
+  onExcused?(message: string): void;
+}
+
+/** An error may have 16 KiB of details. */
+const LOG_BYTES = 4_000;
+const ADVICE = 'check the disk or share, and try again';
+/** Errors whose cause is a call of the file system. The causes of others may be sockets, which use the same codes. */
+const WRAPPING: readonly string[] = ['output_folder', 'ffmpeg_unavailable', 'ffprobe_unavailable'];
+
+/** An `execute` that also throws the TaskErrors disk_unavailable, disk_full, and ffmpeg_failed for an unfinished output. */
+export function executeChecked(check: FileCheck): typeof execute {
+  return async (tool, argv, timeoutSec, run, sinks, shown) => {
+    const errors = new FileErrors(check.files);
+    const tail = new TailBuffer(LOG_BYTES);
+    const onStderr = (chunk: Buffer): void => {
+      errors.feed(chunk);
+      tail.feed(chunk);
+      sinks.onStderr?.(chunk);
+    };
+    const end = await execute(tool, argv, timeoutSec, run, { ...sinks, onStderr }, shown).catch((error: unknown) => {
+      throw errors.mount === undefined ? error : unavailable(`${errors.mount}; ${ADVICE}`);
+    });
+    const { read, write } = errors;
+    const stderrTail = check.nameOf(Buffer.from(tail.bytes()).toString());
+    if (write !== undefined) throw writeFailure(write, check, end.exitCode, stderrTail);
+    const isSalvageable = end.exitCode === 0;
+    if (read === undefined || (!isSalvageable && read.code === 'EIO' && errors.isCut)) return end;
+    const message = `cannot read ${describe(read, check)}`;
+    if (isSalvageable && check.allowDamaged === true) {
+      check.onExcused?.(message);
+      return end;
+    }
+    const rescue = isSalvageable ? '; --allow-damaged encodes what is readable' : '';
+    throw unavailable(`${message}; ${ADVICE}${rescue}`, { stderrTail, isSalvageable });
+  };
+}
+
+function writeFailure(error: FileError, check: FileCheck, exitCode: number, stderrTail: string): TaskError {
+  const message = `cannot write ${describe(error, check)}`;
+  if (error.code !== undefined) return unavailable(`${message}; ${ADVICE}`, { stderrTail });
+  if (isLackOfSpace(error.reason))
+    return new TaskError('disk_full', `no space is left on the disk of ${check.nameOf(error.name)}`);
+  // An earlier error may be the cause.
+  const earlier = exitCode === 0 ? '' : `${failure(exitCode, stderrTail).message}; `;
+  // `reelhost run` exits with this code, and a chunked encode reads it.
+  return new TaskError('ffmpeg_failed', earlier + message, { details: { exitCode: exitCode || 1, stderrTail } });
+}
+
+function describe({ name, reason, code }: FileError, check: FileCheck): string {
+  return `${check.nameOf(name)}: ${reason}${code === undefined ? '' : ` (${code})`}`;
+}
+
+/** Whether the user has given `--allow-damaged`. */
+export function allowsDamage(order: LocalRunOrder): boolean {
+  return (order.preset ?? order).allowDamaged === true;
+}
+
+/** Whether a step has failed at a read error that its job excuses. The job then encodes in one piece, so that all tracks end together. */
+export function isExcusedStep(order: LocalRunOrder, details: unknown): boolean {
+  return allowsDamage(order) && (details as JsonObject | undefined)?.['isSalvageable'] === true;
+}
+
+/** Turns a disk error of the executor's own call into disk_unavailable, and returns any other error as it is. */
+export function asDiskFailure(error: unknown, { argv }: LocalRunOrder): unknown {
+  const cause = error instanceof TaskError && WRAPPING.includes(error.code) ? error.cause : error;
+  const code = diskErrorCode(cause);
+  if (code === undefined) return error;
+  // A call on a descriptor reports no path.
+  const named = argv.filter((_, at) => argv[at - 1] === '-i' || at === argv.length - 1);
+  const { path = named.join(' or ') } = cause as NodeJS.ErrnoException;
+  return unavailable(`cannot access ${path}: ${DISK_ERROR_TEXTS[code][0]} (${code}); ${ADVICE}`, {}, cause);
+}
+
+function unavailable(message: string, details: JsonObject = {}, cause?: unknown): TaskError {
+  return new TaskError('disk_unavailable', message, { retryable: true, details, cause });
+}

@@ -1,0 +1,13 @@
+/** ffmpeg answers a signal with exit code 255 only once its inputs are open. Before that, it may even exit with 0. */
+import { interruptIfStopping } from '@reelhost/sdk/internal';
+import { abortReason } from '@reelhost/session-ops/ops/op';
+
+/**
+ * Interrupts the job of an ffmpeg that has ended without any progress, if the executor is stopping. A command without
+ * an input reports none, and one with its own `-progress` reports elsewhere.
+ * @throws the reason of `signal`
+ */
+export async function throwIfStoppedEarly(argv: readonly string[], signal: AbortSignal): Promise<void> {
+  if (!argv.includes('-i') || argv.includes('-progress')) return;
+  if (await interruptIfStopping(signal)) throw abortReason(signal);
+}

@@ -1,0 +1,128 @@
+/**
+ * Finds ffmpeg's own lines about a file that it could not read or write, because it may exit with 0 after them. Tags
+ * can hold the same words, so a line counts only if it begins with the name or the number of one of the command's files.
+ */
+import { StringDecoder } from 'node:string_decoder';
+import type { DISK_ERRORS } from '@reelhost/daemon/internal';
+import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
+
+export type DiskErrorCode = (typeof DISK_ERRORS)[number];
+
+/** The wording of glibc, and then that of musl, which static builds use. */
+export const DISK_ERROR_TEXTS: Readonly<Record<DiskErrorCode, readonly string[]>> = {
+  EIO: ['Input/output error', 'I/O error'],
+  ENOTCONN: ['Transport endpoint is not connected', 'Socket not connected'],
+  ECONNABORTED: ['Software caused connection abort', 'Connection aborted'],
+  ESTALE: ['Stale file handle'],
+  EHOSTDOWN: ['Host is down'],
+};
+
+/** An input or an output, under the name that ffmpeg gets. */
+export interface CommandFile {
+  readonly role: 'input' | 'output';
+  readonly name: string;
+  readonly kind: string;
+}
+
+export interface FileError {
+  readonly name: string;
+  /** The operating system's or ffmpeg's words. */
+  readonly reason: string;
+  /** Undefined for any other error than one of the disk. */
+  readonly code: DiskErrorCode | undefined;
+}
+
+interface Line {
+  /** The component that logged it, such as `in#0/matroska`; empty for the program itself. */
+  readonly source: string;
+  /** All before the last colon. */
+  readonly subject: string;
+  readonly reason: string;
+  readonly code: DiskErrorCode | undefined;
+}
+
+const MAX_LINE_CHARACTERS = 65_536;
+/** The time, the components and the level, as far as `-loglevel` asks for them. */
+const PREFIX =
+  /^(?:[\d :-]{8,19}\.\d{3} )?(?:\[([^\]@]{1,80}) @ \w{1,18}\] ){0,2}(?:\[(?:trace|debug|verbose|info|warning|error|fatal)\] )?/;
+const FINISHING = /^Error (?:writing trailer(?: of)?|closing file)(?: |$)/;
+const CLOSED_PIPE: readonly string[] = ['Broken pipe', 'Connection reset by peer'];
+const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
+  Object.entries(DISK_ERROR_TEXTS).flatMap(([code, texts]) => texts.map((text) => [text, code as DiskErrorCode])),
+);
+
+/** Reads the whole log as it arrives, because later warnings can push the one line out of any tail. */
+export class FileErrors {
+  /** The first disk error of an input. */
+  read: FileError | undefined;
+  /** The first disk error of an output, or the first error of any kind while an output was finished. */
+  write: FileError | undefined;
+  /** The line in which bubblewrap says that a disk error kept it from mounting a file. */
+  mount: string | undefined;
+  /** The Matroska demuxer has met the end of a cut file. Within the header, it reports that as EIO. */
+  isCut = false;
+  readonly #inputs: readonly CommandFile[];
+  readonly #outputs: readonly CommandFile[];
+  readonly #endedLists = new Set<CommandFile>();
+  readonly #decoder = new StringDecoder();
+  #rest = '';
+
+  constructor(files: readonly CommandFile[]) {
+    this.#inputs = files.filter(({ role }) => role === 'input');
+    this.#outputs = files.filter(({ role }) => role === 'output');
+  }
+
+  feed(chunk: Buffer): void {
+    const lines = (this.#rest + this.#decoder.write(chunk)).split(/[\r\n]/);
+    this.#rest = (lines.pop() ?? '').slice(0, MAX_LINE_CHARACTERS);
+    for (const line of lines) this.#take(line);
+  }
+
+  #take(raw: string): void {
+    const [prefix = '', source = ''] = PREFIX.exec(raw) ?? [];
+    const text = raw.slice(prefix.length);
+    this.isCut ||= text.startsWith('File ended prematurely');
+    const colon = text.lastIndexOf(': ');
+    if (colon < 0) return;
+    const reason = text.slice(colon + 2);
+    const line = { source, subject: text.slice(0, colon), reason, code: CODES.get(reason) };
+    if (line.code !== undefined && text.startsWith('bwrap: ')) this.mount ??= text;
+    this.#takeRead(line);
+    this.#takeWrite(line);
+  }
+
+  #takeRead(line: Line): void {
+    const { reason, code } = line;
+    const input = this.#inputOf(line);
+    if (input === undefined || input.name === 'pipe:0' || this.#endedLists.has(input)) return;
+    if (code !== undefined) this.read ??= { name: input.name, reason, code };
+    // After a corrupt entry has ended a list, ffmpeg 5 reads on, and the concat demuxer answers that with EIO.
+    else if (input.kind === 'concat' && line.source === '' && /^(?:Invalid data|End of file)/.test(reason))
+      this.#endedLists.add(input);
+  }
+
+  /** Before release 6.1 ffmpeg names the file, as ffprobe still does. Later releases give its number. */
+  #inputOf({ source, subject }: Line): CommandFile | undefined {
+    if (source !== '') return this.#inputs[Number(/^in#(\d{1,4})/.exec(source)?.[1])];
+    // A demuxer's line loses its prefix if another thread is in the middle of a line. Tags are indented further.
+    if (subject.endsWith('Error during demuxing') && !subject.startsWith('   '))
+      return this.#inputs.find(({ name }) => name !== 'pipe:0');
+    return this.#inputs.find(({ name }) => name === subject);
+  }
+
+  #takeWrite(line: Line): void {
+    const { subject, reason, code } = line;
+    if (code === undefined && !FINISHING.test(subject)) return;
+    const name = this.#outputOf(line)?.name;
+    if (name === undefined || STREAM_OUTPUTS.has(name)) return;
+    // The tee muxer can have a pipe among its targets.
+    if (name.includes('pipe:') && CLOSED_PIPE.includes(reason)) return;
+    this.write ??= { name, reason, code };
+  }
+
+  #outputOf({ source, subject }: Line): CommandFile | undefined {
+    const number = /^(?:out|[vasd]ost|Could not write header for output file )#(\d{1,4})/.exec(source || subject)?.[1];
+    if (number !== undefined) return this.#outputs[Number(number)];
+    return source === '' ? this.#outputs.find(({ name }) => name === subject.replace(FINISHING, '')) : undefined;
+  }
+}
