@@ -6,6 +6,10 @@ export interface Failure {
   readonly type: string;
   readonly retryable: boolean;
   readonly isCancelled: boolean;
+  /** A folder of the watch was missing during the job. */
+  readonly lostFolder?: boolean;
+  /** How many disk errors count against the file, this one included. */
+  readonly diskErrors?: number | undefined;
 }
 
 /**
@@ -16,6 +20,10 @@ export interface Failure {
  */
 export type NextStep = 'failed' | 'look' | 'hold' | 'rest';
 
+export const DISK_UNAVAILABLE = 'disk_unavailable';
+
+/** A disk error may be a share that reconnects, or a bad sector, which must not hold up all other files for ever. */
+const MAX_DISK_ERRORS = 3;
 /** After so many causes of another kind a film rests. */
 const MAX_ATTEMPTS = 3;
 /** Errors that say nothing about the film, besides all retryable ones. */
@@ -27,9 +35,12 @@ const BAD_TOKEN = new Set(['refused', 'token_missing']);
 const MOVED_ON = new Set(['input_changed', 'input_missing']);
 
 /** @param attempt how often it was tried before @param mustEnd the watch ends when all films are done */
-export function afterFailure({ type, retryable, isCancelled }: Failure, attempt: number, mustEnd: boolean): NextStep {
-  const isLast = (attempt + 1) % MAX_ATTEMPTS === 0;
-  if (isCancelled || (isLast && mustEnd)) return 'failed';
+export function afterFailure(failure: Failure, attempt: number, mustEnd: boolean): NextStep {
+  const { type, retryable, isCancelled, lostFolder = false, diskErrors = 0 } = failure;
+  if (isCancelled) return 'failed';
+  if (type === DISK_UNAVAILABLE) return diskErrors < MAX_DISK_ERRORS ? 'hold' : 'failed';
+  const isLast = !lostFolder && (attempt + 1) % MAX_ATTEMPTS === 0;
+  if (isLast && mustEnd) return 'failed';
   if (MOVED_ON.has(type)) return 'look';
   if (!NOT_THE_FILM.has(type) && !retryable) return 'failed';
   return isLast ? 'rest' : 'hold';

@@ -1,5 +1,6 @@
 /** Knows which files of a watched folder are due, and records how their jobs have ended. */
 import { join } from 'node:path';
+import { isDiskError } from '@reelhost/daemon/internal';
 import { fileMark } from '@reelhost/daemon/local-run';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/awaited-jobs.js';
@@ -7,9 +8,11 @@ import { fieldsOf, listOf, numberOf, textOf } from '../client/json-fields.js';
 import { runningHost } from '../config/paths.js';
 import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../tasks/job-end.js';
-import { afterFailure, afterTaskFailure, type NextStep } from './after-failure.js';
+import { afterTaskFailure, type NextStep } from './after-failure.js';
+import { EncodeAttempts } from './encode-attempts.js';
+import { FileIdentities } from './file-identities.js';
 import { type Film, isAsListed, isFat, isRemote, look, lookAt, Stillness, writtenNow } from './folder.js';
-import { commandKey, identityOf } from './identity.js';
+import { commandKey } from './identity.js';
 import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
@@ -33,9 +36,6 @@ export interface Work {
 const SCAN_SHARE = 0.05;
 /** Node's timers count whole milliseconds, so a pause until the next scan can end this much too early. */
 const TIMER_SLACK_MS = 2;
-const STILL_MS = 5_000;
-/** Another host may write with pauses, and nobody here sees it. */
-const STILL_REMOTE_MS = 60_000;
 /** The next try of a file that has failed repeatedly for outside causes. */
 const REST_MS = 3_600_000;
 /** A task is taken to edit a file that changes during so many successive jobs. One with `{out}` has another place to write. */
@@ -46,14 +46,12 @@ const OWN_EDIT =
 export class Backlog {
   readonly tally = { done: 0, failed: 0, skipped: 0 };
   readonly oldResults: OldResults;
-  readonly #isRemote: boolean;
-  readonly #isFat: boolean;
   readonly #stillness: Stillness;
   readonly #stateDir: string;
   readonly #memory: WatchMemory;
   readonly #outNames: OutNames | undefined;
-  /** What stays the same when a release changes the arguments of a preset. */
-  readonly #command: unknown;
+  readonly #identities: FileIdentities;
+  readonly #encodes: EncodeAttempts;
   /** When a file may be tried again, by its identity. */
   readonly #rests = new Map<string, number>();
   /** The complete files of the last listing that have no outcome yet, by name and oldest first. */
@@ -70,16 +68,15 @@ export class Backlog {
     private readonly hold: (reason: string) => void,
   ) {
     const { folder, out, feed, options } = setup;
-    this.#isRemote = isRemote(folder);
-    this.#isFat = isFat(folder);
-    this.#stillness = new Stillness(options.settle ?? (this.#isRemote ? STILL_REMOTE_MS : STILL_MS), !this.#isRemote);
-    this.#command = commandKey(folder, out, feed.key);
+    this.#stillness = new Stillness(options.settle);
     this.#stateDir = runningHost(options).stateDir;
     const { memory, outNames } = stateFilesOf(setup);
     this.#memory = new WatchMemory(memory, options.retry === true);
+    this.#identities = new FileIdentities(commandKey(folder, out, feed.key), this.#memory);
+    this.#encodes = new EncodeAttempts(setup, this.#memory);
     this.#outNames = feed.overwrites ? new OutNames(outNames) : undefined;
     this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
-    this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (film) => this.#identityOf(film));
+    this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (film) => this.#identities.of(film));
   }
 
   /** How long a scan would still exceed its share of the time. */
@@ -88,9 +85,11 @@ export class Backlog {
   }
 
   /** Call it instead of `next` while the folder or that of the results is away. */
-  noteMissingFolder(running: Iterable<string>): void {
+  noteMissingFolder(running: readonly Attempt[]): void {
     this.#isOutdated = undefined;
-    this.oldResults.noteListing([], running);
+    this.#encodes.noteMissingFolder(running);
+    const names = running.map(({ name }) => name);
+    this.oldResults.noteListing([], names);
   }
 
   /** Chooses up to `slots` files besides those that are `running`. It lists the folder only if that may find news. */
@@ -128,7 +127,7 @@ export class Backlog {
     const memo = this.#memory.of(film.name);
     if (memo?.edit === undefined || memo.state === 'again') return false;
     const { job, identity, isOwn } = memo.edit;
-    if (identity !== this.#identityOf(film) || !(isOwn || this.#memory.editsInPlace)) return false;
+    if (identity !== this.#identities.of(film) || !(isOwn || this.#memory.editsInPlace)) return false;
     // The warning comes first, so that a crash cannot lose it.
     this.setup.voice.tell({ event: 'warning', file: film.name, job, message: OWN_EDIT });
     this.#memory.add({ ...memo, identity, attempt: 0 });
@@ -139,7 +138,7 @@ export class Backlog {
   /** A change may be a person's. If the job for each change keeps bringing another, the task is taken to make them. */
   #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
     const film = lookAt(this.setup.folder, name);
-    const identity = film && this.#identityOf(film);
+    const identity = film && this.#identities.of(film);
     if (identity === undefined || identity === before) return undefined;
     const last = this.#memory.of(name)?.edit;
     const count = last?.identity === before ? (last.count ?? 1) + 1 : 1;
@@ -161,6 +160,9 @@ export class Backlog {
     const listedAt = Date.now();
     const found = look(folder, out, options.subfolders === true, extensions);
     const { films, links, unnamed, skipped } = found;
+    // The folder may be a mount point, whose disk comes and goes.
+    const isShare = isRemote(folder);
+    this.#identities.noteListing(films, !isShare && !isFat(folder));
     this.oldResults.noteListing(films, running);
     const earlier = films
       .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
@@ -172,7 +174,7 @@ export class Backlog {
     }
     this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
     const open = films.filter((film) => !this.#isSettled(film));
-    const still = this.#stillness.sift(open, Date.now());
+    const still = this.#stillness.sift(open, Date.now(), isShare);
     // Before the wait, during which a job may end.
     this.#due = new Map(still.map((film) => [film.name, film]));
     this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
@@ -195,10 +197,10 @@ export class Backlog {
 
   attemptAt(film: Film): Attempt {
     const { name, birth } = film;
-    const identity = this.#identityOf(film);
+    const identity = this.#identities.of(film);
     const known = this.#memory.of(name);
-    const attempt = known?.identity === identity ? known.attempt : 0;
-    return { name, identity, birth, attempt, results: known?.results ?? [] };
+    const { attempt = 0, diskErrors } = known?.identity === identity ? known : {};
+    return { name, identity, birth, attempt, diskErrors, results: known?.results ?? [] };
   }
 
   /** An earlier job of the file runs again. The next watch must take its outcome, and not retry it once more. */
@@ -252,15 +254,15 @@ export class Backlog {
         const { path, bytes } = fieldsOf(output);
         return { path: textOf(path) ?? '', bytes: numberOf(bytes) ?? 0 };
       });
-      const results = outputs.map(({ path }) => fileMark(path)).filter((mark) => mark !== undefined);
+      const results = outputs.flatMap(({ path }) => marksOf(path));
       this.#memory.add({ ...memo, state: 'done', results });
       this.tally.done += 1;
       const durationMs = numberOf(result['durationMs']) ?? 0;
       return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
     }
     const isCancelled = outcome.state === 'cancelled';
-    const next = afterFailure({ ...outcome.error, isCancelled }, memo.attempt, options.once === true);
-    this.#fail(memo, job, next, isCancelled ? 'it was cancelled' : outcome.error.message);
+    const { next, diskErrors } = this.#encodes.afterFailure(memo, { ...outcome.error, isCancelled });
+    this.#fail({ ...memo, diskErrors }, job, next, isCancelled ? 'it was cancelled' : outcome.error.message);
   }
 
   #fail(memo: Attempt, job: string, next: NextStep, message: string): void {
@@ -276,15 +278,18 @@ export class Backlog {
 
   #isSettled(film: Film): boolean {
     const memo = this.#memory.of(film.name);
-    if (memo === undefined || memo.identity !== this.#identityOf(film)) return false;
+    if (memo === undefined || memo.identity !== this.#identities.of(film)) return false;
     return memo.state !== 'again' || (this.#rests.get(memo.identity) ?? 0) > Date.now();
   }
+}
 
-  #identityOf(film: Film): string {
-    const usual = identityOf(this.#command, film, this.#isRemote);
-    // Releases up to 0.4.0 counted the inode on FAT too. Their records hold while the disk stays mounted.
-    if (!this.#isFat || this.#memory.of(film.name)?.identity === usual) return usual;
-    return identityOf(this.#command, film, true);
+/** A result that the disk does not show now stays unmarked, so no later job replaces it. */
+function marksOf(path: string): string | [] {
+  try {
+    return fileMark(path) ?? [];
+  } catch (error) {
+    if (isDiskError(error)) return [];
+    throw error;
   }
 }
 

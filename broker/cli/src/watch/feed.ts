@@ -61,6 +61,7 @@ export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
   if (flags.task === undefined) return ffmpegFeed(words, flags);
   if (words.length > 0 || presetOrder(flags) !== undefined)
     throw usage(`--task takes no preset or command; give its arguments as JSON: --args '{"file":"{in}"}'`);
+  if (flags.allowDamaged === true) throw usage('--allow-damaged does not apply to --task');
   return taskFeed(flags.task, flags);
 }
 
@@ -68,6 +69,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   const template = templateOf(words, flags.preset);
   const ending = longestEnding(template);
   const preset = presetOrder(flags);
+  const damage = preset === undefined && flags.allowDamaged === true && { allowDamaged: true };
   const tokenFile = flags.gateway === undefined ? undefined : process.env[TOKEN_FILE_VARIABLE];
   const distribution = distributionOf({ ...(tokenFile !== undefined && { tokenFile }), ...flags });
   if (flags.args !== undefined) throw usage('--args needs --task NAME');
@@ -80,7 +82,8 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     open: () => openHost({ ...flags, isWatch: true }, remark),
     async submit(client, { id, film: { path, mark, name }, out, outName, results, needsBackup }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
-      const command = { argv, cwd: out, found: { path, mark, results, needsBackup }, preset, ...distribution };
+      const found = { path, mark, results, needsBackup, outFolder: out };
+      const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
       return submit(client, command, id, await jobOptions(client, { ...flags, name: nameIfSupported(client, name) }));
     },
   };

@@ -1,9 +1,9 @@
-import { closeSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, linkSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
-import { look, writtenByLsof } from './folder.js';
+import { look, writtenByLsof, writtenNow } from './folder.js';
 
 function put(...names) {
   for (const name of names) {
@@ -28,6 +28,18 @@ it('takes or names everything but sidecar files and housekeeping', () => {
   expect(links).toEqual(['linked']);
   const folders = look(dir, join(dir, 'out'), false).skipped.filter(({ reason }) => reason.includes('--subfolders'));
   expect(folders).toMatchObject([{ file: 'day' }]);
+});
+
+it.runIf(requires('linux'))('finds a writer under any of its names, and no reader', async () => {
+  put('in/own.mov', 'in/linked.mov', 'in/read.mov', 'read.mov');
+  linkSync(join(dir, 'in/linked.mov'), join(dir, 'download'));
+  const modes = { 'in/own.mov': 'a', download: 'r+', 'in/read.mov': 'r', 'read.mov': 'a' };
+  for (const [name, mode] of Object.entries(modes)) {
+    const descriptor = openSync(join(dir, name), mode);
+    onTestFinished(() => closeSync(descriptor));
+  }
+  const written = await writtenNow(look(join(dir, 'in'), '', false).films);
+  expect([...written].sort()).toEqual([join(dir, 'in/linked.mov'), join(dir, 'in/own.mov')]);
 });
 
 it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the name', async () => {

@@ -54,6 +54,9 @@ export interface Skipped {
 }
 
 const MAX_DEPTH = 32;
+const STILL_MS = 5_000;
+/** Another host may write with pauses, and nobody here sees it. */
+const STILL_REMOTE_MS = 60_000;
 /** Keeps the command line of lsof within the limit of macOS. */
 const LSOF_BATCH = 200;
 /** Types of file systems whose files another computer may write: NFS, SMB, CIFS, SMB2, AFS, Ceph, 9p, FUSE. */
@@ -172,22 +175,21 @@ function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {
 export class Stillness {
   #since = new Map<string, { readonly mark: string; readonly at: number }>();
 
-  /** @param trustsTime the times of the files come from the clock of this computer */
-  constructor(
-    private readonly stillMs: number,
-    private readonly trustsTime: boolean,
-  ) {}
+  /** @param settleMs replaces the default for the folder's file system */
+  constructor(private readonly settleMs: number | undefined) {}
 
   /** The films that have stood still for long enough. `now` is in Unix milliseconds. */
-  sift(films: readonly Film[], now: number): Film[] {
+  sift(films: readonly Film[], now: number, isShare: boolean): Film[] {
+    const stillMs = this.settleMs ?? (isShare ? STILL_REMOTE_MS : STILL_MS);
     const before = this.#since;
     this.#since = new Map();
     return films.filter(({ name, mark, changedAt }) => {
       const known = before.get(name);
       const seen = known?.mark === mark ? known : { mark, at: now };
       this.#since.set(name, seen);
-      const since = this.trustsTime ? Math.min(seen.at, changedAt) : seen.at;
-      return now - since >= this.stillMs;
+      // The times on a share come from another host's clock.
+      const since = isShare ? seen.at : Math.min(seen.at, changedAt);
+      return now - since >= stillMs;
     });
   }
 }
@@ -201,18 +203,24 @@ export async function writtenNow(films: readonly Film[]): Promise<ReadonlySet<st
 function writtenOnLinux(films: readonly Film[]): Set<string> {
   // Each disk counts its own inodes: /dev/null, which most processes write, may have the number of a film.
   const byFile = new Map(films.map(({ device, inode, path }) => [`${device}:${inode}`, path]));
+  const paths = new Set(films.map(({ path }) => path));
+  const inodes = new Set(films.map(({ inode }) => inode));
   const written = new Set<string>();
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
     for (const descriptor of entries(`/proc/${pid}/fd`)) {
       try {
         const file = `/proc/${pid}/fd/${descriptor}`;
-        if (!readlinkSync(file).startsWith('/')) continue;
+        const name = readlinkSync(file);
+        if (!name.startsWith('/')) continue;
+        const info = readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8');
+        // The last two bits of the flags: 1 writes, 2 reads and writes.
+        if (Number(/^flags:\s+\d*(\d)$/m.exec(info)?.[1]) % 4 === 0) continue;
+        // Only `stat` asks the file's own disk, which may hang. Linux before 5.14 shows no inode here.
+        const inode = /^ino:\t(\d+)$/m.exec(info)?.[1];
+        if (inode !== undefined && !inodes.has(inode) && !paths.has(name)) continue;
         const { dev, ino } = statSync(file, { bigint: true });
         const path = byFile.get(`${dev}:${ino}`);
-        if (path === undefined) continue;
-        // The last two bits of the flags: 1 writes, 2 reads and writes.
-        const flags = /^flags:\s+\d*(\d)$/m.exec(readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'latin1'))?.[1];
-        if (Number(flags) % 4 !== 0) written.add(path);
+        if (path !== undefined) written.add(path);
       } catch {
         // The process has closed it, or it belongs to another user.
       }

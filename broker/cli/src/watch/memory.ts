@@ -29,6 +29,10 @@ export interface Memo {
   readonly results: readonly string[];
   /** Set if the file changed during this job of a task. Since 0.8.0. */
   readonly edit?: Edit | undefined;
+  /** How many of its encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
+  readonly diskErrors?: number | undefined;
+  /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
+  readonly lostFolder?: boolean;
 }
 
 /** A change of a file during its job. No file system records whether the task has made it, or a person. */
@@ -123,10 +127,17 @@ export class WatchMemory {
 
   /** Adds an outcome. */
   add(memo: Memo): void {
-    this.#take(memo);
-    this.#added.add(memo.name);
+    this.addAll([memo]);
+  }
+
+  /** Adds several with one flush. */
+  addAll(memos: readonly Memo[]): void {
+    for (const memo of memos) {
+      this.#take(memo);
+      this.#added.add(memo.name);
+    }
     // A kill may have cut the last line, so each one begins with a line break.
-    appendDurably(this.file, `\n${JSON.stringify(memo)}`);
+    appendDurably(this.file, memos.map((memo) => `\n${JSON.stringify(memo)}`).join(''));
   }
 
   move(movement: Movement): void {

@@ -4,10 +4,10 @@ import { existsSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { makeFolder } from '@reelhost/daemon/internal';
-import { expandHome, isFolder } from '../config/paths.js';
+import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Feed, FeedFlags } from './feed.js';
+import { FolderPresence } from './folder-presence.js';
 import type { Voice } from './voice.js';
 import { noteAllGone } from './watch-state.js';
 
@@ -49,16 +49,15 @@ export async function findPlaces(
     folder: expectedPath(from),
     out: options.out === undefined ? '' : expectedPath(to),
   });
+  const presence = new FolderPresence(options);
   let wasAway = false;
   for (let told = ''; ; await wait(SOON_MS)) {
-    // Only the last folder is made: the others may belong to a disk that is not there.
-    if (to !== from && !existsSync(to) && isFolder(dirname(to))) makeFolder(to);
-    const missing = [from, to].find((path) => !isFolder(path));
+    const missing = presence.findMissing(placesNow(), to === from ? undefined : to);
     if (missing === undefined) break;
     // Noted at once, because this watch may end before the next card comes.
-    if (missing === from && !wasAway) noteAllGone({ ...placesNow(), feed, options });
-    wasAway ||= missing === from;
-    const reason = `${missing} is not a folder; create it first`;
+    if (missing.which === 'folder' && !wasAway) noteAllGone({ ...placesNow(), feed, options });
+    wasAway ||= missing.which === 'folder';
+    const reason = missing.reason ?? `${missing.which === 'out' ? to : from} is not a folder; create it first`;
     if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
     if (told !== reason) voice.tell({ event: 'held', reason, againInMs: SOON_MS });
     told = reason;

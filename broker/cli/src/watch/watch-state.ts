@@ -16,11 +16,15 @@ interface Watch {
 }
 
 export function stateFilesOf({ folder, out, feed, options }: Watch): { memory: string; outNames: string } {
-  const state = join(runningHost(options).stateDir, 'watched');
+  const state = stateFolderOf(options);
   return {
     memory: join(state, `${digest(commandKey(folder, out, feed.key))}.jsonl`),
     outNames: join(state, `${digest(out)}.names`),
   };
+}
+
+export function stateFolderOf(options: PathOptions): string {
+  return join(runningHost(options).stateDir, 'watched');
 }
 
 /** Remembers that all files have left with their folder, see old-results.ts. A watch that never ran gets no state. */

@@ -20,7 +20,6 @@ import { skippedStepsText } from '../client/step-replays.js';
 import { readStepWarnings } from '../client/step-warnings.js';
 import { takeOwnerUmask } from '../config/owner-umask.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
-import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
@@ -28,6 +27,7 @@ import { type Attempt, Backlog, type Work } from './backlog.js';
 import { type Arrival, feedOf } from './feed.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
 import type { Film } from './folder.js';
+import { FolderPresence } from './folder-presence.js';
 import { jobIdOf } from './identity.js';
 import { stemOf } from './out-names.js';
 import { findPlaces, type Setup, SOON_MS, type WatchOptions } from './setup.js';
@@ -57,7 +57,10 @@ export async function watch(folder: string, words: readonly string[], options: W
 
 class Watcher {
   readonly #backlog: Backlog;
+  readonly #presence: FolderPresence;
   readonly #running = new Map<string, Promise<void>>();
+  /** The running attempts whose outcome is not recorded yet. */
+  readonly #open = new Set<Attempt>();
   #client: BrokerClient | undefined;
   #watch: ReturnType<typeof untilLost> | undefined;
   #heldUntil = 0;
@@ -71,6 +74,7 @@ class Watcher {
 
   constructor(private readonly setup: Setup) {
     this.#backlog = new Backlog(setup, (reason) => this.#hold(reason));
+    this.#presence = new FolderPresence(setup.options);
   }
 
   /** Ends the watch. A film in work goes on. */
@@ -83,6 +87,12 @@ class Watcher {
   }
 
   async run(): Promise<number> {
+    // An open connection would keep the process alive after an error.
+    await this.#poll().finally(() => this.#leaveHost());
+    return this.setup.options.once === true && this.#backlog.tally.failed > 0 ? ExitCode.unexpected : ExitCode.done;
+  }
+
+  async #poll(): Promise<void> {
     const { options, voice } = this.setup;
     await this.#backlog.oldResults.removeAbandonedCopies();
     // Says at once when this computer has no ffmpeg. `up` tries again by itself.
@@ -103,27 +113,27 @@ class Watcher {
       if (this.#running.size === 0) await this.#leaveHost();
       await this.#pause(Math.max(Math.min(LOOK_EVERY_MS, options.settle ?? LOOK_EVERY_MS), this.#backlog.msUntilScan));
     }
-    if (this.#endless !== undefined) {
-      await this.#leaveHost();
-      throw this.#endless;
-    }
+    if (this.#endless !== undefined) throw this.#endless;
     // `up` says itself that it stops.
     const isTold = options.attached !== true && (options.once !== true || this.#isStopped);
     if (isTold) voice.tell({ event: 'ends', running: this.#running.size });
-    await this.#leaveHost();
-    return options.once === true && this.#backlog.tally.failed > 0 ? ExitCode.unexpected : ExitCode.done;
   }
 
   #isHeld(): boolean {
     return Date.now() < this.#heldUntil;
   }
 
+  /** @returns the reason for the user, if a folder is missing */
+  #checkFolders(): string | undefined {
+    const missing = this.#presence.findMissing(this.setup);
+    if (missing === undefined) return undefined;
+    this.#backlog.noteMissingFolder([...this.#open]);
+    return missing.reason ?? `${this.setup[missing.which]} no longer exists`;
+  }
+
   #requireFolders(): void {
-    const { folder, out } = this.setup;
-    const gone = [folder, out || folder].find((path) => !isFolder(path));
-    if (gone === undefined) return;
-    this.#backlog.noteMissingFolder(this.#running.keys());
-    throw new CommandError(ExitCode.unhealthy, `${gone} no longer exists`);
+    const reason = this.#checkFolders();
+    if (reason !== undefined) throw new CommandError(ExitCode.unhealthy, reason);
   }
 
   async #look(slots: number): Promise<Work> {
@@ -148,6 +158,8 @@ class Watcher {
     const id = jobIdOf(memo.identity, memo.attempt);
     try {
       const client = await this.#host();
+      // The host may have taken long to start. The next poll reports the missing folder.
+      if (this.#checkFolders() !== undefined) return;
       const outName = this.#backlog.outNameOf(film);
       let retried = await findRetried(client, memo);
       const continued = retried === undefined ? await continueSteps(client, memo, options.timeout) : undefined;
@@ -174,8 +186,10 @@ class Watcher {
         note: skips && `it ${skips}`,
         ...confinement,
       });
+      this.#open.add(memo);
       const followed = this.#follow(client, job, memo, continued !== undefined).finally(() => {
         this.#running.delete(name);
+        this.#open.delete(memo);
         voice.forget(name);
         this.#wake();
       });
@@ -188,23 +202,21 @@ class Watcher {
         return this.#backlog.record(memo, id, { state: 'discarded', error: removed });
       }
       const mistake = asCommandError(error) as CommandError;
-      if (mistake.code === ExitCode.usage && options.attached !== true) {
-        await this.#leaveHost();
-        throw mistake;
-      }
+      if (mistake.code === ExitCode.usage && options.attached !== true) throw mistake;
       // A broker that has just gone is back soon, or the next look starts another one.
       this.#hold(error.message, error instanceof BrokerError ? SOON_MS : HELD_MS);
     }
   }
 
-  /** @returns false if a task's old results cannot be kept. The file has then failed, so that the others go on */
+  /** @returns false if a folder has gone, or if a task's old results cannot be kept, which fails only this file */
   async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
     // Another watch of the folder has been faster, and the results may already be the new ones.
     if ((await findEntries(client, id)).length > 0) return true;
     try {
       await this.#backlog.oldResults.backUpForTask(memo.name, id, outName);
-      return true;
+      return this.#checkFolders() === undefined;
     } catch (cause) {
+      if (this.#checkFolders() !== undefined) return false;
       const problem = `the result of an earlier file of this name cannot be kept as a backup: ${(cause as Error).message}`;
       const advice = 'move that result away, or turn backups off with --no-backup or backup = false';
       const error = { type: 'file_error', message: `${problem}; ${advice}`, retryable: false };
@@ -235,7 +247,11 @@ class Watcher {
       return this.#backlog.startAfresh(memo, job.jobId);
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       voice.tell({ event: 'warning', file: memo.name, job: job.jobId, message });
-    this.#backlog.record(memo, job.jobId, outcome, await this.setup.feed.mayEdit(client));
+    const mayEdit = await this.setup.feed.mayEdit(client);
+    // The job may have noticed a missing folder before the next poll.
+    if (outcome.state === 'discarded') this.#checkFolders();
+    this.#open.delete(memo);
+    this.#backlog.record(memo, job.jobId, outcome, mayEdit);
     // A paused host may have started its executor only after the job was submitted.
     await this.#tellConfinement(client);
   }

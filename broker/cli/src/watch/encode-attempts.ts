@@ -1,0 +1,40 @@
+/**
+ * Counts the encodes of a file that have failed with a disk error. One during which a folder was missing does not count.
+ * Both facts are stored, because `--once` exits before such a job ends, and only the next run sees its failure.
+ */
+import { afterFailure, DISK_UNAVAILABLE, type Failure, type NextStep } from './after-failure.js';
+import { lookAt } from './folder.js';
+import type { Memo, WatchMemory } from './memory.js';
+import type { Setup } from './setup.js';
+
+type Attempt = Omit<Memo, 'state'>;
+
+export class EncodeAttempts {
+  constructor(
+    private readonly setup: Setup,
+    private readonly memory: WatchMemory,
+  ) {}
+
+  noteMissingFolder(running: readonly Attempt[]): void {
+    if (this.setup.options.task !== undefined) return;
+    for (const attempt of running) {
+      if (!this.#lostFolder(attempt)) this.memory.add({ ...attempt, state: 'again', lostFolder: true });
+    }
+  }
+
+  /** @returns what follows, and the count to store. A file that is given up starts from zero after `--retry` */
+  afterFailure(attempt: Attempt, failure: Failure): { next: NextStep; diskErrors: number | undefined } {
+    const { folder, options } = this.setup;
+    const isDiskError = failure.type === DISK_UNAVAILABLE;
+    // A watched folder that is itself the mount point stays, and only its files go.
+    const lostFolder = this.#lostFolder(attempt) || (isDiskError && lookAt(folder, attempt.name) === undefined);
+    const diskErrors = isDiskError && !lostFolder ? (attempt.diskErrors ?? 0) + 1 : attempt.diskErrors;
+    const next = afterFailure({ ...failure, lostFolder, diskErrors }, attempt.attempt, options.once === true);
+    return { next, diskErrors: next === 'failed' ? undefined : diskErrors };
+  }
+
+  #lostFolder({ name, identity }: Attempt): boolean {
+    const memo = this.memory.of(name);
+    return memo?.identity === identity && memo.lostFolder === true;
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * Chooses between a file's two identities, with and without its inode number. The file system decides for a new file.
+ * A known file keeps the stored one, because earlier releases counted the inode on FAT and on a share that came late.
+ */
+import type { Film } from './folder.js';
+import { identityOf } from './identity.js';
+import type { WatchMemory } from './memory.js';
+
+export class FileIdentities {
+  #keepsInodes = true;
+
+  /** @param command see `commandKey` */
+  constructor(
+    private readonly command: unknown,
+    private readonly memory: WatchMemory,
+  ) {}
+
+  of(film: Film): string {
+    const usual = identityOf(this.command, film, !this.#keepsInodes);
+    const stored = this.memory.of(film.name)?.identity ?? usual;
+    return stored !== usual && stored === identityOf(this.command, film, this.#keepsInodes) ? stored : usual;
+  }
+
+  /** @param keepsInodes the files will have the same inode numbers after the next mount */
+  noteListing(films: readonly Film[], keepsInodes: boolean): void {
+    this.#keepsInodes = keepsInodes;
+    if (keepsInodes) return;
+    // A record that counts the inode would hold only until that mount.
+    const migrated = films.flatMap((film) => {
+      const memo = this.memory.of(film.name);
+      if (memo?.state !== 'done' || memo.identity !== identityOf(this.command, film, false)) return [];
+      return { ...memo, identity: identityOf(this.command, film, true) };
+    });
+    if (migrated.length > 0) this.memory.addAll(migrated);
+  }
+}

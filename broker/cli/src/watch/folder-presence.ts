@@ -1,0 +1,71 @@
+/** Decides whether the two folders of a watch are there, and creates that of the results where this is safe. */
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { isDiskError, makeFolder } from '@reelhost/daemon/internal';
+import { expandHome, isFolder, type PathOptions } from '../config/paths.js';
+import { OutMount } from './out-mount.js';
+import { stateFolderOf } from './watch-state.js';
+
+/** Paths without links. `out` is empty for a task without `--out`. */
+export interface Places {
+  readonly folder: string;
+  readonly out: string;
+}
+
+export interface MissingFolder {
+  readonly which: keyof Places;
+  /** The message for the user, if the cause is an empty mount point. */
+  readonly reason?: string;
+}
+
+export class FolderPresence {
+  readonly #stateFolder: string;
+  readonly #namedOut: string | undefined;
+  #waitsForMount = false;
+
+  constructor(options: PathOptions & { readonly out?: string }) {
+    this.#stateFolder = stateFolderOf(options);
+    this.#namedOut = options.out && expandHome(options.out);
+  }
+
+  /** @param create the output folder as the user has named it, if it may be created @throws the error of creating it */
+  findMissing({ folder, out }: Places, create?: string): MissingFolder | undefined {
+    const missingOut = out === '' ? undefined : this.#checkOut(out, create);
+    return isReachable(folder) ? missingOut : { which: 'folder' };
+  }
+
+  #checkOut(out: string, create: string | undefined): MissingFolder | undefined {
+    // First, because an automounter mounts at this access.
+    const wasThere = isReachable(out);
+    const mount = new OutMount(this.#stateFolder, out, this.#namedOut ?? out);
+    const unmounted = mount.unmounted();
+    // The owner has followed the advice below.
+    const isRetired = this.#waitsForMount && unmounted !== undefined;
+    this.#waitsForMount = unmounted?.isEmpty === true;
+    if (unmounted?.isEmpty === true) {
+      const advice = `mount it, or put any file into ${unmounted.path} if you no longer use that disk`;
+      return { which: 'out', reason: `nothing is mounted on ${unmounted.path}, which held ${out}; ${advice}` };
+    }
+    try {
+      if (!wasThere && (create !== undefined || isRetired)) makeLastFolder(create ?? out);
+    } catch (error) {
+      if (create !== undefined && !isDiskError(error)) throw error;
+    }
+    if (!isReachable(out)) return { which: 'out' };
+    mount.record();
+    return undefined;
+  }
+}
+
+/** The folders above it may belong to a disk that is not there. */
+function makeLastFolder(path: string): void {
+  if (!existsSync(path) && isFolder(dirname(path))) makeFolder(path);
+}
+
+function isReachable(path: string): boolean {
+  try {
+    return isFolder(path);
+  } catch {
+    return false;
+  }
+}

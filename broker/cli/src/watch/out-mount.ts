@@ -1,0 +1,93 @@
+/**
+ * Remembers the mount point on which an output folder has lain. While nothing is mounted there, results would go to the
+ * disk below it, and the next mount would hide them. An empty parent alone proves nothing, so only the record decides.
+ */
+import { opendirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import { digest } from './identity.js';
+
+/** A recorded mount point with nothing mounted on it. */
+export interface Unmounted {
+  readonly path: string;
+  readonly isEmpty: boolean;
+}
+
+/** One reading of the records and the mounts, so that an unmount cannot come between the check and the new record. */
+export class OutMount {
+  readonly #mounts = mountPoints();
+  readonly #records: readonly { readonly file: string; readonly path: string }[];
+
+  /**
+   * @param out a path without links
+   * @param named the user's path to it. It has a record too, because a link on the share goes away with the share
+   */
+  constructor(
+    stateFolder: string,
+    private readonly out: string,
+    named: string,
+  ) {
+    const files = [...new Set([out, named])].map((path) => join(stateFolder, `${digest(path)}.mount`));
+    this.#records = files.map((file) => ({ file, path: readRecord(file) }));
+  }
+
+  unmounted(): Unmounted | undefined {
+    if (this.#mounts.length === 0) return undefined;
+    const paths = this.#records.map(({ path }) => path);
+    const path = paths.find((each) => each !== '/' && this.#liesOn(each) && !this.#mounts.includes(each));
+    return path === undefined ? undefined : { path, isEmpty: isEmptyFolder(path) };
+  }
+
+  /** Call it when the output folder is there. */
+  record(): void {
+    const [mountPoint] = this.#mounts.filter((path) => this.#liesOn(path)).sort((a, b) => b.length - a.length);
+    if (mountPoint === undefined) return;
+    for (const { file } of this.#records.filter(({ path }) => path !== mountPoint)) {
+      try {
+        makePrivateFolder(dirname(file));
+        writeWhole(file, `${mountPoint}\n`);
+      } catch {
+        // The state directory may be full. The next check writes it.
+      }
+    }
+  }
+
+  #liesOn(mountPoint: string): boolean {
+    return join(this.out, '/').startsWith(join(mountPoint, '/'));
+  }
+}
+
+/** It touches no mount, so a hung one cannot block it. Empty if the system has no /proc. */
+function mountPoints(): string[] {
+  try {
+    return readFileSync('/proc/self/mountinfo', 'utf8')
+      .split('\n')
+      .flatMap((line) => line.split(' ')[4] ?? [])
+      .map((path) => path.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))));
+  } catch {
+    return [];
+  }
+}
+
+/** The root is always mounted, so a folder on it needs no record. */
+function readRecord(file: string): string {
+  try {
+    return readFileSync(file, 'utf8').slice(0, -1) || '/';
+  } catch {
+    return '/';
+  }
+}
+
+function isEmptyFolder(path: string): boolean {
+  try {
+    const folder = opendirSync(path);
+    try {
+      return folder.readSync() === null;
+    } finally {
+      folder.closeSync();
+    }
+  } catch {
+    return false;
+  }
+}
