@@ -18,7 +18,7 @@ export { passedVariables } from './contracts/run-variables.js';
 export * from './contracts/senders.js';
 export { SOURCE_CONTENT, SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from './contracts/source-cache.js';
 export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-dir.js';
-export { SHARED_FLAG, type TaskNews, type TaskOrder, type TaskStart } from './contracts/task-process.js';
+export * from './contracts/task-process.js';
 export * from './contracts/task-sandbox.js';
 export * from './fs/backups.js';
 export { isSocketBorrowed, markSocketBorrowed, reclaimSocket } from './fs/borrowed-socket.js';

@@ -44,6 +44,32 @@ it.each([
   expect(refusal(table + keys)).toContain(reason);
 });
 
+describe('stop_signal', () => {
+  const task = (keys: string, signal = '"SIGTERM"') => `[[task]]\nname = "t"\nstop_signal = ${signal}\n${keys}`;
+
+  it.each([
+    ['sandbox', 'command = ["x"]\nsandbox = true'],
+    ['sandbox', 'command = ["x"]\nsandbox = {}'],
+    ['gateway', 'gateway = "https://gateway.example.com"'],
+    ['offer', 'command = ["x"]\noffer = true\nidempotent = true'],
+  ])('is refused beside %s', (key, keys) => {
+    expect(refusal(task(keys))).toContain(`stop_signal: does not work with ${key}`);
+  });
+
+  it('is accepted if those keys are false', () => {
+    const config = checkConfig(task('command = ["x"]\nsandbox = false\noffer = false'), places);
+    expect(config.task[0].stop_signal).toBe('SIGTERM');
+  });
+
+  it.each(['"SIGKILL"', '"TERM"', '15'])('lists its values in the error about %s', (signal) => {
+    expect(refusal(task('command = ["x"]', signal))).toContain('"SIGTERM", "SIGINT", "SIGHUP", "SIGUSR1", "SIGUSR2"');
+  });
+
+  it('is refused in an [[executor]]', () => {
+    expect(refusal('[[executor]]\nname = "ffmpeg"\nstop_signal = "SIGINT"')).toContain('only to a [[task]]');
+  });
+});
+
 describe('the configuration of up', () => {
   it('fills in defaults and makes paths absolute, relative to its own file', () => {
     const config = checkConfig(`${bridge}[[executor]]\nname = "ffmpeg"\n`, places);

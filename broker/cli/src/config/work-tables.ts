@@ -1,7 +1,7 @@
 /** The tables that say what a host runs and how it is shared: executors, tasks and watched folders. */
 
 import { commandTaskProblem } from '@reelhost/daemon/command-task';
-import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/internal';
+import { readStdinPlaceholder, STDIN_RULE, TASK_STOP_SIGNALS } from '@reelhost/daemon/internal';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { parseChunkSec } from '../terminal/flag-values.js';
@@ -30,6 +30,14 @@ const SANDBOX = 'must be true, false or a table such as { read = ["~/.cache/whis
 const NO_SANDBOX =
   'an [[executor]] cannot be confined: through its socket it could queue an unconfined task and read the result; use a [[task]]';
 const MEMORY = 'must be a number of GiB above 0, such as 0.5';
+const STOP_SIGNAL = `must be one of "${TASK_STOP_SIGNALS.join('", "')}"`;
+const NO_STOP_SIGNAL = 'applies only to a [[task]]; an executor gets SIGTERM when its stop_sec begins';
+/** Why `stop_signal` cannot stand beside each of these keys. */
+const STOP_SIGNAL_CONFLICTS = [
+  ['sandbox', 'a sandbox discards what an interrupted job has saved'],
+  ['gateway', 'the program runs on another host'],
+  ['offer', "a gateway's job starts afresh after an interruption"],
+] as const;
 
 const Sandbox = z.union([z.boolean(), z.strictObject({ read: z.array(Argument.min(1)).default([]) })], SANDBOX);
 
@@ -95,6 +103,7 @@ export const Executor = z
     /** The offered tasks may run twice, although the executor does not declare that. */
     idempotent: z.boolean().optional(),
     sandbox: z.never(NO_SANDBOX).optional(),
+    stop_signal: z.never(NO_STOP_SIGNAL).optional(),
     ...Process.shape,
   })
   .superRefine((block, context) => {
@@ -154,6 +163,8 @@ export const Task = z
     replace: z.boolean('must be true or false, without quotes').optional(),
     /** Its processes and threads. */
     max_processes: z.int().min(1).max(4_194_304).optional(),
+    /** The program alone gets it when `stop_sec` begins. */
+    stop_signal: z.enum(TASK_STOP_SIGNALS, STOP_SIGNAL).optional(),
     /** The host's gateway may run it. */
     offer: z.boolean('must be true or false, without quotes').optional(),
     offer_args: OfferArgs.optional(),
@@ -167,6 +178,9 @@ export const Task = z
   .superRefine((block, context) => {
     const { name, command, outputs, gateway } = block;
     for (const [key, message] of taskProblems(block)) refuse(context, [key], message);
+    for (const [key, reason] of STOP_SIGNAL_CONFLICTS)
+      if (block.stop_signal !== undefined && block[key])
+        refuse(context, ['stop_signal'], `does not work with ${key}, because ${reason}; remove one of the two keys`);
     if (gateway !== undefined) return;
     if (block.replace === false && !block.sandbox)
       refuse(context, ['replace'], 'needs sandbox or gateway, because an unconfined program writes its files itself');

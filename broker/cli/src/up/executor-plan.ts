@@ -316,6 +316,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     env: {
       ...base.env,
       [PARENT_PIPE_VARIABLE]: '1',
+      ...(block.stop_signal && { REELHOST_UP_STOP_SIGNAL: block.stop_signal }),
       ...(sandbox && { [SECRET_FILES_VARIABLE]: JSON.stringify(sandbox.secrets) }),
     },
     workingDir: dirname((host.config.source ?? host.config).file),

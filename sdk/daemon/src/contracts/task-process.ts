@@ -3,6 +3,9 @@
 /** The flag of `reelhost executor command` that makes it this process. */
 export const SHARED_FLAG = '--shared';
 
+/** The values of a task's `stop_signal`. */
+export const TASK_STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
+
 /** What a task would have as a process of its own. */
 export interface TaskStart {
   readonly type: 'start';

@@ -12,6 +12,7 @@ import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
 import { NO_DIRECTORY, startCommand, startFailure } from './start-command.js';
 import { openStdin } from './stdin.js';
+import type { StopSignal } from './stop-signal.js';
 
 /** What all jobs of a task share. */
 export interface CommandHost {
@@ -20,6 +21,7 @@ export interface CommandHost {
   readonly guardian: Guardian;
   readonly hold: WorkHold;
   readonly pipes: PipePool;
+  readonly stopSignal?: StopSignal | undefined;
   nextMarker(): string;
   /** Whether a stop signal has come from outside the host. Its sender has probably signalled the programs too. */
   isShuttingDown(): boolean;
@@ -74,6 +76,8 @@ export async function runProgram(
   };
   let release: (() => void) | undefined;
   let endWatch: (() => void) | undefined;
+  let endStopSignal: (() => void) | undefined;
+  let hasStopSignal = false;
   let isHeld = false;
   let leftoversSince: number | undefined;
   let signalled: number | undefined;
@@ -113,6 +117,11 @@ export async function runProgram(
         yieldSessions([pid], priority);
       }
       endWatch = watch?.(tree, () => stop('bound'));
+      endStopSignal = host.stopSignal?.register(pid, tree, (signal) => {
+        hasStopSignal = true;
+        job.log.info(`sent ${signal} to ${basename(launch.program)}, because its task is stopping (stop_signal)`);
+        host.hold.exempt(tree);
+      });
       if (job.stepRules?.ignore_pause === true) return;
       release = host.hold.attend(tree, {
         timeLimitMs: Number.POSITIVE_INFINITY,
@@ -127,6 +136,7 @@ export async function runProgram(
   const child = await runChild(request, host.guardian);
   const outcome = unwrap !== undefined && child.kind === 'ended' ? unwrap(child) : child;
   endWatch?.();
+  endStopSignal?.();
   release?.();
   await stdin?.close();
   const isRead = !(await Promise.all([stdout?.close(), stderr?.close()])).includes(false);
@@ -142,13 +152,14 @@ export async function runProgram(
   if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
   const warnings = warningsOf(basename(launch.program), outcome, isRead);
   for (const warning of warnings) job.log.warn(warning);
-  if (outcome.stopped !== null || !(await isInterrupted(host, job, launch, outcome))) return { ...outcome, warnings };
+  // A program can answer a stop signal with any exit code.
+  const isCutShort = hasStopSignal || mayHaveMetShutdown(host, launch, outcome);
+  if (!isCutShort || !(await interruptIfStopping(job.signal))) return { ...outcome, warnings };
   return { ...outcome, stopped: 'aborted', warnings };
 }
 
-/** Interrupts the job if a shutdown may have ended its program, which can answer SIGTERM with any exit code. */
-async function isInterrupted(host: CommandHost, job: TaskContext, { program }: Launch, end: Ended): Promise<boolean> {
-  return (host.isShuttingDown() || endedByStopSignal(program, end)) && (await interruptIfStopping(job.signal));
+function mayHaveMetShutdown(host: CommandHost, { program }: Launch, end: Ended): boolean {
+  return end.stopped === null && (host.isShuttingDown() || endedByStopSignal(program, end));
 }
 
 function warningsOf(name: string, outcome: Ended, isRead: boolean): string[] {

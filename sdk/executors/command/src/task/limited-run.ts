@@ -66,6 +66,8 @@ export async function runLimited(
   const stdin = sandbox !== undefined && typeof launch.stdin === 'string' ? bytesOf(launch.stdin) : launch.stdin;
   const outcome = await runProgram(host, job, progress, { ...launch, stdin }, { ...readers, onStderr }, enclosure);
   if (breach !== undefined && !job.signal.aborted) throw breach;
+  // The job counts as interrupted, so nothing else would say why its program could not save.
+  if (breach !== undefined && job.reason === 'stopping') job.log.warn(breach.message);
   if (!job.signal.aborted && !(outcome.kind === 'not_started' && outcome.code === 'E2BIG'))
     sandbox?.requireBuilt(outcome.kind === 'not_started' ? outcome.message : firstWords);
   return outcome;

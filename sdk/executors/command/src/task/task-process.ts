@@ -1,6 +1,6 @@
 /** Serves tasks. Each has its own connection, environment and priority; they share the guard and the watch of the gate. */
 import type { Logger } from '@reelhost/daemon';
-import { programProblem, runScript } from '@reelhost/daemon/internal';
+import { programProblem, runScript, TASK_STOP_SIGNALS } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
 import { createGuardian } from '@reelhost/session-ops/process/guardian';
@@ -8,12 +8,13 @@ import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops
 import { ResourceWatch, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 import { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import { PipePool } from '../program/output-pipes.js';
+import { StopSignal } from '../program/stop-signal.js';
 import { commandTask } from './command-task.js';
 import type { TaskHost } from './limited-run.js';
 import type { Invocation } from './options.js';
 
 /** Meant for the executor alone: the program may itself be `reelhost`, or use an SDK. */
-const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS)$/;
+const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS|UP_STOP_SIGNAL)$/;
 const MAX_RUNTIME_ID_BYTES = 120;
 
 export interface ServedTask {
@@ -57,6 +58,7 @@ export class TaskProcess {
         .then(() => programProblem(task.program, env['PATH'], task.workingDir))
         .then((reason) => reason !== null && log.warn({ event: 'task.unrunnable', task: name, reason }))
         .catch(() => undefined);
+    const signal = TASK_STOP_SIGNALS.find((each) => each === variables['REELHOST_UP_STOP_SIGNAL']);
     const host: TaskHost = {
       env,
       priority: options.priority,
@@ -66,6 +68,7 @@ export class TaskProcess {
       resources: this.#resources,
       socket: options.socket,
       nextMarker: this.#nextMarker,
+      stopSignal: signal && new StopSignal(signal),
       isShuttingDown: () => this.isShuttingDown,
     };
     const executor = createExecutor({
@@ -85,7 +88,11 @@ export class TaskProcess {
         log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
       return executor.finished.finally(() => check.abort());
     });
-    return { finished, stop: () => void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {}) };
+    const stop = (): void => {
+      void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {});
+      host.stopSignal?.send();
+    };
+    return { finished, stop };
   }
 
   /** Ends whatever the tasks have left. */

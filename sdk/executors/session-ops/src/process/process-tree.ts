@@ -32,7 +32,7 @@ export interface ProcessTree {
   isTrusted?: boolean;
   /** The first process of its sandbox. All others descend from it, whatever they do to their environment. */
   init?: { readonly pid: number; readonly start: string };
-  /** It has got SIGTERM. Its handler must run, so it is not suspended again. */
+  /** It has got SIGTERM, or its task's `stop_signal`. Its handler must run, so it is not suspended again. */
   isTerminating?: boolean;
   /** The time spent suspended that does not count against a timeout; see work-hold.ts. */
   excusedMs?: () => number;

@@ -78,6 +78,12 @@ export class WorkHold {
     };
   }
 
+  /** Continues a program that has been asked to end, and does not suspend it again. */
+  exempt(tree: ProcessTree): void {
+    tree.isTerminating = true;
+    for (const program of this.#programs) if (program.tree === tree) this.#apply(program);
+  }
+
   #apply(program: HeldProgram): void {
     const { tree, run } = program;
     // The reason in the report may have changed.

@@ -1,0 +1,37 @@
+/**
+ * A task's `stop_signal`. When the task begins to stop, each job's program gets that signal once, so that it can save its
+ * work. The job's other processes get none, because the program may need them for that, as a trainer does its data loaders.
+ */
+import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
+import { kill } from '@reelhost/session-ops/process/marker';
+import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
+
+export class StopSignal {
+  readonly #signal: NodeJS.Signals;
+  readonly #senders = new Set<() => void>();
+  #isStopping = false;
+
+  constructor(signal: NodeJS.Signals) {
+    this.#signal = signal;
+  }
+
+  /** Signals the programs that run, and any that is still being started. Only the first call counts. */
+  send(): void {
+    this.#isStopping = true;
+    for (const send of this.#senders) send();
+    this.#senders.clear();
+  }
+
+  /** Registers a program that has just started. Returns a function that removes it. */
+  register(pid: number, tree: ProcessTree, onSent: (signal: NodeJS.Signals) => void): () => void {
+    const mark = processMark(pid);
+    const send = (): void => {
+      // A cancel or a timeout has sent its own signal. A program that has exited keeps its result.
+      if (tree.isTerminating === true || hasProcessEnded(pid, mark)) return;
+      if (kill(pid, this.#signal)) onSent(this.#signal);
+    };
+    if (this.#isStopping) send();
+    else this.#senders.add(send);
+    return () => void this.#senders.delete(send);
+  }
+}
