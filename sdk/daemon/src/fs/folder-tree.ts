@@ -26,7 +26,8 @@ export async function emptyFolder(path: string | Buffer): Promise<void> {
       let folders: Buffer[] = [];
       const emptied: Buffer[] = [];
       const first = attempt(async (name) => {
-        if (await isFolder(root.entry(name))) folders.push(name);
+        const isFolder = await unlinkUnlessFolder(root.entry(name));
+        if (isFolder) folders.push(name);
       });
       await forEachName(await readdir(root.path, 'buffer'), first);
       while (folders.length > 0) {
@@ -34,7 +35,8 @@ export async function emptyFolder(path: string | Buffer): Promise<void> {
         const empty = attempt(async (name) => {
           const folder = await openFolder(root.entry(name));
           const take = attempt(async (inner) => {
-            if (await isFolder(folder.entry(inner))) below.push(await moveUp(folder.entry(inner), root));
+            const isFolder = await unlinkUnlessFolder(folder.entry(inner));
+            if (isFolder) below.push(await moveUp(folder.entry(inner), root));
           });
           try {
             await forEachName(await readdir(folder.path, 'buffer'), take);
@@ -61,7 +63,8 @@ export async function emptyFolder(path: string | Buffer): Promise<void> {
 /** Removes a folder with all that is in it, or a file, or a link. A missing one is no error. */
 export async function removeTree(path: string | Buffer): Promise<void> {
   try {
-    if (!(await isFolder(path))) return;
+    const isFolder = await unlinkUnlessFolder(path);
+    if (!isFolder) return;
     await emptyFolder(path);
     await rmdir(path);
   } catch (error) {
@@ -70,7 +73,7 @@ export async function removeTree(path: string | Buffer): Promise<void> {
 }
 
 /** Removes a file or a link. @returns true if it is a folder, which stays */
-async function isFolder(path: string | Buffer): Promise<boolean> {
+async function unlinkUnlessFolder(path: string | Buffer): Promise<boolean> {
   try {
     await unlink(path);
     return false;
