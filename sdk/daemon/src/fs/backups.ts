@@ -5,6 +5,7 @@
 import * as fs from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { flushFolder } from '../platform/flush.js';
+import { throwIfDiskError } from './disk-errors.js';
 import { isNumberedPart } from './numbered-parts.js';
 
 interface Listing {
@@ -76,7 +77,7 @@ export function keptResultsText(backups: readonly string[]): string {
 
 /** In a folder that cannot be listed, the first free number has to do. */
 async function listingOf(folder: string): Promise<Listing> {
-  const names = await fs.readdir(folder).catch(() => []);
+  const names = (await fs.readdir(folder).catch(throwIfDiskError)) ?? [];
   const highest = new Map<string, number>();
   for (const name of names.filter(isBackup)) {
     const stem = nameBeforeBackup(name);
@@ -88,14 +89,30 @@ async function listingOf(folder: string): Promise<Listing> {
 /** Gives an entry a second name, or moves it there if it can have no hard link. @returns false if the name is taken */
 export async function tryBackupName(from: string, to: string): Promise<boolean> {
   try {
-    await fs.link(from, to).catch(async () => {
-      // The name is reserved first, because a rename would replace whatever has it.
-      await ((await fs.lstat(from)).isDirectory() ? fs.mkdir(to) : fs.writeFile(to, '', { flag: 'wx' }));
-      await fs.rename(from, to);
-    });
+    await fs.link(from, to);
     return true;
+  } catch {
+    return await moveIfFree(from, to);
+  }
+}
+
+async function moveIfFree(from: string, to: string): Promise<boolean> {
+  const isFolder = (await fs.lstat(from)).isDirectory();
+  try {
+    // The name is reserved first, because a rename would replace whatever has it.
+    await (isFolder ? fs.mkdir(to) : fs.writeFile(to, '', { flag: 'wx' }));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
     throw error;
   }
+  try {
+    await fs.rename(from, to);
+  } catch (error) {
+    // A share may have made the rename and lost only its reply. Then `to` is no longer the empty reservation.
+    if (!isFolder && (await fs.lstat(to)).size > 0) throw error;
+    // rclone refuses a rename over an empty folder.
+    await (isFolder ? fs.rmdir(to) : fs.unlink(to));
+    await fs.rename(from, to);
+  }
+  return true;
 }
