@@ -61,9 +61,13 @@ export class OldResults {
   #note(films: readonly Film[], known: readonly string[]): void {
     const { folder, feed, options } = this.setup;
     if (options.task !== undefined && !feed.overwrites) return;
-    const listed = new Set(films.map(({ name }) => name));
+    const listed = new Map(films.map((film) => [film.name, film]));
     // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
-    const hasLeft = (name: string): boolean => (!listed.has(name) && !lookAt(folder, name)) || this.#wasExchanged(name);
+    const hasLeft = (name: string): boolean => {
+      const film = listed.get(name) ?? lookAt(folder, name);
+      // A file that a disk error hides counts as gone, which costs at most a needless backup.
+      return film === undefined || this.#wasExchanged(film);
+    };
     const gone = known.filter((name) => !this.memory.hasGone(name) && hasLeft(name));
     const back = films.filter((film) => this.memory.hasGone(film.name) && this.#ownsResults(film));
     if (gone.length > 0) this.memory.move({ gone: [...new Set(gone)] });
@@ -74,10 +78,9 @@ export class OldResults {
    * Whether another recording has taken this name while no watch ran. A save by renaming looks the same, and editors
    * and rsync save like that all the time, so other kinds of files do not count.
    */
-  #wasExchanged(name: string): boolean {
-    if (this.#hasListed || !isMedia(name)) return false;
-    const [memo, film] = [this.memory.of(name), lookAt(this.setup.folder, name)];
-    if (film === undefined) return false;
+  #wasExchanged(film: Film): boolean {
+    if (this.#hasListed || !isMedia(film.name)) return false;
+    const memo = this.memory.of(film.name);
     if (memo === undefined) return (this.outNames?.birthAtClaim(film.path) ?? film.birth) !== film.birth;
     return memo.birth !== film.birth && memo.identity !== this.identityOf(film);
   }

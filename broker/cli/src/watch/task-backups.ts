@@ -9,7 +9,7 @@
  * Order of events: all copies are made and flushed → they get their names → the folder is flushed. A backup that has its
  * name is never taken back, because another watch may rely on it.
  */
-import { type BigIntStats, existsSync } from 'node:fs';
+import type { BigIntStats } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import {
@@ -21,6 +21,7 @@ import {
   isBackup,
   MAX_BACKUP_STEM_BYTES,
   nameBeforeBackup,
+  pathExists,
   tryBackupName,
 } from '@reelhost/daemon/internal';
 import { digest } from './identity.js';
@@ -54,7 +55,7 @@ const DIGEST_LENGTH = 8;
  */
 export async function backUpResults(out: string): Promise<string[]> {
   const folder = dirname(out);
-  if (!existsSync(folder)) return [];
+  if (!pathExists(folder)) return [];
   await removeAbandonedCopies(folder);
   const entries = await fs.readdir(folder, { withFileTypes: true });
   const results = entries

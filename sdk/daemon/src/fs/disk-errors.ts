@@ -1,5 +1,4 @@
 import { accessSync } from 'node:fs';
-
 import { constants } from 'node:os';
 
 /** The errors by which a disk or a share says that it cannot answer. None of them says whether a file exists. */

@@ -4,6 +4,7 @@ import { open } from 'node:fs/promises';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { runScript } from '../platform/fixed-script.js';
 import { flushFolder, ignoreNotFlushable } from '../platform/flush.js';
+import { throwIfDiskError } from './disk-errors.js';
 import { type TreeBounds, walkTree } from './folder-tree.js';
 import { flushNamedFiles } from './named-files.js';
 
@@ -36,8 +37,10 @@ export async function flushTree(root: string, bounds: TreeBounds, isChanged: IsC
   let isComplete = true;
   const overflow = await walkTree(root, bounds, async ({ at, stats }) => {
     if (!(stats.isFile() || stats.isDirectory()) || !isChanged(stats)) return;
-    const file = await open(at, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => null);
-    if (file === null) isComplete = false;
+    const file = await open(at, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
+      throwIfDiskError,
+    );
+    if (file === undefined) isComplete = false;
     else
       await file
         .sync()

@@ -9,6 +9,7 @@
 import { constants, existsSync, lstatSync, opendirSync, type Stats } from 'node:fs';
 import { chmod, type FileHandle, lstat, open, opendir } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { throwIfDiskError } from './disk-errors.js';
 
 /** Linux: opens a folder without the right to read it. Node has no name for it. */
 const O_PATH = 0o10000000;
@@ -45,19 +46,29 @@ export async function openFolder(path: string | Buffer): Promise<Folder> {
   return { path: real, entry: (name) => Buffer.concat([prefix, name]), close: async () => handle?.close() };
 }
 
-/** Calls `work` with each name, AT_ONCE at a time. */
+/**
+ * Calls `work` with each name, AT_ONCE at a time.
+ * @throws the first error, once all calls have ended, because the caller then closes the folder that they use
+ */
 export async function forEachName(
   names: AsyncIterable<Buffer> | Iterable<Buffer>,
   work: (name: Buffer) => Promise<void>,
 ): Promise<void> {
   let batch: Promise<void>[] = [];
-  for await (const name of names) {
-    batch.push(work(name));
-    if (batch.length < AT_ONCE) continue;
+  const errors: unknown[] = [];
+  try {
+    for await (const name of names) {
+      // A call may fail while the next name is read, and a rejection without a handler would end the process.
+      batch.push(work(name).catch((error: unknown) => void errors.push(error)));
+      if (batch.length < AT_ONCE) continue;
+      await Promise.all(batch);
+      if (errors.length > 0) break;
+      batch = [];
+    }
+  } finally {
     await Promise.all(batch);
-    batch = [];
   }
-  await Promise.all(batch);
+  if (errors.length > 0) throw errors[0];
 }
 
 /** The type of `opendir` does not know that names can be buffers. */
@@ -79,7 +90,7 @@ const readInPool: FolderReader = async (folder, mayGoOn, work) => {
   }
   await forEachName(names(), async (name) => {
     const at = folder.entry(name);
-    const stats = await lstat(at).catch(() => undefined);
+    const stats = await lstat(at).catch(throwIfDiskError);
     if (stats !== undefined) await work(name, at, stats);
   });
 };
@@ -127,6 +138,7 @@ export interface TreeBounds {
 /**
  * Visits everything below `root`, folders included, links not followed. Entries that vanish meanwhile are left out.
  * @returns the bound that ended the walk, or undefined when all was visited
+ * @throws a disk error, which may hide an entry
  */
 export function walkTree(
   root: string,

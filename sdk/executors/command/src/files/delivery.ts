@@ -7,7 +7,7 @@ import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
 import { access, chmod, constants, readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushFolder, makeFolder, WARNING_OPENINGS } from '@reelhost/daemon/internal';
+import { flushFolder, makeFolder, throwIfDiskError, WARNING_OPENINGS } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { recordOutputs } from './earlier-outputs.js';
@@ -173,7 +173,7 @@ export class Delivery {
   async #requireReachable({ from, to }: Places, inner: string): Promise<void> {
     const problem = await access(to + inner, constants.W_OK).then(
       async () => (await stat(to + inner)).dev !== (await stat(from)).dev && 'on another file system',
-      () => 'not writable',
+      (error: unknown) => throwIfDiskError(error) ?? 'not writable',
     );
     if (problem)
       throw new TaskError('output_blocked', `an output cannot move into ${this.#folder + inner}: it is ${problem}`);

@@ -1,7 +1,9 @@
 /** Recognizes a job's input files, so that no output replaces one or a file that belongs to one. */
+
 import type { Stats } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { throwIfDiskError } from '@reelhost/daemon/internal';
 
 /** The path of the only input, which is empty without one, or the files and folders that `inputs` names. */
 export type InputGuard = string | InputSet;
@@ -9,6 +11,7 @@ export type InputGuard = string | InputSet;
 export interface InputSet {
   /** Of the files, and of the links by which the job names them. */
   readonly paths: ReadonlySet<string>;
+  /** @throws the disk error that hides the answer */
   has(real: string, stats: Stats): boolean;
   /** Whether this real path is an input folder, or lies inside one. */
   overlaps(out: string): boolean;
@@ -17,10 +20,18 @@ export interface InputSet {
 export async function inputSetOf(guard: InputGuard): Promise<InputSet> {
   if (typeof guard !== 'string') return guard;
   const found = Promise.all([stat(guard), realpath(guard), realpath(dirname(guard))]);
-  const [input, real, folder] = await found.catch(() => []);
+  let failure: unknown;
+  const [input, real, folder] = await found.catch((error: unknown) => {
+    failure = error;
+    return [];
+  });
   return {
     paths: new Set(real && folder ? [real, join(folder, basename(guard))] : []),
-    has: (_real, { dev, ino }) => input?.dev === dev && input.ino === ino,
+    has(_real, stats) {
+      // The program has read its input, so the input's disk matters only if an output would replace a file.
+      if (stats.isFile()) throwIfDiskError(failure);
+      return input?.dev === stats.dev && input.ino === stats.ino;
+    },
     overlaps: () => false,
   };
 }

@@ -5,7 +5,7 @@
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, readdir, rename } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { haveSameBytes, keepBackups } from '@reelhost/daemon/internal';
+import { haveSameBytes, keepBackups, throwIfDiskError } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
@@ -119,5 +119,5 @@ async function limitAccess(output: string, replaced: Stats): Promise<void> {
   const own = narrowedMode(mode, made.mode, gid === made.gid);
   const narrowed = narrowedMode(own, replaced.mode, gid === replaced.gid);
   // Some file systems have no modes.
-  if (narrowed !== (mode & 0o777)) await chmod(output, narrowed).catch(() => undefined);
+  if (narrowed !== (mode & 0o777)) await chmod(output, narrowed).catch(throwIfDiskError);
 }

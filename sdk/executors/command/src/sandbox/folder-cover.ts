@@ -7,7 +7,7 @@ import { createReadStream, type Dirent } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { isBackup, isWithin } from '@reelhost/daemon/internal';
+import { isBackup, isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { entryAt } from '../files/output-moves.js';
 import { shortList } from '../files/output-rule.js';
@@ -116,9 +116,10 @@ async function tryShow(view: JobView, folder: string, entry: Dirent): Promise<bo
 
 /** @param file a real path */
 async function isDatabase(file: string): Promise<boolean> {
-  const handle = await openExactly(file, true).catch(() => undefined);
+  const handle = await openExactly(file, true).catch(throwIfDiskError);
   if (handle === undefined) return false;
-  const head = await text(createReadStream(pathOf(handle), { end: SQLITE_HEADER.length - 1 })).catch(() => '');
-  await handle.close();
+  const head = await text(createReadStream(pathOf(handle), { end: SQLITE_HEADER.length - 1 }))
+    .catch(throwIfDiskError)
+    .finally(() => handle.close());
   return head === SQLITE_HEADER;
 }

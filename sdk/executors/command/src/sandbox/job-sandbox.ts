@@ -22,7 +22,7 @@ import { JobView } from './job-view.js';
 import { brokenSandbox, findMechanism, type Mechanism } from './mechanism.js';
 import { TRY_OVERLAY } from './named-inputs.js';
 import { sandboxVariables, taskFilter } from './profile.js';
-import { routeOf } from './route.js';
+import { routeOf, strictRouteOf } from './route.js';
 import { INFO_WORDS, PRELUDE, SandboxStart } from './sandbox-start.js';
 import { surveyOf } from './survey.js';
 import { ownersPaths, type SandboxedTask, type TaskView, taskView } from './task-view.js';
@@ -82,14 +82,16 @@ export class JobSandbox {
     const paths = [cwd, ...originalsOf(files), ...(out === undefined ? [] : [out.path]), ...ownersPaths(task)];
     const touch: Touch = (all) => run(TOUCH, [env['PATH'] ?? '', task.program, ...all], job.signal);
     await touch([...paths, ...fontPaths(env)]);
-    const [common, account] = await Promise.all([taskView(task, env, inMemory, touch), accountFiles()]);
+    const [common, account] = await Promise.all([taskView(task, env, inMemory, touch), accountFiles()]).catch(
+      (error: unknown) => Promise.reject(fileError(error)),
+    );
     const view = new JobView(common.layout);
     let outputs: JobOutputs | undefined;
     try {
       const inputs = await showInputs(view, files, { task, cwd, inMemory, mayFollowLinks, canOverlay }, job);
       if (out !== undefined) {
         const delivery = new Delivery(out.path, inputs.guard, job, task.replace, common.files);
-        const start = (await routeOf(cwd))?.real;
+        const start = (await strictRouteOf(cwd))?.real;
         outputs = await JobOutputs.open(view, { out, delivery, cwd: start, file: inputs.file, mayFollowLinks });
       }
       const workingDir = await view.addWorkingDir(cwd, inMemory);

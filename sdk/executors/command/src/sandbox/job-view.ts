@@ -3,13 +3,13 @@
  * Others may write to those folders, so each file is opened first, and bubblewrap mounts the open file.
  */
 import { access, constants, type FileHandle, open, readlink } from 'node:fs/promises';
-import { isWithin } from '@reelhost/daemon/internal';
+import { isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
 import { outFolderOf } from '../files/out-name.js';
 import type { Places } from '../files/output-moves.js';
 import type { Layout, MountKind } from './layout.js';
-import { type Route, routeOf } from './route.js';
+import { type Route, strictRouteOf } from './route.js';
 import type { MemoryFolder } from './task-view.js';
 
 /** Linux's flag for a descriptor that only names a file. */
@@ -48,7 +48,7 @@ export class JobView {
 
   /** Makes the path of an input lead to its end, but shows nothing yet. @throws TaskError `invalid_args` */
   async follow(path: string, mayFollowLinks: () => Promise<boolean>): Promise<Route> {
-    const route = await routeOf(path);
+    const route = await strictRouteOf(path);
     if (route === undefined) throw new TaskError('invalid_args', `${path} does not exist or cannot be reached`);
     await checkLinks(path, route, mayFollowLinks, 'show it');
     this.layout.lead(route);
@@ -74,7 +74,7 @@ export class JobView {
 
   /** Shows the folder with an offered job's copies of its inputs, writable. @throws TaskError `invalid_args` */
   async addCopy(folder: string): Promise<void> {
-    const route = await routeOf(folder);
+    const route = await strictRouteOf(folder);
     if (route === undefined || !(await this.#pin(route.real, route.real, 'standIn', false)))
       throw swapped(folder, 'show it');
     this.layout.lead(route);
@@ -92,7 +92,7 @@ export class JobView {
     mayFollowLinks: () => Promise<boolean>,
     at?: string,
   ): Promise<StandIn> {
-    const route = await routeOf(outFolderOf(out));
+    const route = await strictRouteOf(outFolderOf(out));
     if (route === undefined || route.real === '/')
       throw new TaskError(
         'invalid_args',
@@ -111,10 +111,7 @@ export class JobView {
 
   /** @returns its real path, or undefined if it cannot be entered */
   async addWorkingDir(cwd: string, memoryFolder: MemoryFolder): Promise<string | undefined> {
-    const route = await access(cwd, constants.X_OK).then(
-      () => routeOf(cwd),
-      () => undefined,
-    );
+    const route = await access(cwd, constants.X_OK).then(() => strictRouteOf(cwd), throwIfDiskError);
     if (!route?.stats.isDirectory()) return undefined;
     const { real: path } = route;
     this.layout.lead(route);
@@ -157,7 +154,12 @@ export async function isAt(descriptorPath: string, real: string): Promise<boolea
 /** Undefined if a link has got into the path. */
 export async function openExactly(real: string, mustBeFile: boolean): Promise<FileHandle | undefined> {
   const handle = await open(real, O_PATH | constants.O_NOFOLLOW);
-  const [stats, isThere] = await Promise.all([handle.stat(), isAt(pathOf(handle), real)]);
+  const [stats, isThere] = await Promise.all([handle.stat(), isAt(pathOf(handle), real)]).catch(
+    async (error: unknown) => {
+      await handle.close();
+      throw error;
+    },
+  );
   if (isThere && (mustBeFile ? stats.isFile() : !stats.isSymbolicLink())) return handle;
   await handle.close();
   return undefined;

@@ -10,7 +10,7 @@ import type { InputGuard } from '../files/input-guard.js';
 import { guardOf, scanInputs } from '../files/input-scan.js';
 import type { InputPaths } from '../files/path-arguments.js';
 import type { JobView } from './job-view.js';
-import { type Route, routeOf, routesOf } from './route.js';
+import { type Route, routesOf, strictRouteOf } from './route.js';
 import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './task-view.js';
 
 /** Each takes a descriptor and a mount. */
@@ -52,7 +52,7 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
   const [hidden, [home], start] = await Promise.all([
     hiddenRoutes(task),
     routesOf([task.sandbox.places.home]),
-    routeOf(inputs.cwd),
+    strictRouteOf(inputs.cwd),
   ]);
   const routes: Route[] = [];
   for (const path of paths) routes.push(await view.follow(path, mayFollowLinks));

@@ -2,7 +2,7 @@
 import type { Stats } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
+import { isKernelPath, isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
 
 /** As in Linux. */
 const MAX_LINKS = 40;
@@ -25,8 +25,9 @@ export interface Route {
 /**
  * Undefined if the absolute path leads nowhere. A path through `/proc` or `/dev` leads nowhere too: `/dev/stdout` would
  * end at this process's own log.
+ * @throws a disk error
  */
-export async function routeOf(path: string): Promise<Route | undefined> {
+export async function strictRouteOf(path: string): Promise<Route | undefined> {
   const links: Link[] = [];
   const detours: string[] = [];
   const names = path.split('/');
@@ -48,9 +49,14 @@ export async function routeOf(path: string): Promise<Route | undefined> {
       } else real = next;
     }
     return { real, stats: stats ?? (await lstat(real)), links, detours };
-  } catch {
-    return undefined;
+  } catch (error) {
+    return throwIfDiskError(error);
   }
+}
+
+/** For a path that a job may not need, such as a folder of fonts. On a failing disk it leads nowhere. */
+export function routeOf(path: string): Promise<Route | undefined> {
+  return strictRouteOf(path).catch(() => undefined);
 }
 
 /** The routes of those paths that lead somewhere. */

@@ -4,7 +4,7 @@
  */
 import { chmod, rmdir, unlink } from 'node:fs/promises';
 import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
-import { MAX_DEPTH } from '@reelhost/daemon/internal';
+import { MAX_DEPTH, throwIfDiskError } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { sortOutputs } from '../files/output-rule.js';
 
@@ -31,7 +31,7 @@ export async function prune(standIn: string, out: string, scaffold: ReadonlySet<
   if (broken !== undefined) throw new TaskError('invalid_output', `the outputs are over ${MAX_DEPTH} folders deep`);
   // Inner ones go first. A folder stays if the program has written into it.
   for (const entry of made.reverse()) {
-    if (entry.stats.isDirectory()) await rmdir(pathOf(entry)).catch(() => undefined);
+    if (entry.stats.isDirectory()) await rmdir(pathOf(entry)).catch(throwIfDiskError);
     else if (entry.stats.isSymbolicLink() || entry.stats.size === 0) await unlink(pathOf(entry));
   }
   const { outputs, others } = await sortOutputs(standIn, out);

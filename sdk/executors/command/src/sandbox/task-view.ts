@@ -17,7 +17,7 @@ import { installationOf } from './installation.js';
 import { Layout } from './layout.js';
 import { SandboxUnavailable } from './mechanism.js';
 import { SYSTEM } from './profile.js';
-import { type Route, routeOf, routesOf } from './route.js';
+import { type Route, routeOf, routesOf, strictRouteOf } from './route.js';
 import { type Touch, userFonts } from './user-fonts.js';
 
 const MAX_PATH_LENGTH = 4_095;
@@ -107,7 +107,7 @@ function grantsOf({ sandbox, workingDir }: SandboxedTask): (readonly [key: strin
 
 /** A missing `working_dir` fails later, as it does without a sandbox. */
 async function grantedRoute(key: string, path: string, places: HostPlaces): Promise<Route | undefined> {
-  const route = await routeOf(path);
+  const route = await (key === 'working_dir' ? strictRouteOf(path) : routeOf(path));
   // The configuration was checked, but a link may have changed since.
   const problem = grantProblem(route?.real ?? path, places);
   if (problem !== undefined) throw new SandboxUnavailable(`${key}: ${problem}`, 'then run: reelhost reload');

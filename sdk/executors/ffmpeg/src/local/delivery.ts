@@ -6,9 +6,11 @@
  * (@reelhost/daemon/local-run) → each gets its name. A job that was killed after that does not run ffmpeg again: it
  * gives the remaining names.
  */
+
 import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
-import { chmod, link, open, rename, rm } from 'node:fs/promises';
+import { chmod, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
+import { throwIfDiskError, tryBackupName } from '@reelhost/daemon/internal';
 import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { fitStem } from '@reelhost/media/internal';
@@ -117,22 +119,13 @@ async function giveName(file: FinishedFile): Promise<string> {
     await rename(beside, to);
     return to;
   }
-  try {
-    await link(beside, to);
-    await rm(beside);
+  const isNamed = await tryBackupName(beside, to).catch(throwIfDiskError);
+  if (isNamed === true) {
+    await rm(beside, { force: true });
     return to;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') {
-      await rename(beside, instead);
-      return instead;
-    }
   }
-  // This disk has no hard links. The name is taken first, so that nobody's file is replaced.
-  const taken = await open(to, 'wx').catch(() => undefined);
-  await taken?.close();
-  const path = taken === undefined ? instead : to;
-  await rename(beside, path);
-  return path;
+  await rename(beside, instead);
+  return instead;
 }
 
 /** Whether every file of an earlier run is still there. If not, what it has left is removed. */

@@ -1,6 +1,8 @@
 /** The names that a local run gives to the person's files, each with what the person typed. */
+
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path';
+import { pathExists } from '@reelhost/daemon/internal';
 import { isStdin, isStdout } from '@reelhost/daemon/local-run';
 import { foldedPath, normalPath, pathProblem } from '../core/argv/path-rules.js';
 
@@ -53,7 +55,7 @@ export class NewNames implements LocalNames {
   pathOf(typed: string, base = this.cwd): string {
     const name = typed.replace(/^file:/, '');
     const whole = isAbsolute(name) ? name : `${base}/${name}`;
-    const climbs = name.split('/').includes('..') && existsSync(dirname(whole));
+    const climbs = name.split('/').includes('..') && pathExists(dirname(whole));
     return climbs ? join(realpathSync.native(dirname(whole)), basename(whole)) : resolve(whole);
   }
 
@@ -79,7 +81,7 @@ export class NewNames implements LocalNames {
     const path = this.pathOf(typed);
     let folder = dirname(path);
     // A muxer fills in the folders of a template such as v%v/index.m3u8.
-    while (keepsName && folder.includes('%') && !existsSync(folder)) folder = dirname(folder);
+    while (keepsName && folder.includes('%') && !pathExists(folder)) folder = dirname(folder);
     return this.#below('out', folder, path.slice(folder.length).replace(/^\//, ''), typed, keepsName);
   }
 
@@ -133,5 +135,5 @@ function safeExtension(path: string): string {
 
 /** Whether it is a regular file, or a link to one. */
 export function isFile(path: string): boolean {
-  return existsSync(path) && statSync(path).isFile();
+  return pathExists(path) && statSync(path).isFile();
 }

@@ -1,7 +1,9 @@
 /** Says why a local job does not run or has failed, in the user's terms. */
-import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
+
+import { accessSync, constants, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
+import { pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { failureReason } from '@reelhost/media';
 import { TaskError } from '@reelhost/sdk';
@@ -26,12 +28,12 @@ export function refusal(denial: Denial, renamed: RenamedArgv): TaskError {
     const name = missing ?? argument;
     const typed = withTypedNames(name, renamed);
     const folder = dirname(realPath(renamed.names, name));
-    if (FOLDER_PATTERN.test(dirname(typed)) && !existsSync(folder)) {
+    if (FOLDER_PATTERN.test(dirname(typed)) && !pathExists(folder)) {
       const text = `there is no folder ${dirname(typed)}, and the sandbox allows a pattern only in the last part of a path`;
       return new TaskError('argv_not_allowed', text, { details: { rule: 'pattern.folder' } });
     }
     const absent = `there is no file ${typed}${isAbsolute(typed) ? '' : ` in ${renamed.names.cwd}`}`;
-    const isThere = existsSync(realPath(renamed.names, name));
+    const isThere = pathExists(realPath(renamed.names, name));
     return new TaskError('input_missing', isThere ? `you may not read ${typed}` : absent);
   }
   const text =
@@ -72,12 +74,13 @@ export function guardedOutputs(model: CommandModel, names: LocalNames): string[]
 /** @throws TaskError output_exists, before any time is spent on encoding */
 export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void {
   const has = (flag: string): boolean => model.global.some(({ name }) => name === flag);
-  for (const path of guardedOutputs(model, names).filter((path) => existsSync(path))) {
+  for (const path of guardedOutputs(model, names).filter((path) => pathExists(path))) {
     const advice = has('n') ? 'use -y instead of -n' : 'add -y';
     if (!has('y')) throw new TaskError('output_exists', `${path} exists already; ${advice} to replace it`);
     try {
       accessSync(path, constants.W_OK);
     } catch (cause) {
+      throwIfDiskError(cause);
       throw new TaskError('output_exists', `${path} is write-protected; name another output`, { cause });
     }
   }
@@ -92,7 +95,7 @@ export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void
 export function refuseReplacedInputs(outputs: readonly string[], verdict: ArgvAllowance, names: LocalNames): void {
   const guarded = guardedOutputs(verdict.model, names);
   const replaced = new Map<string, string[]>();
-  for (const output of outputs.filter((path) => existsSync(path))) {
+  for (const output of outputs.filter((path) => pathExists(path))) {
     // Delivery follows only a link that the user named, and leaves other hard links as they are.
     const path = guarded.includes(output) ? realpathSync(output) : join(folderOf(output), basename(output));
     const key = foldedPath(basename(path));
@@ -103,7 +106,7 @@ export function refuseReplacedInputs(outputs: readonly string[], verdict: ArgvAl
   const inputs = verdict.inputs
     .filter((name) => !inPlace.includes(parentOf(name)))
     .map((name) => realPath(names, name))
-    .filter((path) => existsSync(path))
+    .filter((path) => pathExists(path))
     .map((path) => realpathSync(path));
   for (const input of inputs) {
     const output = replaced
@@ -132,7 +135,7 @@ function rewrittenFolders({ files }: CommandModel, names: LocalNames): string[] 
 }
 
 function folderOf(path: string): string {
-  return existsSync(dirname(path)) ? realpathSync(dirname(path)) : dirname(path);
+  return pathExists(dirname(path)) ? realpathSync(dirname(path)) : dirname(path);
 }
 
 /** A notice if the user's shell would run another ffmpeg than this host does. */

@@ -1,8 +1,10 @@
 /** The hidden folder in which a local job runs: what ffmpeg sees there, and what it has written. */
-import { existsSync, lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
+
+import { lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { walkTree } from '@reelhost/daemon/folder-tree';
+import { pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { DEFAULT_FILES } from '../core/argv/filter-review.js';
@@ -20,7 +22,7 @@ const PASS_LOG = /^(?:-\d+)?\.log(?:\.mbtree|\.cutree)?$/;
 
 /** The folder itself, or the nearest one above it: the others are made when the output is complete. */
 export function existing(folder: string): string {
-  return existsSync(folder) ? folder : existing(dirname(folder));
+  return pathExists(folder) ? folder : existing(dirname(folder));
 }
 
 /** Creates the folder. It inherits the group and default ACL of its parent. @returns the files that ffmpeg may read */
@@ -36,10 +38,11 @@ export function prepareFolder(
       const parts = parentOf(name).split('/');
       // A muxer makes the folders of a template itself.
       const isTemplate = (part: string): boolean => /%\d{0,3}[A-Za-z]/.test(part);
-      const end = existsSync(realPath(names, parentOf(name))) ? -1 : parts.findIndex(isTemplate);
+      const end = pathExists(realPath(names, parentOf(name))) ? -1 : parts.findIndex(isTemplate);
       mkdirSync(join(folder, ...(end < 0 ? parts : parts.slice(0, end))), { recursive: true });
     }
   } catch (error) {
+    throwIfDiskError(error);
     const { code } = error as NodeJS.ErrnoException;
     throw new TaskError('output_folder', `cannot write in ${dirname(folder)} (${code})`, { cause: error });
   }
@@ -119,11 +122,11 @@ function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalN
     .flatMap(([, log = '']) => ['', '.mbtree', '.cutree'].map((ending) => normalPath(log) + ending));
   const derived = outputs.flatMap((prefix) => {
     const path = realPath(names, prefix);
-    return (existsSync(dirname(path)) ? readdirSync(dirname(path)) : [])
+    return (pathExists(dirname(path)) ? readdirSync(dirname(path)) : [])
       .filter((name) => name.startsWith(basename(path)) && PASS_LOG.test(name.slice(basename(path).length)))
       .map((name) => join(parentOf(prefix), name));
   });
-  return [...named.filter((name) => existsSync(realPath(names, name))), ...derived];
+  return [...named.filter((name) => pathExists(realPath(names, name))), ...derived];
 }
 
 /** The regular files that ffmpeg has written. The sandbox leaves an empty file for each file that it shows. */

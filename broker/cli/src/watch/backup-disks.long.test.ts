@@ -1,0 +1,57 @@
+/** The backups of a watched task on a disk that fails, and on a mount of rclone. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { FaultyDisk, requires, Scope, until } from '@reelhost/fixtures/harness';
+import { afterEach, describe, expect, test } from 'vitest';
+import { backUpResults } from './task-backups.js';
+
+const scope = new Scope();
+afterEach(() => scope.close());
+
+function writeResult(folder: string) {
+  mkdirSync(`${folder}/done/a`, { recursive: true });
+  writeFileSync(`${folder}/done/a/page`, 'old');
+}
+
+describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }, () => {
+  test('is whole or fails, whichever look at the results fails', async () => {
+    const disk = await FaultyDisk.mount(scope);
+    const injections = await disk.failEach({ call: 'getattr', path: /^done(?:$|\/a)/ }, async () => {
+      writeResult(disk.backing);
+      await backUpResults(`${disk.dir}/done/a`).then(
+        () => expect(readFileSync(`${disk.backing}/done/.a.~1~/page.~1~`, 'utf8')).toBe('old'),
+        (error) => expect(error.code).toBe('EIO'),
+      );
+      rmSync(`${disk.backing}/done`, { recursive: true });
+    });
+    expect(injections).toBeGreaterThan(1);
+  });
+
+  test('fails and leaves nothing if every rename is refused', async () => {
+    const disk = await FaultyDisk.mount(scope);
+    writeResult(disk.backing);
+    await disk.fail({ call: 'rename', lasting: true, error: 'EEXIST' });
+    await expect(backUpResults(`${disk.dir}/done/a`)).rejects.toMatchObject({ code: 'EEXIST' });
+    expect(readdirSync(`${disk.backing}/done`)).toEqual(['a']);
+  });
+
+  test.runIf(requires('program:rclone'))('is made once on a mount of rclone', async () => {
+    const [remote, mount, cache] = [await scope.tempDir(), await scope.tempDir(), await scope.tempDir()];
+    writeResult(remote);
+    const flags = ['--config=', '--vfs-cache-mode=writes', `--cache-dir=${cache}`];
+    const rclone = spawn('rclone', ['mount', remote, mount, ...flags], { stdio: 'ignore' });
+    const exited = once(rclone, 'exit');
+    scope.defer('rclone', async () => {
+      rclone.kill('SIGKILL');
+      await exited;
+      execFileSync('umount', ['--lazy', mount]);
+    });
+    await until(() => existsSync(`${mount}/done`));
+
+    expect(await backUpResults(`${mount}/done/a`)).toEqual([`${mount}/done/.a.~1~`]);
+    expect(readdirSync(`${mount}/done`).sort()).toEqual(['.a.~1~', 'a']);
+    // rclone uploads a file some seconds after it is closed, and so after its folder has got its name.
+    await until(() => readFileSync(`${remote}/done/.a.~1~/page.~1~`, 'utf8') === 'old');
+  });
+});
