@@ -1,6 +1,7 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
 export { awakeClock, isInterruptedStep, OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
+export { chunkParentOf, hasReachableChunks } from './contracts/chunk-notes.js';
 export * from './contracts/command-order.js';
 export * from './contracts/fault-retry.js';
 export * from './contracts/gateway-contact.js';
@@ -20,9 +21,11 @@ export { SOURCE_CONTENT, SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE
 export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-dir.js';
 export * from './contracts/task-process.js';
 export * from './contracts/task-sandbox.js';
+export { abandonWorkFolder } from './contracts/work-folders.js';
 export * from './fs/backups.js';
 export { isSocketBorrowed, markSocketBorrowed, reclaimSocket } from './fs/borrowed-socket.js';
 export * from './fs/disk-errors.js';
+export { answersSoon, waitForDisks } from './fs/disk-wait.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { haveSameBytes } from './fs/same-bytes.js';

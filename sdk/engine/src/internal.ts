@@ -3,6 +3,7 @@ import { clearGroup } from './encode/job-group.js';
 import { gatewayFiles } from './files/file-store.js';
 import { GatewayApi } from './gateway/gateway-api.js';
 
+export { withFolderCheck } from './files/local-files.js';
 export { SharedInput } from './files/shared-input.js';
 export { CONTACT } from './gateway/gateway-api.js';
 export { TASK_JOB, TaskJob } from './session/task-job.js';

@@ -1,7 +1,7 @@
 /** `reelhost cancel`: the end of what runs. */
 
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { stateDirOf } from '@reelhost/daemon/internal';
+import { hasReachableChunks, stateDirOf } from '@reelhost/daemon/internal';
 import { jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
@@ -185,7 +185,7 @@ async function cancelJob(
     const steps = await stepsWithChunks(client, job, stateDir);
     for (const { id, task, state } of [job, ...steps]) {
       if (task !== LOCAL_RUN_TASK || state === 'done') continue;
-      if (stopped) await removeChunks(stateDir, id);
+      if (stopped && (await hasReachableChunks(stateDir, id))) await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);
     }
     const rest = consequenceOf(job, answer);

@@ -5,6 +5,7 @@
 
 import { existsSync, statSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
+import { hasReachableChunks } from '@reelhost/daemon/internal';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
@@ -178,7 +179,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const { outcome, isCancelled } = ended;
     // A job that waited for its next start has no handler to clean up.
     if (isCancelled && outcome.state === 'cancelled') {
-      await removeChunks(stateDir, id);
+      if (await hasReachableChunks(stateDir, id)) await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);
     }
     if (!isCancelled && !(await pipes.drained()) && outcome.state === 'completed')

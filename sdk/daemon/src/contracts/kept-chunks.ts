@@ -4,29 +4,16 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { existsSync, lstatSync, renameSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { pathExists } from '../fs/disk-errors.js';
 import { removeTree } from '../fs/folder-tree.js';
-import { readOwnedFile } from '../fs/owned-file.js';
 import { makePrivateFolder } from '../fs/private-folder.js';
-import { writeWhole } from '../fs/whole-file.js';
 import { flushFolder } from '../platform/flush.js';
+import { hasReachableChunks, NOTES, notedJobs, readNote, writeNote } from './chunk-notes.js';
 import { type LocalRunOrder, readLocalOrder, workFolderName } from './local-run.js';
 
-interface Note {
-  readonly schema: 'reelhost.kept-chunks/1';
-  readonly folder: string;
-  /** Equal for jobs with the same command. */
-  readonly command: string;
-  /** Its job has failed, so the next one with that command takes the folder over. */
-  readonly isFree: boolean;
-}
-
 type Command = Pick<LocalRunOrder, 'argv' | 'cwd' | 'preset' | 'chunkSec' | 'gateway'>;
-
-const NOTES = 'chunks';
-const FOLDER = /^\.reelhost-[0-9a-f]{32}-chunks$/;
 
 /** The job's folder: its earlier one, that of a failed job with the same command, or a new one in `parent`. */
 export function openChunkFolder(stateDir: string, jobId: string, parent: string, order: Command): string {
@@ -77,10 +64,11 @@ export async function removeChunks(stateDir: string, jobId: string): Promise<boo
   return folder !== undefined;
 }
 
-/** Removes the chunks of jobs that can no longer be retried. */
+/** Removes the chunks of jobs that can no longer be retried. It skips a disk that stays silent. */
 export async function sweepChunks(stateDir: string): Promise<void> {
   for (const jobId of notedJobs(stateDir))
-    if (readLocalOrder(stateDir, jobId) === null) await removeChunks(stateDir, jobId);
+    if (readLocalOrder(stateDir, jobId) === null && (await hasReachableChunks(stateDir, jobId)))
+      await removeChunks(stateDir, jobId);
 }
 
 /** The jobs that have begun this very command, or else any, in chunks or on a fleet. Some may have ended. */
@@ -92,22 +80,4 @@ export function jobsWithChunks(stateDir: string, order?: Command): string[] {
 function keyOf({ argv, cwd, preset, chunkSec, gateway }: Command): string {
   const facts = [argv.filter((word) => word !== '-y'), cwd, preset, chunkSec, gateway?.url, gateway?.org];
   return createHash('sha256').update(JSON.stringify(facts)).digest('hex');
-}
-
-function notedJobs(stateDir: string): string[] {
-  const names = existsSync(join(stateDir, NOTES)) ? readdirSync(join(stateDir, NOTES)) : [];
-  return names.filter((name) => /^[0-9a-f]{32}$/.test(name));
-}
-
-function writeNote(stateDir: string, jobId: string, note: Note): void {
-  writeWhole(join(stateDir, NOTES, jobId), JSON.stringify(note));
-}
-
-function readNote(stateDir: string, jobId: string): Note | undefined {
-  try {
-    const note = JSON.parse(readOwnedFile(join(stateDir, NOTES, jobId))) as Note;
-    return FOLDER.test(basename(note.folder)) ? note : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -7,19 +7,15 @@
  */
 
 import { type BigIntStats, existsSync, lstatSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { isForeign } from '@reelhost/protocol';
-import { removeTree } from '../fs/folder-tree.js';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { makePrivateFolder } from '../fs/private-folder.js';
 import { writeWhole } from '../fs/whole-file.js';
-import { bootId, isEarlierBoot } from '../platform/boot.js';
-import { flushFolderSync } from '../platform/flush.js';
-import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js';
-import { hasProcessEnded, processMark } from '../platform/processes.js';
 import { RetentionClock } from './retention-clock.js';
 
 export { LOCAL_RUN_TASK } from './local-run-task.js';
+export { noteWorkFolder, sweepWorkFolders, workFolderName } from './work-folders.js';
 
 /** What the person typed, and where. */
 export interface LocalRunOrder {
@@ -128,13 +124,10 @@ export function markOf({ size, mtimeNs }: BigIntStats): string {
 /** As long as the broker keeps finished jobs by default. Older orders are removed. */
 const KEPT_MS = 7 * 86_400_000;
 const FOLDER = 'orders';
-const WORK = 'work';
 /** Its time is that of the last search for old orders. */
 const SWEPT = 'swept';
 const SWEEP_EVERY_MS = 3_600_000;
 const FINISHED = '.finished';
-/** An older temporary file was left by a crash. */
-const WRITE_WITHIN_MS = 60_000;
 const JOB_ID = /^[0-9a-f]{32}$/;
 
 /** Writes an order before its job is enqueued. @throws the error of the file system */
@@ -190,31 +183,6 @@ function removeOldOrders(folder: string): void {
       rmSync(join(folder, name), { force: true, recursive: true });
 }
 
-/** Where a local run works until its outputs are complete: a hidden folder beside them. */
-interface WorkFolder {
-  readonly folder: string;
-  /** The executor that works there. */
-  readonly pid: number;
-  readonly mark: string | null;
-  readonly boot?: string | null;
-  readonly pidNamespace?: string;
-}
-
-/** Notes the folder before it is made, so that it is found after a crash. Call the result when it is removed. */
-export function noteWorkFolder(stateDir: string, jobId: string, folder: string): () => void {
-  makePrivateFolder(join(stateDir, WORK));
-  const file = join(stateDir, WORK, jobId);
-  const work: WorkFolder = {
-    folder,
-    pid: process.pid,
-    mark: processMark(process.pid),
-    boot: bootId(),
-    pidNamespace: pidNamespace(),
-  };
-  writeWhole(file, JSON.stringify(work));
-  return () => dropNote(file, folder);
-}
-
 /** A complete output that waits for its final name, under a hidden one. */
 export interface FinishedFile {
   readonly beside: string;
@@ -236,48 +204,6 @@ export function noteFinished(stateDir: string, jobId: string, files: readonly Fi
 export function readFinished(stateDir: string, jobId: string): readonly FinishedFile[] {
   const path = join(stateDir, FOLDER, `${jobId}${FINISHED}`);
   return existsSync(path) ? (JSON.parse(readOwnedFile(path)) as FinishedFile[]) : [];
-}
-
-/** Removes the folders that killed executors have left. What cannot be removed now is tried again the next time. */
-export async function sweepWorkFolders(stateDir: string): Promise<void> {
-  const notes = join(stateDir, WORK);
-  for (const name of existsSync(notes) ? readdirSync(notes) : []) {
-    const note = join(notes, name);
-    const work = readWorkFolder(note);
-    if (work !== null && mayBeInUse(work)) continue;
-    // Another executor may be writing its note at this moment.
-    if (name.includes('.') && ageMs(note) < WRITE_WITHIN_MS) continue;
-    if (work === null || basename(work.folder) !== workFolderName(name)) {
-      rmSync(note, { force: true });
-      continue;
-    }
-    // Its disk may be read-only, or gone.
-    if (existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
-    if (!existsSync(work.folder)) dropNote(note, work.folder);
-  }
-}
-
-function mayBeInUse({ pid, mark, boot, pidNamespace: namespace }: WorkFolder): boolean {
-  return !isEarlierBoot(boot) && (isOtherPidNamespace(namespace) || !hasProcessEnded(pid, mark));
-}
-
-/** The folder may be on another disk. If only the note's removal survived a power cut, the folder would stay. */
-function dropNote(note: string, folder: string): void {
-  if (existsSync(dirname(folder))) flushFolderSync(dirname(folder));
-  rmSync(note, { force: true });
-}
-
-/** Null for the empty note of an earlier release, or when another process has just removed it. */
-function readWorkFolder(note: string): WorkFolder | null {
-  try {
-    return JSON.parse(readOwnedFile(note)) as WorkFolder;
-  } catch {
-    return null;
-  }
-}
-
-export function workFolderName(jobId: string): string {
-  return `.reelhost-${jobId}`;
 }
 
 /** The order of a job; null when this user has written none. */

@@ -2,7 +2,7 @@
 import { constants, type Stats } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, isAbsolute, resolve } from 'node:path';
-import { runScript } from '../platform/fixed-script.js';
+import { MAX_PATH_BYTES, runOnPaths, runScript } from '../platform/fixed-script.js';
 import { flushFolder, ignoreNotFlushable } from '../platform/flush.js';
 import { throwIfDiskError } from './disk-errors.js';
 import { type TreeBounds, walkTree } from './folder-tree.js';
@@ -13,12 +13,6 @@ const STAMP_LAG_MS = 50;
 const STAMP_ROUNDING_MS = 2_000;
 /** For a caller that does not know when the program started. macOS writes older data by itself, every 30 s. */
 const LATELY_MS = 60_000;
-const MAX_PATH_BYTES = 4_096;
-/** Linux takes at least 128 KiB of arguments and variables, with a pointer and a NUL for each. */
-const MAX_ARGUMENTS_BYTES = 120_000;
-const ARGUMENT_OVERHEAD_BYTES = 9;
-/** A shell reports the signal N as this exit code plus N. */
-const SIGNALLED = 128;
 
 /** Whether a file or folder has changed since {@link watchChanges}. */
 export type IsChanged = (stats: Stats) => boolean;
@@ -94,30 +88,11 @@ export async function flushFileSystems(
   const paths = absolute.filter((path) => path.length < MAX_PATH_BYTES);
   const isLinux = process.platform === 'linux';
   const script = isLinux ? FLUSH_FILE_SYSTEMS : START_FLUSH;
-  for (const batch of inBatches(new Set([root, ...paths]))) {
-    let end = await run(script, batch, signal);
-    // A shutdown signals every process once, and then lets them finish.
-    if (end.exitCode === null || end.exitCode > SIGNALLED) end = await run(script, batch, signal);
-    if (end.exitCode !== 0) throw new Error(end.stderr || 'sync was killed');
-  }
+  const failed = await runOnPaths(script, [root, ...paths], signal, run);
+  if (failed !== undefined) throw new Error(failed.stderr || 'sync was killed');
   if (!isLinux) await flushNamedFiles(root, paths, isChanged, signal);
 }
 
 function changedLately({ ctimeMs }: Stats): boolean {
   return ctimeMs >= Date.now() - LATELY_MS;
-}
-
-function inBatches(paths: Iterable<string>): string[][] {
-  const batches: string[][] = [];
-  let room = 0;
-  for (const path of paths) {
-    const bytes = Buffer.byteLength(path) + ARGUMENT_OVERHEAD_BYTES;
-    if (bytes > room) {
-      batches.push([]);
-      room = MAX_ARGUMENTS_BYTES;
-    }
-    batches.at(-1)?.push(path);
-    room -= bytes;
-  }
-  return batches;
 }

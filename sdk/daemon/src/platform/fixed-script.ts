@@ -11,6 +11,13 @@ export interface ScriptEnd {
   readonly stderr: string;
 }
 
+export const MAX_PATH_BYTES = 4_096;
+/** Linux takes at least 128 KiB of arguments and variables, with a pointer and a NUL for each. */
+const MAX_ARGUMENTS_BYTES = 120_000;
+const ARGUMENT_OVERHEAD_BYTES = 9;
+/** A shell reports the signal N as this exit code plus N. */
+const SIGNALLED = 128;
+
 /** The arguments are never part of the script's text. @throws the reason of `signal`, or the error of the start */
 export function runScript(script: string, args: readonly string[], signal?: AbortSignal): Promise<ScriptEnd> {
   const env = { PATH: systemPath(), LC_ALL: 'C' };
@@ -24,4 +31,36 @@ export function runScript(script: string, args: readonly string[], signal?: Abor
       else resolve({ exitCode: child.exitCode, stderr: stderr.trim() });
     });
   });
+}
+
+/** Runs a script that is safe to repeat on any number of paths, in batches. @returns the first failure, if any */
+export async function runOnPaths(
+  script: string,
+  paths: readonly string[],
+  signal: AbortSignal | undefined,
+  run: typeof runScript,
+): Promise<ScriptEnd | undefined> {
+  let failed: ScriptEnd | undefined;
+  for (const batch of inBatches(new Set(paths))) {
+    let end = await run(script, batch, signal);
+    // A shutdown signals every process once, and then lets them finish.
+    if (end.exitCode === null || end.exitCode > SIGNALLED) end = await run(script, batch, signal);
+    if (end.exitCode !== 0) failed ??= end;
+  }
+  return failed;
+}
+
+function inBatches(paths: Iterable<string>): string[][] {
+  const batches: string[][] = [];
+  let room = 0;
+  for (const path of paths) {
+    const bytes = Buffer.byteLength(path) + ARGUMENT_OVERHEAD_BYTES;
+    if (bytes > room) {
+      batches.push([]);
+      room = MAX_ARGUMENTS_BYTES;
+    }
+    batches.at(-1)?.push(path);
+    room -= bytes;
+  }
+  return batches;
 }

@@ -1,4 +1,5 @@
 /** Writes files and folders on this computer so that they survive a power cut. A path gets a whole file or keeps its old one. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -7,6 +8,7 @@ import { fitStem } from '@reelhost/media/internal';
 
 const PARTIAL = /^(.*)\.[0-9a-f]{8}\.partial$/s;
 const COPY_BYTES = 1024 ** 2;
+const folderCheck = new AsyncLocalStorage<() => Promise<void>>();
 
 /** Writes a partial file beside `path`, and renames it when it is whole. */
 export async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
@@ -74,8 +76,14 @@ function partialStem(path: string): string {
   return fitStem(basename(path), '.01234567.partial');
 }
 
+/** Within `work`, `check` precedes each download and each creation of a folder. It may wait for the disk, or throw. */
+export function withFolderCheck<T>(check: () => Promise<void>, work: () => Promise<T>): Promise<T> {
+  return folderCheck.run(check, work);
+}
+
 /** Creates a folder with its missing parents, and flushes their names. */
 export async function makeFolder(path: string): Promise<void> {
+  await folderCheck.getStore()?.();
   const first = await mkdir(resolve(path), { recursive: true });
   if (first === undefined) return;
   for (let made = resolve(path); made.length >= first.length; made = dirname(made)) await flushFolder(dirname(made));

@@ -5,16 +5,16 @@
  * write (@reelhost/daemon/local-run). The arguments of the job are never read, because whoever may use the broker's
  * socket can choose them. Ops of sessions do not pass here, and this file is not in their table.
  *
- * Order of events: order → safe names → validator → hidden folder beside the output → ffmpeg, with the inputs shown
- * read-only → each output gets its final name (job-outputs.ts) → the folder is removed. A job that was interrupted begins
- * again, unless its outputs were complete.
+ * Order of events: order → its disks answer (job-disks.ts) → safe names → validator → hidden folder beside the output →
+ * ffmpeg, with the inputs shown read-only → each output gets its final name (job-outputs.ts) → the folder is removed.
+ * A job that was interrupted begins again, unless its outputs were complete.
  */
 
 import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushFileSystems, runScript, stateDirOf, watchChanges } from '@reelhost/daemon/internal';
+import { abandonWorkFolder, flushFileSystems, runScript, stateDirOf, watchChanges } from '@reelhost/daemon/internal';
 import { sweepChunks } from '@reelhost/daemon/kept-chunks';
 import {
   isStdin,
@@ -40,6 +40,7 @@ import { FoundInput } from './local/found-input.js';
 import { deliver, listed } from './local/job-outputs.js';
 import { JobTurns } from './local/job-turns.js';
 import { realPath } from './local/local-names.js';
+import { waitForNamedPaths } from './local/named-paths.js';
 import { renameFiles, withTypedNames } from './local/names.js';
 import { requireOutFolder } from './local/out-folder.js';
 import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './local/own-command.js';
@@ -74,11 +75,10 @@ function runJob(job: LocalJob): Promise<JsonObject> {
 }
 
 async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
-  const { job } = coordinator;
+  const { job, disks } = coordinator;
   const { order, stateDir, context, services } = job;
   // One at a time: a sweep that is still removing this job's old folder would also remove the new one.
   await turns.run('sweep', () => sweepWorkFolders(stateDir));
-  refuseStaleStep(job);
   if (order.clears !== undefined && order.gateway !== undefined) {
     const { clears, gateway } = order;
     const { clearFleet } = await import('./chunked/fleet-run.js');
@@ -89,6 +89,7 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   if (order.preset === undefined && (order.unchecked || onlyPrintsInformation(order.argv))) {
     if (order.unchecked && typeof order.chunkSec === 'number')
       coordinator.inOnePiece('--unchecked runs the command as typed');
+    await disks.wait([order.cwd]);
     const isChanged = watchChanges();
     const { report, ...end } = await runAsTyped(job);
     if (end.exitCode !== 0) throw failure(end.exitCode, end.stderrTail);
@@ -97,6 +98,10 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
       await flushFileSystems(order.cwd, order.argv, undefined, runScript, isChanged);
     return { ...end, ...coordinator.withNotices(report), outputs: [] };
   }
+  if (order.step === undefined) await sweepChunks(stateDir);
+  else await disks.add([order.step.input]);
+  await waitForNamedPaths(withStdinFile(job), order.cwd, services.programs.version, disks);
+  refuseStaleStep(job);
   const finished = readFinished(stateDir, context.jobId);
   if (await areComplete(finished)) {
     const saved = jobFile(stateDir, context.jobId, 'report');
@@ -130,7 +135,7 @@ function withStdinFile({ order: { argv, pipes }, services }: LocalJob): string[]
 }
 
 async function runRenamed(coordinator: Coordinator, scratch: string, checkInput: () => void): Promise<JsonObject> {
-  const { job } = coordinator;
+  const { job, disks } = coordinator;
   const { order, stateDir, context, services } = job;
   const { found, preset } = order;
   const { version } = services.programs;
@@ -151,8 +156,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   ];
   const beside = main === undefined || isDry ? services.environment['HOME'] : existing(dirname(main));
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
-  if (order.step === undefined) await sweepChunks(stateDir);
-  const forget = noteWorkFolder(stateDir, context.jobId, folder);
+  const forget = await turns.run('sweep', async () => noteWorkFolder(stateDir, context.jobId, folder));
   try {
     // An interrupted run of this job may have left it, and its note may be gone.
     await removeTree(folder).catch(() => undefined);
@@ -161,7 +165,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
     // The log names the inputs as the user did.
     if (links !== undefined) renamed.typed.set(`${links}/`, '');
     checkInput();
-    const command = { verdict, renamed, shown, links, run: runIn(folder, job, links, shown) };
+    const command = { verdict, renamed, shown, links, run: runIn(folder, coordinator, links, shown) };
     const end = await encode(coordinator, command, checkInput);
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
@@ -175,7 +179,8 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
       durationMs: end.durationMs,
     };
   } finally {
-    await removeTree(folder).then(forget, () => undefined);
+    if (await disks.canCleanUp(dirname(folder))) await removeTree(folder).then(forget, () => undefined);
+    else abandonWorkFolder(stateDir, context.jobId);
   }
 }
 
@@ -206,7 +211,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
 /** The bounds of a gateway's session do not hold for the person's own disk. What the host needs stays free. */
 function runIn(
   folder: string,
-  { stateDir, context, services }: LocalJob,
+  { job: { stateDir, context, services }, disks }: Coordinator,
   links: string | undefined,
   shown: readonly ShownFile[],
 ): OpRun<MediaServices> {
@@ -230,6 +235,7 @@ function runIn(
     signal: context.signal,
     timeLimitMs: Number.POSITIVE_INFINITY,
     progress: context.progress,
+    waitForDisks: (paths) => disks.wait(paths),
     services: own,
   };
 }

@@ -2,7 +2,7 @@
 import { flushFileSystems, type IsChanged, ignoreNotFlushable } from '@reelhost/daemon/internal';
 import { flushFile } from '@reelhost/daemon/platform';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import type { ScriptPool } from './script-pool.js';
+import type { ScriptPool } from '@reelhost/session-ops/internal';
 
 /** A run that has ended with exit code 0. */
 export interface FinishedRun {

@@ -12,6 +12,7 @@ import {
   TaskError,
 } from '@reelhost/sdk';
 import { interruptIfStopping } from '@reelhost/sdk/internal';
+import { ScriptPool } from '@reelhost/session-ops/internal';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
 import { slashAdvice } from '../files/job-files.js';
 import { outNameOf } from '../files/out-name.js';
@@ -20,7 +21,6 @@ import { keepWarnings } from '../program/job-warnings.js';
 import { type CommandTemplate, type Launch, launchOf } from '../program/launch.js';
 import { flushRun } from '../program/output-flush.js';
 import { runProgram } from '../program/program-run.js';
-import { ScriptPool } from '../program/script-pool.js';
 import { NO_DIRECTORY } from '../program/start-command.js';
 import type { JobSandbox } from '../sandbox/job-sandbox.js';
 import { runLimited, type TaskHost } from './limited-run.js';

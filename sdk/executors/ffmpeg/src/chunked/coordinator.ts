@@ -5,12 +5,13 @@
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { StreamingFfprobe } from '@reelhost/chunked';
-import { isDiskError, pathExists } from '@reelhost/daemon/internal';
+import { chunkParentOf, isDiskError, pathExists } from '@reelhost/daemon/internal';
 import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/local-run';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
 import { asDiskFailure } from '../local/disk-failures.js';
+import { JobDisks } from '../local/job-disks.js';
 import { realPath } from '../local/local-names.js';
 import { explainedByOutFolder, requireOutFolder } from '../local/out-folder.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
@@ -37,6 +38,7 @@ export class Coordinator {
   readonly reporter: Reporter;
   readonly steps: StepJobs;
   readonly modes: Modes;
+  readonly disks: JobDisks;
   /** For the job's result. */
   readonly notices: JsonObject[] = [];
   /** What `reelhost run` shows at once. */
@@ -46,7 +48,8 @@ export class Coordinator {
   constructor(readonly job: LocalJob) {
     this.reporter = new Reporter(job.context, () => this.steps.ownReports());
     this.steps = new StepJobs(job, this.reporter, () => this.modes.delegate());
-    this.modes = new Modes(this.reporter);
+    this.disks = new JobDisks(job.context.signal);
+    this.modes = new Modes(this.reporter, this.disks);
     this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 
@@ -133,6 +136,12 @@ export class Coordinator {
   /** @returns the error for the job */
   async #cleanUp(error: unknown): Promise<unknown> {
     const { order, stateDir, context } = this.job;
+    const parent = chunkParentOf(stateDir, context.jobId);
+    if (parent !== undefined && !(await this.disks.canCleanUp(parent))) {
+      // The job was stopped while its disk hangs, so its chunks stay.
+      if (await this.steps.cancellation().catch(() => undefined)) await this.steps.cancelAll();
+      return error;
+    }
     const folder = chunkFolderOf(stateDir, context.jobId, pathExists);
     if (folder === undefined) return context.signal.aborted ? error : explainedByOutFolder(error, order);
     // The cancel of a part may arrive before the job's own.

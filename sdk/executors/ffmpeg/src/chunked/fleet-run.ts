@@ -24,13 +24,14 @@ import {
   StoreFailed,
   withCa,
 } from '@reelhost/engine';
-import { CONTACT, discardEncode } from '@reelhost/engine/internal';
+import { CONTACT, discardEncode, withFolderCheck } from '@reelhost/engine/internal';
 import { MediaError } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
 import { Spool } from '../local/command-log.js';
 import { isExcusedStep } from '../local/disk-failures.js';
 import { realPath } from '../local/local-names.js';
+import { requireOutFolder } from '../local/out-folder.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
 import { type PresetEnd, presetFailure, reportOf } from '../local/preset-run.js';
 import { failure } from '../local/refusals.js';
@@ -71,7 +72,13 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
     const request =
       preset === undefined ? { argv } : { preset: preset.name, allowDamaged: preset.allowDamaged === true, ...files };
     const placeOutput = (path: string): string => outputs.place(path);
-    result = await encodePatiently(fleet, place, request, { ...optionsOf(fleet, place), placeOutput });
+    // The engine client creates a missing folder for a download, which may come hours later.
+    const checkFolder = async (): Promise<void> => {
+      await coordinator.disks.wait([place.folder]);
+      requireOutFolder(coordinator.job.order);
+    };
+    const options = { ...optionsOf(fleet, place), placeOutput };
+    result = await withFolderCheck(checkFolder, () => encodePatiently(fleet, place, request, options));
     outputs.record(result);
   } else {
     if (result.fallback !== undefined) coordinator.inOnePiece(result.fallback);
@@ -118,6 +125,7 @@ async function encodePatiently(
   });
   for (;;) {
     const access = { ...accessOf(job.stateDir, job.context.jobId, fleet.gateway), [CONTACT]: contact };
+    await fleet.coordinator.disks.wait();
     try {
       fleet.checkInput();
       const result = await withCa(fleet.gateway.ca, () => new Engine(access).encode(request, options));

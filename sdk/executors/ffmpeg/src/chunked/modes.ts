@@ -8,8 +8,9 @@
  *   job starts meanwhile. It leaves shortly after the last one.
  * - `delivering`: as `busy`, until the job ends or has to start over.
  *
- * Order of events for own work: report `busy` → that report comes back without `waiting` → work.
+ * Order of events for own work: report `busy` → that report comes back without `waiting` → the disks answer → work.
  */
+import type { JobDisks } from '../local/job-disks.js';
 import type { Reporter } from './reporter.js';
 
 type Mode = 'planning' | 'waiting' | 'busy' | 'delivering';
@@ -24,7 +25,10 @@ export class Modes {
   #period = Date.now();
   #linger: NodeJS.Timeout | undefined;
 
-  constructor(private readonly reporter: Reporter) {}
+  constructor(
+    private readonly reporter: Reporter,
+    private readonly disks?: JobDisks,
+  ) {}
 
   /** Without it, the job must leave heavy work to steps. */
   get hasSlot(): boolean {
@@ -70,7 +74,7 @@ export class Modes {
     while (!this.hasSlot) {
       signal.throwIfAborted();
       const { echo } = this.reporter;
-      if (echo?.busy === this.#period && echo.waiting === undefined) return;
+      if (echo?.busy === this.#period && echo.waiting === undefined) return await this.disks?.wait();
       await this.reporter.nextEcho(signal);
     }
   }

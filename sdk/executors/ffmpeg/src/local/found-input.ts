@@ -6,6 +6,12 @@ import { closeSync, constants, lstatSync, openSync, realpathSync } from 'node:fs
 import { type FoundFile, fileMark } from '@reelhost/daemon/local-run';
 import { TaskError } from '@reelhost/sdk';
 
+/**
+ * `O_PATH` on Linux. Closing any other descriptor waits for a share that hangs, and each new child process closes its
+ * copy while this process waits for it.
+ */
+const ACCESS = process.platform === 'linux' ? 0o10000000 : constants.O_RDONLY;
+
 export class FoundInput {
   /** FAT, exFAT and FUSE keep an inode number only while the kernel caches the file. An open file stays cached. */
   readonly #descriptor: number | undefined;
@@ -13,7 +19,7 @@ export class FoundInput {
 
   constructor(private readonly found: FoundFile) {
     try {
-      this.#descriptor = openSync(found.path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+      this.#descriptor = openSync(found.path, ACCESS | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     } catch {
       // The validator reports a file that is missing or unreadable.
     }

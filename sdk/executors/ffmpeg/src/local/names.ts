@@ -26,6 +26,9 @@ export interface RenamedArgv {
   readonly typed: Map<string, string>;
 }
 
+/** What gives each file its new name. */
+export type Namer = Pick<NewNames, 'input' | 'inFolder' | 'folder' | 'output'>;
+
 interface Renaming {
   readonly names: NewNames;
   /** A folder for rewritten lists and scripts. */
@@ -42,7 +45,10 @@ export function renameFiles(typedArgv: readonly string[], cwd: string, scratch: 
   const names = new NewNames(cwd, fileNames);
   const renaming = { names, scratch, columns: columnsFor(version) };
   for (const option of [...global, ...files.flatMap(({ options }) => options)])
-    if (option.value !== undefined) argv[option.index + 1] = renameValue(option, option.value, renaming);
+    if (option.value !== undefined)
+      argv[option.index + 1] = isGraphScript(option)
+        ? renameScript(option, option.value, renaming)
+        : renameValue(option, option.value, names, renaming.columns);
   for (const file of files)
     argv[file.index] = file.kind === 'input' ? renameInput(file, renaming) : renameOutput(file, names);
   return { argv, names: { cwd, given: names.given }, typed: names.typed };
@@ -54,8 +60,13 @@ export function withTypedNames(text: string, { typed }: Pick<RenamedArgv, 'typed
   return names.reduce((shown, [name, word]) => shown.replaceAll(name, () => word), text);
 }
 
-function renameValue({ name, rule, index }: GivenOption, value: string, renaming: Renaming): string {
-  const { names, scratch, columns } = renaming;
+/** Renames the files in an option's value, except a script. Only `names` may touch a disk. */
+export function renameValue(
+  { name, rule }: GivenOption,
+  value: string,
+  names: Namer,
+  columns: readonly number[],
+): string {
   if (rule === 'av') {
     const verdict = checkAvOption(name, value);
     return verdict?.ok === true && verdict.named?.use === 'output' ? names.output(value, true) : value;
@@ -67,7 +78,15 @@ function renameValue({ name, rule, index }: GivenOption, value: string, renaming
   if (kind === 'read-file') return names.inFolder(value);
   if (kind === 'params-with-stats')
     return value.replace(STATS_PARAMETER, (_all, log: string) => `stats=${names.output(log, true)}`);
-  if (kind !== 'graph-script') return value;
+  return value;
+}
+
+/** Whether the option's value is a file that holds a filtergraph. */
+export function isGraphScript({ rule }: GivenOption): boolean {
+  return rule !== 'av' && rule.arity === 1 && rule.value === 'graph-script';
+}
+
+function renameScript({ index }: GivenOption, value: string, { names, scratch, columns }: Renaming): string {
   const path = names.pathOf(value);
   const script = isFile(path) && statSync(path).size <= MAX_GRAPH_CHARACTERS ? readFileSync(path, 'utf8') : '';
   const graph = renameInGraph(script, names, columns);
@@ -95,7 +114,8 @@ function renameInput(file: GivenFile, { names, scratch, columns }: Renaming): st
   return namesOthers ? names.inFolder(name) : names.input(name);
 }
 
-function renameOutput(file: GivenFile, names: NewNames): string {
+/** Renames the files of one output. Only `names` may touch a disk. */
+export function renameOutput(file: GivenFile, names: Namer): string {
   const format = formatOf(file);
   // The null muxer opens nothing, whatever the name: /dev/null, NUL.
   if (format === 'null') return '-';
@@ -110,6 +130,7 @@ function renameOutput(file: GivenFile, names: NewNames): string {
   return names.output(file.name, isPlaylist || (isImage && /%\d{0,3}[dYHMSs]/.test(file.name)));
 }
 
-function formatOf({ options }: GivenFile): string | undefined {
+/** The value of the file's `-f`. */
+export function formatOf({ options }: GivenFile): string | undefined {
   return options.findLast(({ name }) => name === 'f')?.value;
 }

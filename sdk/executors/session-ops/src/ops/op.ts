@@ -68,6 +68,11 @@ export interface OpRun<S extends Services = Services> {
   progress(report: { stage: string; percent?: number; detail?: string; held?: boolean }): void;
   /** Adds a line to the job's log on this host. */
   warn?(text: string): void;
+  /**
+   * Set if the files are a user's, on mounts that may hang. Resolves once the disks of `paths` answer, or by default all
+   * disks of the job. @throws the reason of `signal`
+   */
+  waitForDisks?(paths?: readonly string[]): Promise<void>;
   services: S;
 }
 

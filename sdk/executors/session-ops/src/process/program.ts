@@ -67,6 +67,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     entries: services.sessionMaxFiles,
     hostReserveBytes: run.hostReserveBytes,
     cache: run.cache,
+    waitForDisk: () => run.waitForDisks?.([sessionDir]),
   };
   const diskRoom = (): Promise<number> => hostRoom(sessionDir, bounds.hostReserveBytes, bounds.cache);
   const before = await measure(sessionDir, bounds.entries);
@@ -123,6 +124,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   if (outcome.kind === 'not_started') throw unavailable(name, outcome.code, outcome);
   const isSignalled = outcome.exitCode === HUNG_UP || endedByStopSignal(name, outcome);
   const isInterrupted = outcome.stopped === null && isSignalled && (await interruptIfStopping(run.signal));
+  await run.waitForDisks?.();
   if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED)
     breach = new TaskError('memory_limit', `${name} was killed, most likely because memory ran out; ${LESS}`);
   if (breach === undefined && writes) {

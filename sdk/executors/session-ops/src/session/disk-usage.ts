@@ -26,6 +26,8 @@ export interface SessionBounds {
   readonly cache?: SourceCache | undefined;
   /** The folder is in the host's own state and not on a user's mount, so a running check may use synchronous calls. */
   readonly isOwnFolder?: boolean;
+  /** Precedes each running check, which on a hung mount would keep one of Node's four threads. */
+  waitForDisk?(): Promise<void> | undefined;
 }
 
 /** What lies in a session directory. */
@@ -194,6 +196,11 @@ export function watchSession(
   let isStopped = false;
   let timer: NodeJS.Timeout;
   const look = async (): Promise<void> => {
+    // A rejection means that the program is being stopped.
+    await bounds.waitForDisk?.()?.catch(() => {
+      isStopped = true;
+    });
+    if (isStopped) return;
     const startedAt = performance.now();
     const found = await checkRunning(root, bounds, before).catch(() => WATCH_MS);
     if (isStopped) return;

@@ -7,7 +7,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { runScript, systemPath } from '@reelhost/daemon/internal';
-import { kill } from '@reelhost/session-ops/process/marker';
+import { kill } from './marker.js';
 
 type ScriptEnd = Awaited<ReturnType<typeof runScript>>;
 
@@ -29,6 +29,9 @@ done`;
 export class ScriptPool {
   readonly #idle = new Set<Shell>();
 
+  /** @param idleMs how long an unused shell is kept */
+  constructor(private readonly idleMs: number = IDLE_MS) {}
+
   readonly run: typeof runScript = async (script, args, signal) => {
     const request = `${[args.length, ...args].join('\n')}\n`;
     if (request.length > MAX_REQUEST_CHARACTERS || args.some((argument) => /[\n\0]/.test(argument)))
@@ -45,7 +48,7 @@ export class ScriptPool {
     shell.idleTimer = setTimeout(() => {
       this.#idle.delete(shell);
       shell.close();
-    }, IDLE_MS).unref();
+    }, this.idleMs).unref();
     return end;
   };
 }

@@ -1,0 +1,48 @@
+/** The notes of kept-chunks.ts. They lie in the state directory, so reading one never waits for a user's disk. */
+import { existsSync, readdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { answersSoon } from '../fs/disk-wait.js';
+import { readOwnedFile } from '../fs/owned-file.js';
+import { writeWhole } from '../fs/whole-file.js';
+
+interface Note {
+  readonly schema: 'reelhost.kept-chunks/1';
+  readonly folder: string;
+  /** Equal for jobs with the same command. */
+  readonly command: string;
+  /** Its job has failed, so the next one with that command takes the folder over. */
+  readonly isFree: boolean;
+}
+
+export const NOTES = 'chunks';
+const FOLDER = /^\.reelhost-[0-9a-f]{32}-chunks$/;
+
+/** The folder in which the job's folder of chunks was created, if it has one. */
+export function chunkParentOf(stateDir: string, jobId: string): string | undefined {
+  const note = readNote(stateDir, jobId);
+  return note && dirname(note.folder);
+}
+
+/** Whether the job has chunks on a disk that answers soon. */
+export async function hasReachableChunks(stateDir: string, jobId: string): Promise<boolean> {
+  const parent = chunkParentOf(stateDir, jobId);
+  return parent !== undefined && (await answersSoon(parent));
+}
+
+export function notedJobs(stateDir: string): string[] {
+  const names = existsSync(join(stateDir, NOTES)) ? readdirSync(join(stateDir, NOTES)) : [];
+  return names.filter((name) => /^[0-9a-f]{32}$/.test(name));
+}
+
+export function writeNote(stateDir: string, jobId: string, note: Note): void {
+  writeWhole(join(stateDir, NOTES, jobId), JSON.stringify(note));
+}
+
+export function readNote(stateDir: string, jobId: string): Note | undefined {
+  try {
+    const note = JSON.parse(readOwnedFile(join(stateDir, NOTES, jobId))) as Note;
+    return FOLDER.test(basename(note.folder)) ? note : undefined;
+  } catch {
+    return undefined;
+  }
+}

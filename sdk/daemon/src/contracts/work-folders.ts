@@ -1,0 +1,96 @@
+/** Remembers the work folder of each local run, so that a later job removes what a crash or a hung disk has left. */
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { answersSoon } from '../fs/disk-wait.js';
+import { removeTree } from '../fs/folder-tree.js';
+import { readOwnedFile } from '../fs/owned-file.js';
+import { makePrivateFolder } from '../fs/private-folder.js';
+import { writeWhole } from '../fs/whole-file.js';
+import { bootId, isEarlierBoot } from '../platform/boot.js';
+import { flushFolderSync } from '../platform/flush.js';
+import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js';
+import { hasProcessEnded, processMark } from '../platform/processes.js';
+
+const WORK = 'work';
+/** An older temporary file was left by a crash. */
+const WRITE_WITHIN_MS = 60_000;
+
+/** Where a local run works until its outputs are complete: a hidden folder beside them. */
+interface WorkFolder {
+  readonly folder: string;
+  /** The executor that works there. */
+  readonly pid: number;
+  readonly mark: string | null;
+  readonly boot?: string | null;
+  readonly pidNamespace?: string;
+  readonly isAbandoned?: boolean;
+}
+
+/** Notes the folder before it is made, so that it is found after a crash. Call the result when it is removed. */
+export function noteWorkFolder(stateDir: string, jobId: string, folder: string): () => void {
+  makePrivateFolder(join(stateDir, WORK));
+  const file = join(stateDir, WORK, jobId);
+  const work: WorkFolder = {
+    folder,
+    pid: process.pid,
+    mark: processMark(process.pid),
+    boot: bootId(),
+    pidNamespace: pidNamespace(),
+  };
+  writeWhole(file, JSON.stringify(work));
+  return () => dropNote(file, folder);
+}
+
+/** Leaves the job's folder to the sweep, although its executor lives on. */
+export function abandonWorkFolder(stateDir: string, jobId: string): void {
+  const note = join(stateDir, WORK, jobId);
+  const work = readWorkFolder(note);
+  if (work !== null) writeWhole(note, JSON.stringify({ ...work, isAbandoned: true }));
+}
+
+/** Removes the folders that no job uses any more. What cannot be removed now is tried again the next time. */
+export async function sweepWorkFolders(stateDir: string): Promise<void> {
+  const notes = join(stateDir, WORK);
+  for (const name of existsSync(notes) ? readdirSync(notes) : []) {
+    const note = join(notes, name);
+    const work = readWorkFolder(note);
+    if (work !== null && mayBeInUse(work)) continue;
+    // Another executor may be writing its note at this moment.
+    if (name.includes('.') && Date.now() - (statSync(note, { throwIfNoEntry: false })?.mtimeMs ?? 0) < WRITE_WITHIN_MS)
+      continue;
+    if (work === null || basename(work.folder) !== workFolderName(name)) {
+      rmSync(note, { force: true });
+      continue;
+    }
+    if (!(await answersSoon(dirname(work.folder)))) continue;
+    // Its job may have started again meanwhile.
+    if (mayBeInUse(readWorkFolder(note) ?? work)) continue;
+    // Its disk may be read-only, or gone.
+    if (existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
+    if (!existsSync(work.folder)) dropNote(note, work.folder);
+  }
+}
+
+function mayBeInUse({ pid, mark, boot, pidNamespace: namespace, isAbandoned }: WorkFolder): boolean {
+  if (isAbandoned === true) return false;
+  return !isEarlierBoot(boot) && (isOtherPidNamespace(namespace) || !hasProcessEnded(pid, mark));
+}
+
+/** The folder may be on another disk. If only the note's removal survived a power cut, the folder would stay. */
+function dropNote(note: string, folder: string): void {
+  if (existsSync(dirname(folder))) flushFolderSync(dirname(folder));
+  rmSync(note, { force: true });
+}
+
+/** Null for the empty note of an earlier release, or when another process has just removed it. */
+function readWorkFolder(note: string): WorkFolder | null {
+  try {
+    return JSON.parse(readOwnedFile(note)) as WorkFolder;
+  } catch {
+    return null;
+  }
+}
+
+export function workFolderName(jobId: string): string {
+  return `.reelhost-${jobId}`;
+}

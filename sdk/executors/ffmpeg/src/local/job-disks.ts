@@ -1,0 +1,39 @@
+/**
+ * The disks of one local job. The executor's file calls are mostly synchronous, so one on a hung share would freeze all
+ * its jobs. A job therefore waits here before its first call, and again whenever it has waited for something else. A
+ * hang that begins between two calls is not caught.
+ */
+import { answersSoon, waitForDisks } from '@reelhost/daemon/internal';
+import { ScriptPool } from '@reelhost/session-ops/internal';
+import { abortReason } from '@reelhost/session-ops/ops/op';
+
+/** Longer than the interval of a running encode's disk checks, so that one shell serves the whole job. */
+const SHELL_IDLE_MS = 2_500;
+const scripts = new ScriptPool(SHELL_IDLE_MS);
+
+export class JobDisks {
+  #paths: readonly string[] = [];
+
+  constructor(private readonly signal: AbortSignal) {}
+
+  /** Waits for these absolute paths, and includes them in later waits. @throws TaskError when the job is stopped */
+  async add(paths: readonly string[]): Promise<void> {
+    this.#paths = [...new Set([...this.#paths, ...paths])];
+    await this.wait(paths);
+  }
+
+  /** Waits without a limit. @throws TaskError when the job is stopped */
+  async wait(paths: readonly string[] = this.#paths): Promise<void> {
+    await waitForDisks(paths, this.signal, scripts.run).catch(() => {
+      throw abortReason(this.signal);
+    });
+  }
+
+  /** Whether the job can remove its files from this folder. A job that is stopped waits only briefly. */
+  canCleanUp(folder: string): Promise<boolean> {
+    return this.wait([folder]).then(
+      () => true,
+      () => answersSoon(folder),
+    );
+  }
+}
