@@ -1,8 +1,7 @@
 /** Decides where each file of a local job's work folder goes and what it may replace. delivery.ts moves the files. */
-import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { keepBackups, keptResultsText } from '@reelhost/daemon/internal';
+import { keepBackups, keptResultsText, pathExists } from '@reelhost/daemon/internal';
 import { type FinishedFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { JsonObject } from '@reelhost/sdk';
@@ -49,7 +48,7 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
     }
     await flushAll(finished);
     if (found?.needsBackup === true) {
-      const old = finished.filter(({ replaces, to }) => replaces && existsSync(to)).map(({ to }) => to);
+      const old = finished.filter(({ replaces, to }) => replaces && pathExists(to)).map(({ to }) => to);
       if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old)));
     }
     const whole = { ...report, notices };
