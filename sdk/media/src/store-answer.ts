@@ -20,9 +20,9 @@ const MIN_SECRET_LENGTH = 12;
 /** The longest pause that a store can ask for. */
 export const MAX_RETRY_AFTER_MS = 60_000;
 
-/** Whether the store, or a proxy before it, says that the store is away. Cloudflare does so with 52x. */
+/** Whether the store, or a proxy before it, says that the store is away. Cloudflare does so with 520 to 530. */
 export function isStoreAway(status: number): boolean {
-  return (status >= 502 && status <= 504) || (status >= 520 && status <= 529);
+  return (status >= 502 && status <= 504) || (status >= 520 && status <= 530);
 }
 
 /** Reads a Retry-After header: seconds, or a date judged against `nowMs`. Undefined when it says neither. */

@@ -13,6 +13,8 @@ const MAX_REFUSAL_BYTES = 8_192;
 const REFUSAL_WITHIN_MS = 2_000;
 /** Cloudflare reports an unreachable or slow server with 520 and above. */
 const FIRST_PROXY_STATUS = 520;
+/** Cloudflare asks for a pause of 120 s with this status, even if a tunnel only reconnects. */
+const TUNNEL_DOWN = 530;
 /** How the gateway's store and S3 name a failure. */
 const STORE_ERROR = /"error"\s*:|<Code>/;
 
@@ -81,11 +83,12 @@ export class StoreTries {
   }
 
   /** The tries and the time are its own, so that no other kind of failure gets less of them. */
-  #pauseWhileAway({ headers }: Response, tryMs: number): number | undefined {
+  #pauseWhileAway({ status, headers }: Response, tryMs: number): number | undefined {
     this.#away ??= { tries: Math.min(this.#tries, 1), budget: new OutageBudget() };
     const usualMs = pauseAfterTries(this.#away.tries);
     this.#away.tries += 1;
-    const askedMs = parseRetryAfter(headers.get('retry-after') ?? undefined, Date.now()) ?? 0;
+    const header = status === TUNNEL_DOWN ? null : headers.get('retry-after');
+    const askedMs = parseRetryAfter(header ?? undefined, Date.now()) ?? 0;
     const minPauseMs = Math.max(usualMs ?? 0, Math.min(askedMs, MAX_RETRY_AFTER_MS));
     return this.#away.budget.pauseAfter(tryMs, minPauseMs) ?? (usualMs === undefined ? undefined : minPauseMs);
   }

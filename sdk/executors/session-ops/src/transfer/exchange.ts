@@ -142,7 +142,7 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
   const body = await remark(response);
   const meaning = judgeAnswer(status, body);
   const where = `${redactUrl(url)}${explainStoreAnswer(status, body, url.search)}`;
-  const retryAfterMs = parseRetryAfter(response.headers['retry-after'], clock.now());
+  const retryAfterMs = requestedPause(response, clock);
   // The store expects room soon. Another host would find it just as full.
   if (status === 507 && retryAfterMs !== undefined && retryAfterMs >= MIN_ROOM_WAIT_MS) {
     return new TransferError('failed', `the store is full: ${where}`, {
@@ -168,6 +168,16 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
         ...(meaning.detail === undefined ? {} : { detail: meaning.detail }),
       });
   }
+}
+
+/**
+ * The `Retry-After` of an answer, in ms. Cloudflare asks for 120 s whenever it cannot reach the store, however soon that is
+ * back. So among the answers that mean "away", only 503 can announce an absence that is too long to wait for.
+ */
+function requestedPause({ statusCode = 0, headers }: IncomingMessage, clock: TransferClock): number | undefined {
+  const askedMs = parseRetryAfter(headers['retry-after'], clock.now());
+  const isFromProxy = isStoreAway(statusCode) && statusCode !== 503;
+  return isFromProxy && (askedMs ?? 0) > MAX_RETRY_AFTER_MS ? undefined : askedMs;
 }
 
 /** Reads the beginning of a body that is no object. If there is more, the connection is closed. */

@@ -409,6 +409,18 @@ describe('fetching an object', () => {
     expect(seen).toHaveLength(2);
   });
 
+  it.each([429, 500, 503])(
+    "obeys a proxy's Retry-After of 60 s, and fails at once if a %d asks for more",
+    async (status) => {
+      answer = (_request, response, _seen, number) => {
+        if (number === 1) response.writeHead(522, { 'retry-after': '60' }).end();
+        else response.writeHead(status, { 'retry-after': '61' }).end();
+      };
+      expect(await failure(get())).toMatchObject({ retryable: true });
+      expect(waits).toEqual([60_000]);
+    },
+  );
+
   it('reads http and https URLs without credentials, and nothing else', () => {
     for (const good of ['https://store.example.invalid/o?x=1', `http://127.0.0.1:${refusing}/o`])
       expect(parseObjectUrl(good)).toBeInstanceOf(URL);
