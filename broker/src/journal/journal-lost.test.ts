@@ -207,15 +207,25 @@ test('a journal that is emptied while in use ends the broker at once with 75; th
   }
 });
 
+/** Stops the clock of a broker's guards until SIGUSR2, so that none of them is due before. */
+const HOLD_GUARDS = `const start = performance.now();
+performance.now = () => start;
+process.on('SIGUSR2', () => delete performance.now);`;
+
 test('a journal that is removed while in use is written back before the broker ends with 75: nothing is lost', async () => {
   const home = new BrokerHome();
   try {
-    const broker = await home.start();
+    const preload = join(directory, 'hold-guards.cjs');
+    writeFileSync(preload, HOLD_GUARDS);
+    const broker = await home.start([], { env: { NODE_OPTIONS: `--require ${JSON.stringify(preload)}` } });
     const client = await RawPeer.client(home.socket);
     const { job_id } = await client.request('enqueue', { task: 'none', args: { text: 'x'.repeat(5000) } });
     for (const name of readdirSync(home.stateDir).filter((each) => each.startsWith('broker.sqlite')))
       rmSync(join(home.stateDir, name));
+    // The broker accepts jobs until its guard has seen the removal.
     const late = await client.request('enqueue', { task: 'none', args: {} });
+    expect(late.type).toBe('enqueued');
+    process.kill(broker.pid, 'SIGUSR2');
     expect((await broker.exited).code).toBe(75);
     expect(await broker.event('journal.rescued')).toMatchObject({ path: join(home.stateDir, 'broker.sqlite') });
     await client.closed;
