@@ -89,6 +89,8 @@ export class Core {
   isPaused: boolean;
   /** How many jobs a named executor had when its connection ended, until its supervisor asks. */
   readonly jobsAtExit = new Map<string, number>();
+  /** The jobs that fail when their executor is back. See peers/unannounced-stops.ts. */
+  readonly stoppedTooOften = new Set<Job>();
   /** How many jobs a named executor has finished since its supervisor last reported its exit. */
   readonly finishedJobs = new Map<string, number>();
   /** Sessions that are being closed and still have their directories. */

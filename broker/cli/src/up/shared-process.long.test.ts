@@ -64,6 +64,22 @@ describe.concurrent('tasks in one process', () => {
     expect((await owner.ended(await run('urgent', { s: 'nice' }))).result.stdout).toBe(`${getPriority()}\n`);
   });
 
+  test('are not given up for a command that stops their process, which fails after three runs', async ({ owner }) => {
+    await owner.up(`[restart]\nmax_deaths = 0\n${task('idle', 'cpu_priority = "low"')}`);
+    const id = await owner.ok(
+      'submit',
+      '--retries',
+      '1',
+      '--',
+      'sh',
+      '-c',
+      'echo run >> runs; kill $PPID; sleep 0.3; exit 1',
+    );
+    expect((await owner.ended(id)).error.type).toBe('interrupted_too_often');
+    expect(owner.runs()).toHaveLength(3);
+    expect((await owner.ended(await owner.enqueue('idle', { s: 'true' }))).state).toBe('completed');
+  });
+
   test('do not repeat a job that ran while the broker was away', async ({ owner }) => {
     const low = 'cpu_priority = "low"\nstop_sec = 1';
     await owner.up(`[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n${task('a', low)}${task('b', low)}`);

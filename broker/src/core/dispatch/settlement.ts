@@ -205,6 +205,7 @@ function leaveParent(core: Core, step: Job, parent: Job | undefined): void {
   while (ancestor !== undefined) {
     if (ancestor.interruptions > 0) core.records.jobs.add(ancestor);
     ancestor.interruptions = 0;
+    ancestor.unannouncedStops = 0;
     ancestor = core.jobs.get(ancestor.step?.parent ?? '');
   }
 }

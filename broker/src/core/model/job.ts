@@ -173,6 +173,8 @@ export class Job {
   /** Attempts before the last `retry`. They do not count against its retries. */
   spentAttempts = 0;
   interruptions = 0;
+  /** Kept in memory only. See peers/unannounced-stops.ts. */
+  unannouncedStops = 0;
   /** UTC ms at which a scheduled or retryable job becomes available, or at which a job was requeued. */
   dueAt: number | null = null;
   completedAt: number | null = null;

@@ -22,6 +22,7 @@ import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { repeatFailedSteps } from '../steps/step-replay.js';
 import { whyUnfinished } from '../steps/unfinished-steps.js';
+import { countUnannouncedStop } from './unannounced-stops.js';
 
 export interface ReportIds {
   readonly request_id: string;
@@ -119,6 +120,7 @@ export function reportInterrupted(core: Core, peer: Peer, request: RequestOf<'in
   const execution = findEnding(core, peer, request, true);
   if (execution === null) return;
   execution.isGivenUp = true;
+  countUnannouncedStop(core, execution);
   interrupt(core, execution);
   reply(core, peer, 'accepted', request.request_id, '');
 }

@@ -1,0 +1,87 @@
+import { expect, it } from 'vitest';
+import { SharedHost } from '../../tests/shared-host.js';
+
+function begin(name = 'task:t', executors = { [name]: {} }) {
+  const h = new SharedHost({}, { executors });
+  const id = h.submit('t', { retries: 1 });
+  const connect = () => h.executor('t', { runtime_id: name }, { idempotent: false });
+  /** Runs the job on a new process, which then stops. Returns the jobs that the supervisor hears of. */
+  const runAndStop = (meanwhile = () => {}) => {
+    const executor = connect();
+    expect(h.started()).toEqual([id]);
+    meanwhile();
+    h.finish(id, 'interrupted');
+    h.disconnect(executor);
+    h.reload({ draining: false, executors });
+    return h.ask('executor_exited', { name, reason: 'exited with code 0' }).jobs;
+  };
+  return { h, id, connect, runAndStop };
+}
+
+it("the third unannounced stop fails a task's job, and the executor is not blamed", () => {
+  const { h, id, connect, runAndStop } = begin();
+  expect([runAndStop(), runAndStop(), runAndStop()]).toEqual([1, 1, 1]);
+  const next = h.submit('t');
+  connect();
+  expect(h.started()).toEqual([next]);
+  expect(h.job(id)).toMatchObject({ state: 'discarded', attempt: 1, error: { type: 'interrupted_too_often' } });
+});
+
+it('a retry counts anew', () => {
+  const { h, id, connect, runAndStop } = begin();
+  for (let round = 0; round < 2; round++) {
+    for (let n = 0; n < 3; n++) runAndStop();
+    h.disconnect(connect());
+    expect(h.ask('retry', { job_id: id }).type).toBe('retried');
+  }
+});
+
+it('a job that is cancelled after its third stop stays cancelled', () => {
+  const { h, id, connect, runAndStop } = begin();
+  for (let n = 0; n < 3; n++) runAndStop();
+  h.ask('cancel', { job_id: id });
+  connect();
+  expect(h.job(id).state).toBe('cancelled');
+});
+
+it('a job outlasts every shutdown that reaches its executor first, even as its third stop', () => {
+  const { h, id, runAndStop } = begin();
+  for (const stops of [1, 1, 1, 3, 3, 1]) {
+    for (let n = 0; n < stops; n++) runAndStop();
+    h.restart();
+  }
+  expect(h.job(id)).toMatchObject({ state: 'available', attempt: 0, interruptions: 0 });
+});
+
+it.each([
+  ['stop of the host', { draining: true }],
+  ['restart of the task', { executors: { 'task:t': { draining: true } } }],
+])('an announced %s never counts', (_, policy) => {
+  const { h, id, connect, runAndStop } = begin();
+  runAndStop();
+  for (let n = 0; n < 5; n++) expect(runAndStop(() => h.reload(policy))).toBe(0);
+  runAndStop();
+  connect();
+  expect(h.started()).toEqual([id]);
+});
+
+it.each([
+  ['an [[executor]]', 't', { t: {} }],
+  ['an executor that up has not started', 'task:t', {}],
+])('a job of %s outlasts any number of stops', (_, name, executors) => {
+  const { h, id, runAndStop } = begin(name, executors);
+  for (let n = 0; n < 5; n++) expect(runAndStop()).toBe(0);
+  expect(h.job(id).state).toBe('available');
+});
+
+it("a script's count starts anew with each step that succeeds", () => {
+  const { h, id, runAndStop } = begin();
+  h.executor('s');
+  for (let n = 0; n < 5; n++)
+    runAndStop(() => {
+      const step = h.submit('s', { parent: id, step: `step${n}` });
+      expect(h.started()).toEqual([step]);
+      h.finish(step);
+    });
+  expect(h.job(id).state).toBe('available');
+});
