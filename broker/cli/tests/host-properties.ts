@@ -1,7 +1,7 @@
 /**
  * What a supervisor promises, checked against what the simulated processes really do and what the broker has read.
  *
- * 1. Every stop ends, also if the policy cannot be written or the broker is gone.
+ * 1. Every stop ends, also if the policy cannot be written or the broker is gone. Only its jobs may wait for a full disk.
  * 2. No job that the stop or the reload waits for is interrupted.
  * 3. A part whose process would be the same is never touched.
  * 4. A successor starts only after its predecessor has exited, and after the broker has withdrawn the predecessor's tasks.

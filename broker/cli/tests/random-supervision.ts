@@ -4,7 +4,7 @@
  */
 import type { Patience } from '../src/client/patience.js';
 import { HostProperties } from './host-properties.js';
-import { ONCE, taskOf, type Work } from './simulated-programs.js';
+import { JOB_OPTIONS, ONCE, taskOf, type Work } from './simulated-programs.js';
 
 const ACTIONS = 24;
 /** Longer than a fault that passes, and than the stop of a part that ignores SIGTERM. */
@@ -95,7 +95,7 @@ export class RandomSupervision {
     const further = () => ({ ...job(this.#pick(tasks) ?? 'nothing'), isStep: this.#below(4) > 0 });
     const args: Work = { ms, next: Array.from({ length: isScript ? 1 + this.#below(3) : 0 }, further) };
     this.checks.note(`> submit ${task} ${JSON.stringify(args)}`);
-    if (host.broker.isUp) this.#jobs.push(host.broker.ask('enqueue', { task, args, options: { retries: 0 } }).job_id);
+    if (host.broker.isUp) this.#jobs.push(host.broker.ask('enqueue', { task, args, options: JOB_OPTIONS }).job_id);
   }
 
   #reload(): void {
@@ -168,7 +168,7 @@ export class RandomSupervision {
   async #stop(): Promise<void> {
     const { checks } = this;
     const { host } = checks;
-    // Three stops in eight meet a fault that never passes.
+    // Three stops in eight meet a fault that does not pass by itself.
     if (this.seed % 8 === 3) this.#disturb('isDiskFull', 2 * STOP_WITHIN_MS);
     if (this.seed % 8 === 5) this.#disturb('isBrokerSlow', 2 * STOP_WITHIN_MS);
     if (this.seed % 8 === 7) this.#crash('broker', true);
@@ -181,8 +181,20 @@ export class RandomSupervision {
       });
     for (let action = 0; action < 4; action++) await this.#actAndWait();
     if (this.#below(6) === 0) this.#signal('SIGINT');
-    for (let ms = 0; ms < STOP_WITHIN_MS && host.exitCode === undefined; ms += 1_000) await host.pass(1_000);
+    await this.#awaitExit();
+    // A job may wait for an executor that cannot start without a new policy, and the stop rightly waits with it.
+    if (host.isDiskFull && [...host.programs].some(({ runs }) => runs.size > 0) && checks.stop?.patience !== 'none') {
+      checks.note('> the disk has room again');
+      host.isDiskFull = false;
+      checks.troubleAt = Date.now();
+      await this.#awaitExit();
+    }
     checks.checkStopped();
+  }
+
+  async #awaitExit(): Promise<void> {
+    const { host } = this.checks;
+    for (let ms = 0; ms < STOP_WITHIN_MS && host.exitCode === undefined; ms += 1_000) await host.pass(1_000);
   }
 
   #signal(name: 'SIGINT' | 'SIGTERM'): void {

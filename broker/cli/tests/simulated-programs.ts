@@ -38,6 +38,8 @@ const LOOK_EVERY_MS = 100;
 
 /** An executor serves one task that may run again, and one with this suffix that may not. */
 export const ONCE = '.once';
+/** The timeout is longer than any simulation, so that it never ends a stop which would otherwise hang. */
+export const JOB_OPTIONS = { retries: 0, timeout_ms: 86_400_000 };
 
 /** The task of an executor that may run again. */
 export function taskOf({ knownTasks, executor }: PartPlan): string {
@@ -123,7 +125,7 @@ export class Program {
     await wait(ms);
     for (const [at, { task, isStep, ms }] of next.entries()) {
       if (!(await this.#isOnline(run)) || run.isUnwanted) break;
-      const options = { retries: 0, ...(isStep && { parent: run.jobId, step: `step${at}` }) };
+      const options = { ...JOB_OPTIONS, ...(isStep && { parent: run.jobId, step: `step${at}` }) };
       run.awaits = this.around.broker.ask('enqueue', { task, args: { ms, isStep }, options }).job_id;
       if (run.awaits !== undefined) await this.#untilSettled(run);
     }

@@ -1,0 +1,84 @@
+/** Gives `stepHost` one input at a time. Nothing happens by itself: the test is the broker, and every process. */
+import {
+  beginHost,
+  type HostEffect,
+  type HostInput,
+  type HostState,
+  type Patience,
+  type PresentPart,
+  type RunningJob,
+  type Snapshot,
+} from '../src/core/host-state.js';
+import { stepHost } from '../src/core/host-step.js';
+
+/** A running part. It is an executor, unless its name is that of another kind. */
+export function part(name: string, more: Partial<PresentPart> = {}): PresentPart {
+  const kind = name === 'broker' || name === 'bridge' || name === 'watch' ? name : 'executor';
+  return { name, kind, state: { phase: 'running' }, ...more };
+}
+
+export function job(jobId: string, more: Partial<RunningJob> = {}): RunningJob {
+  return { jobId, task: 't', label: jobId, repeatable: false, ...more };
+}
+
+/** Each method returns what its last step does to the parts, such as `stop a`. */
+export class SteppedHost {
+  state: HostState;
+  /** All effects of the last step. */
+  effects: readonly HostEffect[] = [];
+  readonly parts: readonly PresentPart[];
+
+  /** The broker is added to `parts`. */
+  constructor(parts: readonly (string | PresentPart)[], ownsBroker = true) {
+    this.parts = [...(ownsBroker ? ['broker'] : []), ...parts].map((each) =>
+      typeof each === 'string' ? part(each) : each,
+    );
+    const unstarted = this.parts.filter(({ state }) => state.phase === 'standby').map(({ name }) => name);
+    this.state = beginHost(this.parts, ownsBroker, unstarted);
+  }
+
+  step(input: HostInput): string[] {
+    const { state, effects } = stepHost(this.state, input, this.parts);
+    this.state = state;
+    this.effects = effects;
+    return effects.flatMap((effect) =>
+      'name' in effect && effect.type !== 'logWait' ? `${effect.type} ${effect.name}` : [],
+    );
+  }
+
+  restart(name: string, patience: Patience = 'all'): string[] {
+    return this.step({ type: 'restartRequested', name, patience });
+  }
+
+  /** Requests a stop, whose policy the broker confirms. */
+  stop(patience: Patience = 'all'): string[] {
+    this.step({ type: 'stopRequested', patience });
+    return this.confirm();
+  }
+
+  reload({ started = [], restarted = [], stopped = [] }: Record<string, string[]>): string[] {
+    const kept = this.parts.filter(({ name }) => !stopped.includes(name));
+    this.step({ type: 'planProposed', plan: [...kept, ...started.map((name) => part(name))] });
+    return this.step({ type: 'planAccepted', changes: { started, restarted, stopped } });
+  }
+
+  confirm(revision = this.state.asked): string[] {
+    return this.step({ type: 'policyTried', revision });
+  }
+
+  /** Answers the latest question with the running jobs of each part. */
+  snapshot(jobs: Record<string, RunningJob[]> = {}, more: Partial<Snapshot> = {}): string[] {
+    const snapshot = {
+      revision: this.state.asked,
+      isInForce: true,
+      jobs: new Map(Object.entries(jobs)),
+      roots: [],
+      ...more,
+    };
+    return this.step({ type: 'snapshotTaken', snapshot });
+  }
+
+  exit(...names: string[]): string[] {
+    return this.step({ type: 'partsStopped', names: new Set(names) });
+  }
+}
