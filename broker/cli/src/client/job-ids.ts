@@ -4,7 +4,7 @@ import type { BrokerClient } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { findEntries, inBatches, type JobEntry } from './history.js';
 
-/** Characters of an id that are shown and suffice. */
+/** Characters of an id that are shown and usually suffice. */
 export const ID_SHOWN = 8;
 /** Bencher's ids are UUIDv7: 8 characters are the same for 65 s, and 12 for one millisecond. */
 const TIMED_ID_SHOWN = 12;
@@ -13,6 +13,9 @@ const TIMED_ID_SHOWN = 12;
 export function shortId({ id, from }: { readonly id: string; readonly from?: JobEntry['from'] }): string {
   return from === 'bencher' ? withoutDashes(id).slice(0, TIMED_ID_SHOWN) : id.slice(0, ID_SHOWN);
 }
+
+/** {@link shortId}, or a function that shows more of an ambiguous id. See unique-ids.ts. */
+export type IdFormat = typeof shortId;
 
 /** The broker's form of a UUID, such as the id of a Bencher job. */
 export function withoutDashes(id: string): string {

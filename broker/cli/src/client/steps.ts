@@ -2,7 +2,7 @@
 import type { JobView } from '@reelhost/protocol/internal';
 import { type Broker, codeOf, inspect, inspectPages } from './connection.js';
 import { entryOf, type JobEntry } from './history.js';
-import { shortId } from './job-ids.js';
+import { type IdFormat, shortId } from './job-ids.js';
 import { jobName, stepName } from './job-names.js';
 import { withCommandTitles } from './queued-command.js';
 
@@ -30,11 +30,15 @@ export async function readStepViews(client: Broker, root: string): Promise<JobVi
 }
 
 /** "step encode of job 1a2b3c4d (talk.mov)". Undefined for a job that is no step. */
-export async function describeStep(client: Broker, { root, stepPath = [] }: JobEntry): Promise<string | undefined> {
+export async function describeStep(
+  client: Broker,
+  { root, stepPath = [] }: JobEntry,
+  formatId: IdFormat = shortId,
+): Promise<string | undefined> {
   if (root === undefined) return undefined;
   const { data } = await inspect(client, 'jobs', { id: root, limit: 1 });
   const name = data.length === 0 ? '' : ` (${jobName(entryOf(withCommandTitles(client, data)))})`;
-  return `step ${stepName(stepPath)} of job ${shortId({ id: root })}${name}`;
+  return `step ${stepName(stepPath)} of job ${formatId({ id: root })}${name}`;
 }
 
 /** Why `reelhost COMMAND` does not take this job. Undefined for a job that is no step. */

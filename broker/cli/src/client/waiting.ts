@@ -2,6 +2,7 @@
 
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
+import type { IdFormat } from './job-ids.js';
 
 export interface Waiting {
   /** The broker's code, such as `resource` or `dependency`; `no_host` while no host runs. */
@@ -13,8 +14,8 @@ export interface Waiting {
 }
 
 /** "waiting for resource gpu, held by job 1a2b3c4d". Times are local. */
-export function waitText({ reason, message, until }: Waiting): string {
-  if (until === null) return `waiting for ${withShortIds(message)}`;
+export function waitText({ reason, message, until }: Waiting, formatId?: IdFormat): string {
+  if (until === null) return `waiting for ${withShortIds(message, formatId)}`;
   const when = `until ${formatMoment(new Date(until))} (${formatDuration(Date.parse(until) - Date.now())})`;
   return reason === 'retry' ? `waiting ${when} for its next attempt` : `waiting ${when}`;
 }

@@ -2,7 +2,7 @@
 
 import { outageIn } from '@reelhost/daemon/internal';
 import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/history.js';
-import { ID_SHOWN } from '../client/job-ids.js';
+import { ID_SHOWN, type IdFormat } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
 import { serviceStart } from '../client/own-service.js';
 import { failedRunText } from '../client/owner-endings.js';
@@ -33,40 +33,43 @@ export function withoutHost(job: JobEntry): JobEntry {
 }
 
 /** The state, with what it waits for, how far it is, or why it failed. */
-export function stateText({ state, reason, errorType, progress, waiting, skipped }: OpEntry): string {
+export function stateText(
+  { state, reason, errorType, progress, waiting, skipped }: OpEntry,
+  formatId?: IdFormat,
+): string {
   if (skipped) return 'done: skipped';
-  if (state === 'waiting' && waiting) return waitText(waiting);
+  if (state === 'waiting' && waiting) return waitText(waiting, formatId);
   if (state === 'running' && outageIn(progress) !== undefined) return FOR_GATEWAY;
   if (state === 'running' && progress !== null) return `running: ${progressText(progress)}`;
-  return reason === null ? state : `${state}: ${failureText(reason, errorType)}`;
+  return reason === null ? state : `${state}: ${failureText(reason, errorType, formatId)}`;
 }
 
 /** The message of an exception, such as Python's KeyError, may say little without its class. */
-function failureText(reason: string, errorType = ''): string {
+function failureText(reason: string, errorType = '', formatId?: IdFormat): string {
   const kind = /^[A-Z]/.test(errorType) && !reason.startsWith(errorType) ? `${errorType}: ` : '';
-  return `${kind}${withShortIds(reason)}`;
+  return `${kind}${withShortIds(reason, formatId)}`;
 }
 
 /** "step encode: 54 %", or "step text failed: …". Undefined for a job without a current or a failed step. */
-export function stepText({ currentSteps = [], failedStep }: JobEntry): string | undefined {
+export function stepText({ currentSteps = [], failedStep }: JobEntry, formatId?: IdFormat): string | undefined {
   if (failedStep !== undefined)
-    return `step ${stepName(failedStep.stepPath)} failed: ${failureText(failedStep.reason, failedStep.errorType)}`;
+    return `step ${stepName(failedStep.stepPath)} failed: ${failureText(failedStep.reason, failedStep.errorType, formatId)}`;
   const step = currentSteps.find(isWorking) ?? currentSteps[0];
   if (step === undefined) return undefined;
   const { stepPath, state, progress, waiting } = step;
-  const course = waiting ? waitText(waiting) : progress ? progressText(progress) : state;
+  const course = waiting ? waitText(waiting, formatId) : progress ? progressText(progress) : state;
   return `step ${stepName(stepPath)}${currentSteps.length > 1 ? ' and others' : ''}: ${course}`;
 }
 
 /** The same for a job, which may have many ops. */
-export function resultText(job: JobEntry): string {
+export function resultText(job: JobEntry, formatId?: IdFormat): string {
   const { state, reason, ops, failedOps } = job;
-  const step = stepText(job);
+  const step = stepText(job, formatId);
   if (step !== undefined && state !== 'waiting') return step;
   if (job.failedRunCode !== undefined) return failedRunText(job.failedRunCode);
   if (hasEndedEarly(job)) return `${state}: ${reason}`;
   const last = ops.at(-1);
-  if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last);
+  if (last?.state === state && (ops.length === 1 || last.progress || last.waiting)) return stateText(last, formatId);
   const failures = failedOps === 0 ? '' : `, ${failedOps} of ${count(ops.length, 'op')} failed: ${reason ?? ''}`;
   return `${state === 'failed' ? 'ended' : state}${failures}`;
 }

@@ -3,6 +3,7 @@ import type { JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../client/connection.js';
 import { entryOf, type JobEntry, type JobState, keyOf, newestJobs, wholeOf } from '../client/history.js';
 import { type JobFilter, LISTS } from '../client/job-filter.js';
+import type { IdFormat } from '../client/job-ids.js';
 import { taskKeys } from '../client/task-names.js';
 import { count } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
@@ -54,10 +55,10 @@ function onlyWaits({ ops }: JobEntry): boolean {
 }
 
 /** Why nothing advances, if all running jobs only wait. */
-export function standstillText(jobs: readonly JobEntry[]): string | undefined {
+export function standstillText(jobs: readonly JobEntry[], formatId?: IdFormat): string | undefined {
   const running = jobs.filter(({ state }) => state === 'running');
   const detail = running.at(-1)?.ops.at(-1)?.progress?.detail;
-  return detail && running.every(onlyWaits) ? `Oldest running job: ${withShortIds(detail)}` : undefined;
+  return detail && running.every(onlyWaits) ? `Oldest running job: ${withShortIds(detail, formatId)}` : undefined;
 }
 
 export function summary(found: readonly JobEntry[], cutStates: readonly string[] = []): string {

@@ -6,9 +6,9 @@ import { outageText, readOutages } from '../client/gateway-outages.js';
 import type { JobEntry } from '../client/history.js';
 import { versionWarnings } from '../client/host-version.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/job-filter.js';
-import { shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName } from '../client/job-names.js';
 import { readUpStatus } from '../client/status-file.js';
+import { readUniqueIds } from '../client/unique-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
@@ -39,15 +39,29 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const filter = filterOf(options);
   const usual = since === undefined ? SHOWN : SHOWN_SINCE;
   const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
-  const { found, isCut, hostRuns, stateDir, totals, outages, warnings } = await withBroker(
+  const { found, isCut, hostRuns, stateDir, totals, outages, warnings, failure, formatId } = await withBroker(
     options,
     async (client, { runs, stateDir }) => {
       const { jobs, isCut } = await listJobs(client, filter, runs, limit);
       if (runs && json !== true) await warnAboutHost(stateDir, client.terms.brokerVersion);
       const totals = isCut && json !== true ? await readTotals(client, filter, runs) : undefined;
       const outages = runs && json !== true ? await readOutages(client) : [];
-      const warnings = json === true ? [] : listWarnings(client, jobs, totals?.jobs ?? []);
-      return { found: runs ? jobs : jobs.map(withoutHost), isCut, hostRuns: runs, stateDir, totals, outages, warnings };
+      const failure = isCut ? latestFailure(totals?.jobs ?? jobs, jobs) : undefined;
+      const oldestRunning = totals?.jobs.findLast(({ state }) => state === 'running');
+      const shown = json === true ? [] : [...jobs, failure, oldestRunning].filter((job) => job !== undefined);
+      const formatId = await readUniqueIds(client, shown);
+      const warnings = json === true ? [] : await listWarnings(client, jobs, totals?.jobs ?? []);
+      return {
+        found: runs ? jobs : jobs.map(withoutHost),
+        isCut,
+        hostRuns: runs,
+        stateDir,
+        totals,
+        outages,
+        warnings,
+        failure,
+        formatId,
+      };
     },
   );
   if (json === true) {
@@ -65,26 +79,26 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const colors = colorsFor(process.stdout, options.color);
   const rows = found.map((job) => ({
     when: formatMoment(new Date(job.createdAt)),
-    job: shortId(job),
+    job: formatId(job),
     what: plain(markedName(job, envNamesOf(stateDir, job.id))),
     took: tookText(job),
-    result: resultText(job),
+    result: resultText(job, formatId),
   }));
   const lines = jobTable(rows, lineWidth()).map((line, at) => {
     const job = found[at - 1];
-    return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultText(job), colors);
+    return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultText(job, formatId), colors);
   });
   for (let at = 0; at < lines.length; at += LINES_PER_WRITE) print(...lines.slice(at, at + LINES_PER_WRITE));
   const counted = totals?.jobs ?? found;
   const total = `${summary(counted, totals?.cutStates)}.`;
-  const details = `Details: reelhost jobs ${shortId(first)}`;
+  const details = `Details: reelhost jobs ${formatId(first)}`;
   if (isCut) print(colors.dim(`Older ones: add --limit ${limit * 5} or --all`), '', total);
   else if (`${total}  ${details}`.length > lineWidth()) print('', total, colors.dim(details));
   else print('', `${total}  ${colors.dim(details)}`);
-  const standstill = isCut && outages.length === 0 ? standstillText(counted) : undefined;
+  const standstill = isCut && outages.length === 0 ? standstillText(counted, formatId) : undefined;
   if (standstill !== undefined) print(plain(standstill));
-  const failure = isCut ? latestFailure(counted, found) : undefined;
-  if (failure !== undefined) print(`Latest failure: ${shortId(failure)} ${colors.red(plain(resultText(failure)))}`);
+  if (failure !== undefined)
+    print(`Latest failure: ${formatId(failure)} ${colors.red(plain(resultText(failure, formatId)))}`);
   for (const warning of warnings) remark(warning);
   for (const outage of outages) remark(outageText(outage));
   if (counted.some(({ state }) => state === 'waiting') && !hostRuns) print(noHostText(options));

@@ -2,21 +2,23 @@
 import type { BrokerClient } from '@reelhost/sdk';
 import type { JobEntry } from '../client/history.js';
 import { isLocal } from '../client/job-filter.js';
-import { shortId } from '../client/job-ids.js';
 import { executorWarnings } from '../client/step-warnings.js';
+import { readUniqueIds } from '../client/unique-ids.js';
 import { plain } from '../terminal/terminal.js';
 import { restartAdvice } from '../terminal/wait-reasons.js';
 
 /** @param counted a list that is cut may show only the waiting end of a batch, so those done meanwhile are included */
-export function listWarnings(
-  client: Pick<BrokerClient, 'terms'>,
+export async function listWarnings(
+  client: Pick<BrokerClient, 'terms' | 'inspect'>,
   listed: readonly JobEntry[],
   counted: readonly JobEntry[],
-): string[] {
+): Promise<string[]> {
   const since = listed.at(-1)?.createdAt ?? '';
   const meanwhile = counted.filter(({ endedAt }) => (endedAt ?? '') >= since);
   const done = [...listed, ...meanwhile].filter((job) => job.state === 'done' && isLocal(job));
+  const warned = done.filter(({ id }) => executorWarnings(client, new Map([[id, id]])).length > 0);
+  const formatId = await readUniqueIds(client, warned);
   const waits = listed.flatMap(({ ops, currentSteps = [] }) => [...ops, ...currentSteps]);
   const advice = new Set(waits.flatMap(({ waiting }) => restartAdvice(plain(waiting?.message ?? '')) ?? []));
-  return [...executorWarnings(client, new Map(done.map((job) => [job.id, shortId(job)]))), ...advice];
+  return [...executorWarnings(client, new Map(warned.map((job) => [job.id, formatId(job)]))), ...advice];
 }

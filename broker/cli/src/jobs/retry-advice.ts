@@ -3,7 +3,7 @@ import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import type { JobEntry } from '../client/history.js';
 import { OWN_SUBMITTERS } from '../client/job-filter.js';
-import { shortId } from '../client/job-ids.js';
+import type { IdFormat } from '../client/job-ids.js';
 import { fieldsOf, textOf } from '../client/json-fields.js';
 import type { JobDetails } from './job-details.js';
 
@@ -11,8 +11,8 @@ import type { JobDetails } from './job-details.js';
 const CHANGEABLE_RULES =
   /^(?:(?:content|list)\.|path\.(?:kind|symlink|special|hardlink)$|pattern\.folder$|gpu\.(?:off|missing)$|argv\.time$)/;
 
-export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir: string): string {
-  const id = shortId({ id: jobId });
+export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir: string, formatId: IdFormat): string {
+  const id = formatId({ id: jobId });
   const rule = textOf(fieldsOf(error?.['details'])['rule']) ?? '';
   if (error?.['type'] === 'argv_not_allowed' && !CHANGEABLE_RULES.test(rule))
     return `Correct the command of ${id}, and submit it again`;
@@ -24,10 +24,14 @@ export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir
 }
 
 /** For a job that has steps, or is one. */
-export function stepAdvice({ id, root, failedStep }: JobEntry, { submitter = '' }: JobDetails): string[] {
-  const job = shortId({ id: root ?? id });
+export function stepAdvice(
+  { id, root, failedStep }: JobEntry,
+  { submitter = '' }: JobDetails,
+  formatId: IdFormat,
+): string[] {
+  const job = formatId({ id: root ?? id });
   const lines = [`Continue, without the steps that are done: reelhost retry ${job}`];
-  if (failedStep !== undefined) lines.unshift(`The failed step's output: reelhost jobs ${shortId(failedStep)} --log`);
+  if (failedStep !== undefined) lines.unshift(`The failed step's output: reelhost jobs ${formatId(failedStep)} --log`);
   if (root === undefined && OWN_SUBMITTERS.includes(submitter)) lines.push(`Start afresh: reelhost rerun ${job}`);
   return lines;
 }

@@ -7,7 +7,7 @@ import { withBroker } from '../client/broker-access.js';
 import { lastExecutorLines } from '../client/executor-death.js';
 import { outagesOf, outageText } from '../client/gateway-outages.js';
 import { hasEndedEarly, inBatches, type JobEntry, type OpEntry } from '../client/history.js';
-import { findJob, isSingleJob, shortId, withoutDashes } from '../client/job-ids.js';
+import { findJob, type IdFormat, isSingleJob, withoutDashes } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, listOf, textOf } from '../client/json-fields.js';
 import { LEVELS } from '../client/log-line.js';
@@ -16,6 +16,7 @@ import { executorCrashes } from '../client/part-troubles.js';
 import { commandLine, queuedCommand } from '../client/queued-command.js';
 import { readStaleWarnings } from '../client/step-replays.js';
 import { describeStep, readSteps } from '../client/steps.js';
+import { readUniqueIds } from '../client/unique-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import type { LoggedEvent } from '../core/narration.js';
 import { ExitCode } from '../exit-codes.js';
@@ -48,18 +49,21 @@ interface ShownOp extends OpEntry {
 /** Prints the job whose id begins with `id`. */
 export async function showJob(id: string, options: ShowOptions): Promise<number> {
   const isWhole = options.log === true;
-  const { job, ofOps, host, cause, steps, place, warnings, death } = await withBroker(options, async (client, host) => {
+  const found = await withBroker(options, async (client, host) => {
     const job = await findJob(client, id);
     const ofOps = await inBatches(isWhole || isSingleJob(job) ? job.ops : [], (op) => readDetails(client, op.id));
     const cause = ofOps[0] && (await firstFailure(client, job.id, ofOps[0]));
     const shown = (entry: JobEntry): JobEntry => (host.runs ? entry : withoutHost(entry));
     const steps = isSingleJob(job) ? await readSteps(client, job) : [];
     const warnings = steps.length === 0 ? [] : await readStaleWarnings(client, job.id, isWhole || options.json);
-    const place = await describeStep(client, job);
+    const related = [...(ofOps[0]?.after ?? []), cause?.id ?? job.id].map((id) => ({ id }));
+    const formatId = await readUniqueIds(client, options.json === true ? [] : [...related, job, ...steps]);
+    const place = await describeStep(client, job, formatId);
     const failedOp = isSingleJob(job) ? undefined : job.ops.findLast(({ state }) => state === 'failed');
     const death = lastExecutorLines((failedOp ? await readDetails(client, failedOp.id) : ofOps[0])?.error);
-    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place, warnings, death };
+    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place, warnings, death, formatId };
   });
+  const { job, ofOps, host, cause, steps, place, warnings, death, formatId } = found;
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const { lines, interruptions } = details
     ? await readJobRecord(host.stateDir, job.id)
@@ -98,16 +102,16 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);
-  printHead(job, place, colors);
+  printHead(job, place, colors, formatId);
   print(...(await deadlineLines(job, host.stateDir)));
   for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
   if (waiting?.reason === 'executor') print(...executorCrashes(host.stateDir, job.task));
   for (const outage of outagesOf([job])) remark(outageText(outage));
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined)
-    print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors));
-  if (job.ops.length > 1) printOps(job, colors);
-  if (steps.length > 0) print('', ...stepLines(job, steps, isWhole, colors));
+    print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors, formatId));
+  if (job.ops.length > 1) printOps(job, colors, formatId);
+  if (steps.length > 0) print('', ...stepLines(job, steps, isWhole, colors, formatId));
   if (job.state === 'waiting' && !host.runs) print('', noHostText(options));
 
   const section = (title: string, text: string | null | undefined): void => {
@@ -118,7 +122,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
       .split(/\r\n|[\r\n]/);
     const left = isWhole ? 0 : Math.max(0, all.length - LOG_LINES_SHOWN);
     print('', colors.bold(title));
-    if (left > 0) print(colors.dim(`${count(left, 'earlier line')}: reelhost jobs ${shortId(job)} --log`));
+    if (left > 0) print(colors.dim(`${count(left, 'earlier line')}: reelhost jobs ${formatId(job)} --log`));
     for (const line of all.slice(left)) print(line);
   };
   const traceback = textOf(details?.error?.['traceback'])?.trim();
@@ -143,14 +147,16 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     const isShown = hasOwnLines ? logged.includes(stderr?.trim().split('\n').at(-1) ?? '') : output?.stderr;
     if ((isWhole || job.state === 'failed') && !isShown) section(`log of ${op.op ?? 'the job'}`, stderr);
   }
-  if (output !== undefined) print('', colors.dim(`Its whole output: reelhost follow ${shortId(job)}`));
+  if (output !== undefined) print('', colors.dim(`Its whole output: reelhost follow ${formatId(job)}`));
   else if (isWhole && !stdout && lines.length + iterations.length === 0 && !ofOps.some((op) => op?.stderr))
     print('', 'this job has no log');
   if (job.state !== 'failed') return ExitCode.done;
-  if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${shortId(job)} --log`));
+  if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${formatId(job)} --log`));
   if (details === undefined || cause === undefined || job.from !== 'local') return ExitCode.done;
   const hasSteps = steps.length > 0 || job.root !== undefined;
-  const advice = hasSteps ? stepAdvice(job, details) : [retryAdvice(cause.id, cause.details, host.stateDir)];
+  const advice = hasSteps
+    ? stepAdvice(job, details, formatId)
+    : [retryAdvice(cause.id, cause.details, host.stateDir, formatId)];
   print('', ...advice.map((line) => colors.dim(line)));
   return ExitCode.done;
 }
@@ -174,7 +180,7 @@ function withInterruptions(details: JobDetails, logged: number): JobDetails {
   return { ...details, interruptions: Math.max(details.interruptions, logged) };
 }
 
-function printHead(job: JobEntry, place: string | undefined, colors: Colors): void {
+function printHead(job: JobEntry, place: string | undefined, colors: Colors, formatId: IdFormat): void {
   const took = tookText(job);
   const began =
     job.startedAt &&
@@ -182,12 +188,12 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors): vo
   const last = job.ops.at(-1);
   const state =
     last?.state === job.state && !hasEndedEarly(job)
-      ? stateText(last)
+      ? stateText(last, formatId)
       : [job.state, job.reason].filter(Boolean).join(': ');
   print(`${colors.bold(cut(jobName(job), TITLE_CHARS))}${ORIGINS[job.from]}`, `job ${job.id}`);
   if (place !== undefined) print(cut(place, TITLE_CHARS));
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
-  const step = stepText(job);
+  const step = stepText(job, formatId);
   // A script's own progress or failure mostly repeats the last line that one of its steps has printed.
   const course = step !== undefined && job.state !== 'waiting' ? '' : state.slice(job.state.length);
   print(`${paint(job.state, colors)(job.state)}${course}`);
@@ -208,6 +214,7 @@ function factLines(
   stateDir: string,
   isWhole: boolean,
   colors: Colors,
+  formatId: IdFormat,
 ): string[] {
   const { error, attempt, maxAttempts, interruptions } = job;
   const uses = Object.entries(job.uses).map(([name, amount]) => (amount === 1 ? name : `${name}=${amount}`));
@@ -225,7 +232,7 @@ function factLines(
     env: envNamesOf(stateDir, id).join(' '),
     queue: job.queue !== 'default' && job.queue,
     priority: job.priority !== 0 && String(job.priority),
-    after: job.after.map((id) => shortId({ id })).join(' '),
+    after: job.after.map((id) => formatId({ id })).join(' '),
     'run if': job.runIf !== 'success' && job.runIf,
     uses: [...(job.exclusive ? ['the whole host'] : []), ...uses].join(', '),
     holds: Object.entries(job.units)
@@ -243,13 +250,13 @@ function factLines(
   );
 }
 
-function printOps({ ops }: JobEntry, colors: Colors): void {
+function printOps({ ops }: JobEntry, colors: Colors, formatId: IdFormat): void {
   const rows = ops.map((op) => [clockOf(op.createdAt), op.op ?? '?', tookText(op)]);
   const [head, ...lines] = table(['when', 'op', 'took'], rows);
   print(
     '',
     colors.dim(`${head}result`),
-    ...ops.map((op, at) => withResult(lines[at] ?? '', op, stateText(op), colors)),
+    ...ops.map((op, at) => withResult(lines[at] ?? '', op, stateText(op, formatId), colors)),
   );
 }
 

@@ -1,6 +1,6 @@
 /** The steps in `reelhost jobs ID`. */
 import type { JobEntry } from '../client/history.js';
-import { shortId } from '../client/job-ids.js';
+import type { IdFormat } from '../client/job-ids.js';
 import { stepName } from '../client/job-names.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { shorten, table } from '../terminal/table.js';
@@ -20,7 +20,13 @@ export function unsuccessfulStepNotes(job: JobEntry, steps: readonly JobEntry[])
   return [...names.map((name) => `note: ${name} never succeeded; its files may be incomplete`), ...more];
 }
 
-export function stepLines(job: JobEntry, steps: readonly JobEntry[], isWhole: boolean, colors: Colors): string[] {
+export function stepLines(
+  job: JobEntry,
+  steps: readonly JobEntry[],
+  isWhole: boolean,
+  colors: Colors,
+  formatId: IdFormat,
+): string[] {
   const undone = steps.filter(({ state }) => state !== 'done');
   const kept = new Set([steps, undone].flatMap((list) => [...list.slice(0, KEPT), ...list.slice(-KEPT)]));
   const isShort = !isWhole && steps.length > MAX_STEPS_SHOWN;
@@ -29,15 +35,17 @@ export function stepLines(job: JobEntry, steps: readonly JobEntry[], isWhole: bo
   const names = shorten(shown.map(nameOf), Math.floor(lineWidth() * NAME_SHARE));
   const rows = shown.map((step) => [
     names.get(nameOf(step)) ?? '',
-    shortId(step),
+    formatId(step),
     step.startedAt === null ? '' : formatMoment(new Date(step.startedAt)),
     tookText(step),
   ]);
   const [head, ...starts] = table(['step', 'id', 'began', 'took'], rows, Number.POSITIVE_INFINITY);
-  const lines = shown.map((step, at) => withResult(starts[at] ?? '', step, step.ops.map(stateText).join(), colors));
+  const lines = shown.map((step, at) =>
+    withResult(starts[at] ?? '', step, step.ops.map((op) => stateText(op, formatId)).join(), colors),
+  );
   if (isShort) {
     const counts = `${count(steps.length, 'step')}, ${steps.length - undone.length} done`;
-    lines.push(colors.dim(`${shown.length} shown of ${counts}. All: reelhost jobs ${shortId(job)} --log`));
+    lines.push(colors.dim(`${shown.length} shown of ${counts}. All: reelhost jobs ${formatId(job)} --log`));
   }
   return [colors.dim(`${head}result`), ...lines];
 }

@@ -1,12 +1,19 @@
 /** Shortens the broker's reasons for a wait, for one line of a terminal. */
 
+const NAMED_JOB = /(jobs? |, )([0-9a-f]{32})\b(?! has ended without a report)/g;
+
+/** The ids that {@link withShortIds} shortens. */
+export function idsIn(message: string): string[] {
+  return [...message.matchAll(NAMED_JOB)].map(([, , id = '']) => id);
+}
+
 /**
  * The broker names other jobs by their whole id, which leaves a line no room for the cause. It also names internal tasks.
  * A job without a report keeps its id: Tay's clients let the broker make ids, whose first 8 characters are the same for 65 s.
  */
-export function withShortIds(message: string): string {
+export function withShortIds(message: string, formatId?: (job: { readonly id: string }) => string): string {
   return message
-    .replace(/(jobs? |, )([0-9a-f]{8})[0-9a-f]{24}\b(?! has ended without a report)/g, '$1$2')
+    .replace(NAMED_JOB, (_all, before: string, id: string) => before + (formatId?.({ id }) ?? id.slice(0, 8)))
     .replace('a free slot of executor task:reelhost.command.v1', 'a free command slot ([commands] concurrency)')
     .replace(/(?:an executor that serves |executor task:)reelhost\.command(?:-uses)?\.v1/g, 'the command executor');
 }

@@ -13,10 +13,11 @@ import {
   readHistory,
   wholeOf,
 } from '../client/history.js';
-import { shortId, withoutDashes } from '../client/job-ids.js';
+import { type IdFormat, shortId, withoutDashes } from '../client/job-ids.js';
 import { envNamesOf, jobName } from '../client/job-names.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
 import { withCommandTitles } from '../client/queued-command.js';
+import { readUniqueIds, type ShownJob, shownIds } from '../client/unique-ids.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { resultText, stepText } from '../jobs/job-text.js';
 import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
@@ -80,7 +81,8 @@ const NO_LISTS: Lists = { running: [], waiting: [], unlisted: 0, failed: [] };
 
 export class SnapshotReader {
   #lists = NO_LISTS;
-  #failures = { version: '', jobs: [] as readonly JobRow[] };
+  #failures = { version: '', jobs: [] as readonly JobEntry[] };
+  #ids = { version: '', format: shortId };
 
   #located: PathOptions | undefined;
 
@@ -117,18 +119,34 @@ export class SnapshotReader {
     ]);
     // A job with several ops, or one that has moved on between two requests, is listed once.
     const seen = new Set<string>();
-    const isQueued = ({ id, entry }: ActiveJob): boolean => !entry && queue.rows.some((row) => row.id === id);
-    const started = active.filter((job) => !isQueued(job)).map((job) => runningRow(job, host, opened?.get(job.id)));
+    const isQueued = ({ id, entry }: ActiveJob): boolean => !entry && queue.jobs.some((job) => job.id === id);
+    const started = active.filter((job) => !isQueued(job));
     const running = takeUnseen(started, seen);
-    const waiting = takeUnseen(queue.rows, seen);
+    const waiting = takeUnseen(queue.jobs, seen);
     const failed = takeUnseen(failures, seen);
     const id = query.selected;
     const [selected] = id === undefined || seen.has(withoutDashes(id)) ? [] : await findEntries(client, id);
-    return { running, waiting, unlisted: queue.unlisted, failed, selected: selected && rowOf(selected, host) };
+    const shown = [...running.map((job) => job.entry ?? job), ...waiting, ...failed, ...(selected ? [selected] : [])];
+    const formatId = await this.#readIds(client, host, shown);
+    return {
+      running: running.map((job) => runningRow(job, host, formatId, opened?.get(job.id))),
+      waiting: waiting.map((job) => rowOf(job, host, formatId)),
+      unlisted: queue.unlisted,
+      failed: failed.map((job) => rowOf(job, host, formatId)),
+      selected: selected && rowOf(selected, host, formatId),
+    };
+  }
+
+  /** Only a new job can make an id ambiguous, so the same ids are not checked again until there is one. */
+  async #readIds(client: BrokerClient, host: HostStatus, shown: readonly ShownJob[]): Promise<IdFormat> {
+    const { generation, counters } = host.broker.stats ?? {};
+    const version = JSON.stringify([generation, counters?.['enqueued'], shownIds(shown)]);
+    if (version !== this.#ids.version) this.#ids = { version, format: await readUniqueIds(client, shown) };
+    return this.#ids.format;
   }
 
   /** Failures come from the journal on disk, so they are read again only after a change. */
-  async #readFailures(client: BrokerClient, host: HostStatus): Promise<readonly JobRow[]> {
+  async #readFailures(client: BrokerClient, host: HostStatus): Promise<readonly JobEntry[]> {
     const { generation, counters, journal } = host.broker.stats ?? {};
     const version = JSON.stringify([generation, counters, journal?.jobs, Math.floor(Date.now() / FAILURES_FRESH_MS)]);
     if (version !== this.#failures.version) {
@@ -136,17 +154,17 @@ export class SnapshotReader {
       const { jobs } = await readHistory(client, { limit: MAX_FAILURES, since, failed: true });
       const failed = jobs.filter(({ state }) => state === 'failed');
       const runs = await readFailedRuns(client, since, MAX_FAILURES);
-      const rows = [...failed, ...runs].map((job) => rowOf(job, host));
-      rows.sort((a, b) => (b.endedAt ?? 0) - (a.endedAt ?? 0));
-      this.#failures = { version, jobs: rows.slice(0, MAX_FAILURES) };
+      const endOf = ({ endedAt }: JobEntry): number => (endedAt === null ? 0 : Date.parse(endedAt));
+      const newest = [...failed, ...runs].sort((a, b) => endOf(b) - endOf(a));
+      this.#failures = { version, jobs: newest.slice(0, MAX_FAILURES) };
     }
     return this.#failures.jobs;
   }
 }
 
 /** Returns the rows whose ids are not in `seen`, and adds those ids to it. */
-function takeUnseen(rows: readonly JobRow[], seen: Set<string>): JobRow[] {
-  const unseen: JobRow[] = [];
+function takeUnseen<Row extends ActiveJob>(rows: readonly Row[], seen: Set<string>): Row[] {
+  const unseen: Row[] = [];
   for (const row of rows) {
     const id = withoutDashes(row.id);
     if (!seen.has(id)) unseen.push(row);
@@ -159,19 +177,19 @@ async function readQueue(
   client: BrokerClient,
   host: HostStatus,
   limit: number,
-): Promise<{ readonly rows: readonly JobRow[]; readonly unlisted: number }> {
+): Promise<{ readonly jobs: readonly JobEntry[]; readonly unlisted: number }> {
   const total = waitingCount(host.broker);
-  if (total === 0) return { rows: [], unlisted: 0 };
+  if (total === 0) return { jobs: [], unlisted: 0 };
   const { data } = await inspect(client, 'jobs', { state: 'waiting', limit, topLevel: true }).catch(
     async (error: unknown) => {
       if (!(error instanceof BrokerError && error.code === 'invalid_inspect')) throw error;
       return { data: await readNewestWaiting(client, limit) };
     },
   );
-  const rows = withCommandTitles(client, data)
+  const jobs = withCommandTitles(client, data)
     .filter((job) => wholeOf(job) === undefined)
-    .map((job) => rowOf(entryOf([job]), host));
-  return { rows, unlisted: Math.max(0, total - data.length) };
+    .map((job) => entryOf([job]));
+  return { jobs, unlisted: Math.max(0, total - data.length) };
 }
 
 /** A broker before 0.4.0 lists only the newest jobs of one state. */
@@ -190,21 +208,23 @@ async function readSessionStarts(client: BrokerClient): Promise<Map<string | nul
   );
 }
 
-function runningRow(job: ActiveJob, host: HostStatus, openedAt: number | null | undefined): JobRow {
-  const row = job.entry ? rowOf({ ...job.entry, ...job }, host) : { ...baseRow(job, host), status: job.phase ?? '' };
+function runningRow(job: ActiveJob, host: HostStatus, formatId: IdFormat, openedAt: number | null | undefined): JobRow {
+  const row = job.entry
+    ? rowOf({ ...job.entry, ...job }, host, formatId)
+    : { ...baseRow(job, host, formatId), status: job.phase ?? '' };
   return { ...row, since: openedAt ?? row.since, holds: job.entry ? holdsOf(job.entry, host) : '' };
 }
 
-function rowOf(job: JobEntry, host: HostStatus): JobRow {
+function rowOf(job: JobEntry, host: HostStatus, formatId: IdFormat): JobRow {
   const { state, createdAt, startedAt, endedAt, ops } = job;
   const { progress = null, suspendedMs = 0 } = ops.at(-1) ?? {};
-  const step = state === 'running' ? stepText(job) : undefined;
+  const step = state === 'running' ? stepText(job, formatId) : undefined;
   const since = state === 'waiting' ? createdAt : startedAt;
   return {
-    ...baseRow(job, host),
+    ...baseRow(job, host, formatId),
     state,
     suspended: job.suspended === true,
-    status: inert(statusOf(job)),
+    status: inert(statusOf(job, formatId)),
     step: step && inert(step),
     priority: job.endedAt === null ? (job.priority ?? 0) : 0,
     since: since === null ? null : Date.parse(since) + (state === 'running' ? suspendedMs : 0),
@@ -213,16 +233,16 @@ function rowOf(job: JobEntry, host: HostStatus): JobRow {
   };
 }
 
-function statusOf(job: JobEntry): string {
+function statusOf(job: JobEntry, formatId: IdFormat): string {
   const { op, waiting } = job.ops.at(-1) ?? {};
   if (job.state === 'running') return op ? `running ${op}` : 'running';
-  return waiting?.reason === 'paused' ? 'waiting for the pause to end' : resultText(job);
+  return waiting?.reason === 'paused' ? 'waiting for the pause to end' : resultText(job, formatId);
 }
 
-function baseRow(job: ActiveJob, { stateDir }: HostStatus): JobRow {
+function baseRow(job: ActiveJob, { stateDir }: HostStatus, formatId: IdFormat): JobRow {
   return {
     id: job.id,
-    shortId: plain(shortId(job)),
+    shortId: plain(formatId(job)),
     from: job.from,
     name: inert(jobName(job, envNamesOf(stateDir, job.id))),
     state: 'running',
