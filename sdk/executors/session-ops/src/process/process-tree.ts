@@ -88,11 +88,13 @@ function outsideGroup(tree: ProcessTree): number[] {
 
 /**
  * Stops all processes of the tree until SIGCONT. The leader's group is not enough: a sandbox has a group of its own.
+ * @param spared the processes that get no signal
  * @returns the names of the processes that run on because they belong to another user, as after `sudo`
  */
-export function holdTree(tree: ProcessTree): string[] {
-  if (tree.leader !== undefined) kill(-tree.leader, 'SIGSTOP');
-  return [...freeze(tree)].flatMap((pid) => (kill(pid, 0) ? [] : (readProcess(pid)?.name ?? [])));
+export function holdTree(tree: ProcessTree, spared: ReadonlySet<number> = new Set()): string[] {
+  const { leader } = tree;
+  if (leader !== undefined && !spared.has(leader)) kill(spared.size === 0 ? -leader : leader, 'SIGSTOP');
+  return [...freeze(tree, spared)].flatMap((pid) => (kill(pid, 0) ? [] : (readProcess(pid)?.name ?? [])));
 }
 
 /** Children go first: a shell with job control that finds its child stopped goes on to its next command. */
@@ -116,10 +118,10 @@ export function hasStoppedMember(tree: ProcessTree): boolean {
 }
 
 /** Stops all processes of the tree, so that none can start another. */
-function freeze(tree: ProcessTree): Iterable<number> {
+function freeze(tree: ProcessTree, spared?: ReadonlySet<number>): Iterable<number> {
   const stopped = new Set<number>();
   for (let looks = 0; looks < MAX_FREEZES; looks += 1) {
-    const fresh = livingMembers(tree).filter((pid) => !stopped.has(pid));
+    const fresh = livingMembers(tree).filter((pid) => !stopped.has(pid) && !spared?.has(pid));
     if (fresh.length === 0) break;
     for (const pid of fresh) {
       kill(pid, 'SIGSTOP');

@@ -9,7 +9,8 @@ import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/
 import { awakeClock } from '@reelhost/daemon/internal';
 import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
 import type { ProgressReport } from '@reelhost/sdk';
-import { continueTree, hasStoppedMember, holdTree, type ProcessTree } from './process-tree.js';
+import { suspendTree } from './pipe-writers.js';
+import { continueTree, hasStoppedMember, type ProcessTree } from './process-tree.js';
 
 /** Corrects a report that another program of the same job has replaced. */
 const TELL_EVERY_MS = 10_000;
@@ -19,6 +20,8 @@ const BRIDGE_POLL_MS = 250;
 const FIRST_RECHECK_MS = 100;
 const LAST_RECHECK_MS = 12_800;
 const PARTLY_PAUSED = 'partly paused';
+/** Some processes are stopped already, so the job's timeout stands still, but it does not count as suspended yet. */
+const PAUSING = 'pausing';
 
 type Progress = (report: ProgressReport) => void;
 
@@ -34,6 +37,7 @@ interface HeldProgram {
   heldSince: number | null;
   /** The sum of the earlier holds. */
   excusedMs: number;
+  endChecks?: () => void;
   poll?: NodeJS.Timeout;
   tell?: NodeJS.Timeout;
   recheck?: NodeJS.Timeout;
@@ -96,9 +100,14 @@ export class WorkHold {
     if (mustHold) {
       clearTimeout(program.recheck);
       program.heldSince = awakeClock.now();
-      const report = { ...reportOf(this.#gate, holdTree(tree)), held: true };
-      run.progress(report);
-      program.tell = setInterval(() => run.progress(report), TELL_EVERY_MS);
+      let isReported = wasHeld;
+      program.endChecks = suspendTree(tree, (running) => {
+        isReported = true;
+        const report = { ...reportOf(this.#gate, running), held: true };
+        run.progress(report);
+        program.tell = setInterval(() => run.progress(report), TELL_EVERY_MS);
+      });
+      if (!isReported) run.progress({ stage: PAUSING, held: true });
     } else if (wasHeld) {
       run.progress({ stage: 'resumed' });
       continueTree(tree);
@@ -127,6 +136,7 @@ function runsOn(stateDir: string | undefined, jobId: string | undefined, gate: W
 function endHold(program: HeldProgram): boolean {
   clearInterval(program.poll);
   if (program.heldSince === null) return false;
+  program.endChecks?.();
   clearInterval(program.tell);
   program.excusedMs = excusedMs(program);
   program.heldSince = null;
@@ -154,7 +164,7 @@ function reportOf(gate: WorkGate, running: readonly string[]): ProgressReport {
 }
 
 function isHoldReport({ stage, coordinating }: ProgressReport): boolean {
-  return coordinating !== true && (stage === 'paused' || stage === PARTLY_PAUSED || stage === 'resumed');
+  return coordinating !== true && ['paused', PARTLY_PAUSED, PAUSING, 'resumed'].includes(stage);
 }
 
 /**

@@ -1,0 +1,165 @@
+/**
+ * Suspends a tree without corrupting a pipe inside it. SIGSTOP cuts a blocked write short, and a Python with
+ * PYTHONUNBUFFERED, which every task has, drops the rest of that write. So such a writer is suspended last.
+ *
+ * Order of events: all other processes stop → each writer blocks on its full pipe, or is stopped after BLOCK_WITHIN_MS →
+ * the tree counts as suspended → a blocked writer is stopped after all if it leaves its write or uses the CPU.
+ *
+ * Only /proc is read, and no link in it is followed, because its target may lie on a hung mount.
+ */
+import { constants, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { basename } from 'node:path';
+import { processesWithVariable } from '@reelhost/daemon/internal';
+import { holdTree, livingMembers, type ProcessTree } from './process-tree.js';
+
+const BLOCK_WITHIN_MS = 1_000;
+/** For a writer that could not come to rest before another one was stopped, such as its reader. */
+const EXTRA_MS = 250;
+const SETTLE_POLL_MS = 50;
+const WATCH_POLL_MS = 250;
+/** So many clock ticks of 10 ms in each window are rounding: a timer thread, such as tqdm's, wakes for microseconds. */
+const IDLE_TICKS = 2;
+const IDLE_WINDOW_MS = 10_000;
+
+interface Activity {
+  readonly isBlocked: boolean;
+  readonly isRunnable: boolean;
+  readonly ticks: number;
+  readonly children: string;
+}
+
+interface Writer {
+  readonly pid: number;
+  readonly readers: readonly number[];
+  earlier: Activity;
+}
+
+/**
+ * Calls `onSuspended` with the result of {@link holdTree}, and does so before it returns if the tree has no such writer.
+ * @returns a function that ends the checks. Call it before the tree continues.
+ */
+export function suspendTree(tree: ProcessTree, onSuspended: (running: string[]) => void): () => void {
+  let writers = findWriters(tree);
+  let deadline = performance.now() + BLOCK_WITHIN_MS;
+  let running: string[] = [];
+  let timer: NodeJS.Timeout | undefined;
+
+  function stopOthersAnd(stopped: readonly Writer[]): void {
+    writers = writers.filter((writer) => !stopped.includes(writer));
+    running = holdTree(tree, new Set(writers.map(({ pid }) => pid)));
+  }
+
+  function settle(): void {
+    if (tree.isTerminating === true) return;
+    const active = writers.filter(isActive);
+    for (const writer of writers) writer.earlier = activityOf(writer.pid);
+    const isLate = performance.now() >= deadline;
+    // A reader that has not acted on its SIGSTOP yet may still wake its writer.
+    const mayRead = writers.some(({ readers }) => readers.some((pid) => activityOf(pid).isRunnable));
+    if (active.length === 0 && (isLate || !mayRead)) {
+      // A writer may have started a process meanwhile.
+      stopOthersAnd([]);
+      onSuspended(running);
+      watch(performance.now());
+      return;
+    }
+    if (isLate) {
+      stopOthersAnd(firstToStop(active));
+      deadline = performance.now() + EXTRA_MS;
+    }
+    timer = setTimeout(settle, writers.length === 0 ? 0 : SETTLE_POLL_MS);
+  }
+
+  function watch(windowStart: number): void {
+    if (tree.isTerminating === true || writers.length === 0) return;
+    const isWindowOver = performance.now() - windowStart >= IDLE_WINDOW_MS;
+    for (const writer of writers) {
+      const now = activityOf(writer.pid);
+      const { ticks, children } = writer.earlier;
+      if (!now.isBlocked || now.ticks - ticks > IDLE_TICKS || now.children !== children) stopOthersAnd([writer]);
+      if (isWindowOver) writer.earlier = now;
+    }
+    timer = setTimeout(watch, WATCH_POLL_MS, isWindowOver ? performance.now() : windowStart);
+  }
+
+  stopOthersAnd([]);
+  if (writers.length === 0) onSuspended(running);
+  else timer = setTimeout(settle, SETTLE_POLL_MS);
+  return () => clearTimeout(timer);
+}
+
+function findWriters(tree: ProcessTree): Writer[] {
+  if (process.platform !== 'linux') return [];
+  const members = livingMembers(tree);
+  const pythons = members.filter((pid) => basename(linkOf(`${pid}/exe`)).startsWith('python'));
+  return processesWithVariable('PYTHONUNBUFFERED', '', pythons).flatMap(({ pid, value }) => {
+    const pipe = outputPipeOf(pid);
+    if (value === '' || value === '0' || pipe === undefined || statOf(`${pid}`).state === 'T') return [];
+    const readers = members.filter((other) => other !== pid && reads(other, pipe));
+    return readers.length === 0 ? [] : { pid, readers, earlier: activityOf(pid) };
+  });
+}
+
+/** A named pipe shows as a path whose position never moves. So does a file that is still empty, which only costs the wait. */
+function outputPipeOf(pid: number): string | undefined {
+  const target = linkOf(`${pid}/fd/1`);
+  const isDevice = target.startsWith('/dev/') && !target.startsWith('/dev/shm/');
+  return !isDevice && textOf(`${pid}/fdinfo/1`).startsWith('pos:\t0\n') ? target : undefined;
+}
+
+/** The mode of a descriptor's link says how it was opened. */
+function reads(pid: number, pipe: string): boolean {
+  const isReadOnly = (path: string): boolean => (lstatSync(path).mode & constants.S_IWUSR) === 0;
+  return entriesOf(`${pid}/fd`).some((fd) => linkOf(fd) === pipe && inProc(fd, isReadOnly));
+}
+
+function isActive({ pid, earlier }: Writer): boolean {
+  const now = activityOf(pid);
+  return !earlier.isBlocked || !now.isBlocked || now.isRunnable || now.ticks !== earlier.ticks;
+}
+
+/** Those that may keep the others active: the end of a chain of writers, or the workers of a blocked one. */
+function firstToStop(active: readonly Writer[]): readonly Writer[] {
+  const ends = active.filter(({ readers }) => !active.some(({ pid }) => readers.includes(pid)));
+  const unblocked = ends.filter(({ earlier }) => !earlier.isBlocked);
+  return [unblocked, ends].find((group) => group.length > 0) ?? active;
+}
+
+function activityOf(pid: number): Activity {
+  const threads = entriesOf(`${pid}/task`);
+  return {
+    // Newer kernels call it `anon_pipe_write`.
+    isBlocked: threads.some((thread) => textOf(`${thread}/wchan`).includes('pipe_write')),
+    isRunnable: threads.some((thread) => statOf(thread).state === 'R'),
+    ticks: statOf(`${pid}`).ticks,
+    children: threads.map((thread) => textOf(`${thread}/children`)).join(''),
+  };
+}
+
+/** See proc_pid_stat(5). `ticks` is the CPU time, with that of the children that have ended. */
+function statOf(task: string): { readonly state: string | undefined; readonly ticks: number } {
+  const stat = textOf(`${task}/stat`);
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return { state: fields[0], ticks: fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0) };
+}
+
+function textOf(entry: string): string {
+  return inProc(entry, (path) => readFileSync(path, 'latin1')) ?? '';
+}
+
+function linkOf(entry: string): string {
+  return inProc(entry, (path) => readlinkSync(path)) ?? '';
+}
+
+function entriesOf(folder: string): string[] {
+  return inProc(folder, (path) => readdirSync(path).map((name) => `${folder}/${name}`)) ?? [];
+}
+
+/** Undefined if the process has ended, or belongs to another user. */
+function inProc<T>(entry: string, read: (path: string) => T): T | undefined {
+  try {
+    return read(`/proc/${entry}`);
+  } catch {
+    return undefined;
+  }
+}
