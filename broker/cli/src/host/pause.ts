@@ -22,6 +22,7 @@ import {
   readRemoteWork,
   withClosedSessions,
 } from './pause-now.js';
+import { awaitUnload } from './unload-wait.js';
 import { askWhatRuns, toStartLines, untilNothingRuns, workLeft } from './work-left.js';
 
 const NEXT_JOB_FAILS = 'Meanwhile a ReelBolt workflow fails unless another machine takes its next job.';
@@ -103,8 +104,10 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   const heard = await requestPause(host, changeOf(options));
   const until = endOfPause(readGate(host.stateDir));
   const exempt = exemptions(host);
-  const seen = await awaitEffect(host, remote, options.json === true && waits);
-  const effect = await withClosedSessions(host, seen, since);
+  const waitsFirst = options.json === true && waits;
+  const seen = await awaitEffect(host, remote, waitsFirst);
+  const unloaded = waitsFirst ? await awaitUnload(host, remote, exempt) : undefined;
+  const effect = await withClosedSessions(host, unloaded ?? seen, since);
   if (waits) requirePaused(host);
   const running = effect.notSuspended.length + effect.stopping;
   const answered = { paused: true, heard, until, running, exempt, now: true, ...effect } as const;
@@ -114,9 +117,10 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   print(...describeEffect(effect, waits, until, isStopping(host)), ...exemptLines(exempt));
   if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined)) remark(OLDER_BRIDGE);
   if (running > 0) await warnOfOlderHost(host);
-  if (!waits || running === 0) return code;
-  await awaitEffect(host, remote, true);
-  print(NO_JOB_RUNS);
+  if (!waits) return code;
+  if (running > 0) await awaitEffect(host, remote, true);
+  await awaitUnload(host, remote, exempt);
+  if (running > 0) print(NO_JOB_RUNS);
   return code;
 }
 

@@ -113,7 +113,7 @@ export function outageLines(running: readonly JobEntry[]): string[] {
 }
 
 /** The resident executors that a pause is about to unload. One whose script waits for the end of the pause stays. */
-async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
+export async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
   // An earlier release may refuse the question, which must not look like a broker that is away.
   if (readUpStatus(host.stateDir)?.parts.some(({ resident }) => resident) !== true) return [];
   const answer = await askAcrossRestarts(

@@ -1,0 +1,34 @@
+/** The last part of `pause --now --wait`: waits for resident executors to exit, but never for a suspended job. */
+import { setTimeout as wait } from 'node:timers/promises';
+import type { RunningHost } from '../config/paths.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import { awaitEffect, type PauseEffect, type RemoteWork } from './pause-now.js';
+import { leavingResidents } from './work-left.js';
+
+const POLL_MS = 500;
+
+/**
+ * Call it when no job runs. Returns the newest effect of the pause, if it had to wait.
+ * @throws CommandError if the pause ends first
+ */
+export async function awaitUnload(
+  host: RunningHost,
+  remote: RemoteWork,
+  exempt: readonly string[],
+): Promise<PauseEffect | undefined> {
+  let effect: PauseEffect | undefined;
+  let line: ProgressLine | undefined;
+  try {
+    for (;;) {
+      const leaving = await leavingResidents(host, exempt);
+      if (leaving.length === 0) return effect;
+      line ??= new ProgressLine(leaving.join(', '), 'Ctrl-C: do not wait', ': ');
+      line.show(undefined, 'unloading');
+      await wait(POLL_MS);
+      // An executor that was loading may have begun a step.
+      effect = await awaitEffect(host, remote, true);
+    }
+  } finally {
+    line?.clear();
+  }
+}
