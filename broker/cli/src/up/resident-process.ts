@@ -97,17 +97,24 @@ function hostMark(stateDir: string): string {
 async function endMarked(mark: string, group?: number): Promise<void> {
   // A dying process loses its variables before it closes its devices, so each one is remembered with its start time.
   const seen = new Map<number, string>();
+  // `setproctitle` erases a worker's variables, so the groups that marked processes lead end with them.
+  const groups = new Set(group === undefined ? [] : [group]);
   for (; ; await wait(LOOK_EVERY_MS)) {
     const marked = processesWithVariable(MARK_VARIABLE, mark).map(({ pid }) => pid);
     if (marked.length + seen.size === 0 && group === undefined) return;
-    const left = [...processTable()].filter(
+    const table = processTable();
+    const ownGroup = table.get(process.pid)?.group;
+    for (const pid of marked) if (table.get(pid)?.group === pid && pid !== ownGroup) groups.add(pid);
+    const left = [...table].filter(
       ([pid, each]) =>
         // A host that an executor's program has started inherits the mark.
         pid !== process.pid &&
         (each.isAlive || each.threads > 1) &&
-        (marked.includes(pid) || each.group === group || seen.get(pid) === each.start),
+        (marked.includes(pid) || groups.has(each.group) || seen.get(pid) === each.start),
     );
     if (left.length === 0) return;
+    // Another process may get the number of an empty group.
+    for (const id of groups) if (!left.some(([, each]) => each.group === id)) groups.delete(id);
     for (const [pid, { start }] of left) {
       seen.set(pid, start);
       signal(pid, 'SIGKILL');
