@@ -81,6 +81,8 @@ type Executor struct {
 	refused error
 	// signals stop the executor. Each after the first one ends the grace of running jobs.
 	signals chan os.Signal
+	// isStoppedBySignal is set if a signal came before the end of Run's context.
+	isStoppedBySignal bool
 }
 
 // executors counts those of this process. Each needs a name of its own, or the broker would mix up their jobs.
@@ -121,6 +123,7 @@ func (e *Executor) Run(ctx context.Context) error {
 		case signal := <-e.signals:
 			if signalledAt.IsZero() {
 				signalledAt = time.Now()
+				e.isStoppedBySignal = ctx.Err() == nil
 				run.stop(grace)
 			} else if !isRepeat(signal, time.Since(signalledAt)) {
 				run.stop(0)

@@ -1,10 +1,12 @@
 package reelhost
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
@@ -16,6 +18,9 @@ const restartExitCode = 75
 
 // sameSignalTime: a launcher may forward the signal that the terminal has also sent. Both count as one.
 const sameSignalTime = 500 * time.Millisecond
+
+// inputEnded must be the last line, because `reelhost status` shows that of an executor that has exited.
+const inputEnded = "stopped because standard input has ended; a launcher must pass it on, which a plain conda run does not"
 
 // Main runs the executor until SIGTERM or SIGINT, and exits: with 0 after an orderly stop, with 1 when the broker
 // refuses the executor. A second signal ends the grace of running jobs.
@@ -44,6 +49,9 @@ func Main(e *Executor) {
 			os.Exit(restartExitCode)
 		}
 		os.Exit(1)
+	}
+	if ctx.Err() != nil && !e.isStoppedBySignal {
+		cmp.Or(e.Log, slog.Default()).Warn("executor: " + inputEnded)
 	}
 	os.Exit(0)
 }

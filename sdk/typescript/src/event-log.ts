@@ -15,6 +15,8 @@ const TEXTS: Readonly<Record<string, (fields: Readonly<Record<string, unknown>>)
   'executor.ready': ({ tasks }) => `connected to the broker, tasks: ${tasks}`,
   'executor.disconnected': ({ reason }) => `not connected, trying again: ${reason}`,
   'executor.stopped': () => 'stopped',
+  'executor.input_ended': () =>
+    'stopped because standard input has ended; a launcher must pass it on, which a plain conda run does not',
   'executor.lingering': () =>
     'the process still runs after its executor has stopped; close its servers, timers and workers after run()',
   'job.abandoned': ({ jobId, task, graceMs }) =>

@@ -28,8 +28,11 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
       void executor.stop();
     } else if (!isRepeat(signal, performance.now() - stoppedAt)) void executor.stop({ graceMs: 0 });
   };
+  let isStoppedByInput = false;
   const parentGone = (): void => {
-    if (stoppedAt === undefined) stop();
+    if (stoppedAt !== undefined) return;
+    isStoppedByInput = true;
+    stop();
   };
   // In a worker thread, `process.stdin` is an empty stream of its own.
   const isWatched = process.getBuiltinModule('node:worker_threads').isMainThread && (isHandedOver || isPipe(0));
@@ -47,6 +50,8 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   try {
     executor.start().catch(() => undefined);
     await executor.finished;
+    // `reelhost status` shows the last line of an executor that has exited.
+    if (isStoppedByInput) event('executor.input_ended', {});
   } finally {
     process.off('SIGTERM', stop).off('SIGINT', stop).off('SIGHUP', ignore);
     if (isWatched) process.stdin.off('end', parentGone).off('error', parentGone).pause();

@@ -163,13 +163,16 @@ class Executor:
             spawn("reelhost-end", lambda: connection.ended.wait() and say(stop_requests.ENDED))
             if pipe is not None:
                 spawn("reelhost-stdin", lambda: stop_requests.wait_for_end(pipe) and say(stop_requests.PARENT_GONE))
-            for left in stop_requests.graces(listen, host_settings.stop_grace() if grace is None else grace):
+            first = listen()
+            for left in stop_requests.graces(first, listen, host_settings.stop_grace() if grace is None else grace):
                 running = len(self._jobs)
                 connection.link.is_exiting = True
                 # The log may be slow, and the core must know of the stop before a signalled program's end is judged.
                 connection.call(partial(ExecutorCore.stop, grace=left))
                 LOG.info("stopping, %d jobs run", running)
         self.stop()
+        if first == stop_requests.PARENT_GONE:
+            LOG.warning(stop_requests.INPUT_ENDED)
 
     def start(self) -> Connection[ExecutorCore]:
         """Begins to connect, and returns at once. It waits for a broker that is not there yet."""

@@ -17,6 +17,8 @@ from . import host_settings
 
 ENDED, PARENT_GONE = b"\xff", b"\xfe"
 """Words for the main thread, beside the numbers of signals."""
+INPUT_ENDED = "stopped because standard input has ended; a launcher must pass it on, which a plain conda run does not"
+"""This must be the last line, because `reelhost status` shows that of an executor that has exited."""
 SAME_SIGNAL = 0.5
 """A launcher may forward the signal that the terminal has also sent. Within so many seconds, both count as one."""
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
@@ -74,15 +76,13 @@ def _is_default(number: signal.Signals) -> bool:
     return signal.getsignal(number) == signal.SIG_DFL
 
 
-def graces(listen: Callable[[], bytes], grace: float) -> Iterator[float]:
+def graces(first: bytes, listen: Callable[[], bytes], grace: float) -> Iterator[float]:
     """The grace period of each request to stop, until the executor has ended. Only the first request gives any."""
-    requests = iter(listen, ENDED)
-    first = next(requests, None)
-    if first is None:
+    if first == ENDED:
         return
     same_until = time.monotonic() + SAME_SIGNAL
     yield grace
-    for word in requests:
+    for word in iter(listen, ENDED):
         # `reelhost stop --now` sends two in quick succession.
         is_from_host = word[0] == signal.SIGTERM and host_settings.is_supervised()
         if word != PARENT_GONE and (is_from_host or time.monotonic() >= same_until):
