@@ -323,14 +323,20 @@ class Executor:
             job_work.current.set(job._work)
             return await self._handler(order, job, task)()
 
-        running = asyncio.ensure_future(work())
-        with job.on_cancel(lambda: self._loop.call(running.cancel)):
-            await asyncio.wait([running])
+        # The task keeps its error, whose traceback keeps this frame and that of `_end`. If either still referred to the
+        # task, that cycle would keep the handler's variables, which may fill a GPU, until a garbage collection.
+        running = [asyncio.ensure_future(work())]
+
+        def take_result() -> Any:
+            return running.pop().result()
+
+        with job.on_cancel(partial(self._loop.call, running[0].cancel)):
+            await asyncio.wait(running)
         if job.reason is None and not job._work.programs and not job._work.calls:
-            self._end(order, job, running.result)
+            self._end(order, job, take_result)
         else:
             # A hook or the remaining work may need this loop, and its pool may be full.
-            self._threads.submit(partial(self._end, order, job, running.result))
+            self._threads.submit(partial(self._end, order, job, take_result))
 
     def _handler(self, order: Order, job: Job, task: _Task | None) -> Callable[[], Any]:
         """The handler with its arguments. Raises `TaskError` when they do not fit."""
