@@ -85,6 +85,18 @@ it('scans a slow folder when the timer for its next scan fires a millisecond ear
   expect(await poll(backlog.msUntilScan - 1)).toBe('new.txt');
 });
 
+it('pauses for a minute after one listing that has hung, and for longer if listings stay slow', async () => {
+  const { backlog, poll } = watch(0);
+  isRemote.mockReturnValue(true);
+  const pauses = [];
+  for (let listings = 0; listings < 2; listings += 1) {
+    isRemote.mockImplementationOnce(() => Boolean(vi.advanceTimersByTime(180_000)));
+    await poll(60_000);
+    pauses.push(backlog.msUntilScan);
+  }
+  expect(pauses).toEqual([60_000, 19 * 180_000]);
+});
+
 it.runIf(process.platform === 'linux')('does not scan less often because it has waited for a CPU', async () => {
   const { poll } = watch(1);
   // The search for writers takes three seconds, of which this process computes for a hundredth.

@@ -17,6 +17,7 @@ import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
 import { OutNames, stemOf } from './out-names.js';
+import { cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
 import { stateFilesOf } from './watch-state.js';
 
@@ -32,8 +33,6 @@ export interface Work {
   readonly growing: number;
 }
 
-/** Scanning takes at most this part of the time, however many files there are. */
-const SCAN_SHARE = 0.05;
 /** Node's timers count whole milliseconds, so a pause until the next scan can end this much too early. */
 const TIMER_SLACK_MS = 2;
 /** The next try of a file that has failed repeatedly for outside causes. */
@@ -60,7 +59,7 @@ export class Backlog {
   #growing = new Set<string>();
   /** Undefined while there is no listing to rely on. */
   #isOutdated: (() => boolean) | undefined;
-  #nextScanAt = 0;
+  readonly #pace = new ScanPace();
 
   /** `hold` delays all files after a failure that the file did not cause. */
   constructor(
@@ -81,7 +80,7 @@ export class Backlog {
 
   /** How long a scan would still exceed its share of the time. */
   get msUntilScan(): number {
-    return this.#nextScanAt - performance.now();
+    return this.#pace.msUntilScan;
   }
 
   /** Call it instead of `next` while the folder or that of the results is away. */
@@ -98,7 +97,7 @@ export class Backlog {
       const startedAt = performance.now();
       const isDue = this.#growing.size > 0 || (this.#isOutdated?.() ?? true);
       const waitedMs = isDue ? await this.#list(running, slots) : 0;
-      this.#nextScanAt = startedAt + (performance.now() - startedAt - waitedMs) / SCAN_SHARE;
+      this.#pace.noteScan(startedAt, waitedMs, isDue);
     }
     const ready = await this.#choose(running, slots);
     if (ready.length === 0 && this.#isOutdated === undefined) return this.next(running, slots);
@@ -291,17 +290,4 @@ function marksOf(path: string): string | [] {
     if (isDiskError(error)) return [];
     throw error;
   }
-}
-
-/**
- * On Linux the search for writers only computes, so all its other time is a wait for a CPU. If that counted as work, each
- * second of it would delay the next scan by twenty. Elsewhere a child process does the work.
- * @returns a function that tells the milliseconds of waiting since this call
- */
-function cpuWait(): () => number {
-  const [startedAt, before] = [performance.now(), process.cpuUsage()];
-  return () => {
-    const { user, system } = process.cpuUsage(before);
-    return process.platform === 'linux' ? Math.max(0, performance.now() - startedAt - (user + system) / 1_000) : 0;
-  };
 }
