@@ -9,7 +9,7 @@ const SLOW = `
   crash-matrix death-stages demo deploy-compose disks drained-script engine-encode engine-fleet engine-restart
   engine-restarts engine-round escape executor-limits file-systems fleet-day fleet-guide fleet-inputs fleet-placement
   fleet-results fleet-round fleet-tasks fleet/senders git-install gpu-desktops grammar home-network host-deaths
-  host-faults host-guides hosted-sdks inputs job-outcomes join joining kept-files linuxes local-guides logout
+  host-faults host-guides hosted-sdks hung-share inputs job-outcomes join joining kept-files linuxes local-guides logout
   macos-programs macos-readme many-cpus mistakes nested-work only-desktop/standby outputs own-executor own-executors
   owner-pause packed-install pairing parity pause-now paused-workflow pid-namespaces power-cuts preset-results presets
   programs python race random-host/random-host random-pauses real-ffmpeg real-media reelbolt-media/corpus
