@@ -12,3 +12,4 @@ export type { Recipe } from './pipeline/recipe.js';
 export { isSameFile } from './pipeline/same-file.js';
 export { stampOf } from './pipeline/stamp.js';
 export type { Programs, StepKind } from './pipeline/step-kinds.js';
+export { verifyPlannedEnd } from './verify.js';

@@ -109,13 +109,14 @@ export function readingOptions(demuxer: string): string[] {
 export async function listPackets(
   ffprobe: StreamingFfprobe,
   file: string,
-  { stream = 0, hashesHeader = false, demuxer = '' } = {},
+  { stream = 0, hashesHeader = false, demuxer = '', fromSec = 0 } = {},
 ): Promise<Packets> {
   const packets = new Packets();
   const hash = hashesHeader ? ' -show_data_hash sha256' : '';
   const question = `-select_streams ${stream}${hash} -show_entries packet=pts,dts,size,flags:stream=${HEADER} -of csv`;
+  const interval = fromSec > 0 ? ['-read_intervals', `${fromSec.toFixed(6)}%`] : [];
   let rest = '';
-  await ask(ffprobe, [...readingOptions(demuxer), question].join(' '), file, (text) => {
+  await ask(ffprobe, [...readingOptions(demuxer), ...interval, question].join(' '), file, (text) => {
     const lines = (rest + text).split('\n');
     rest = lines.pop() ?? '';
     for (const line of lines) packets.add(line);

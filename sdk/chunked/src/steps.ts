@@ -50,7 +50,7 @@ function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
 }
 
 /** Copies the packets that a chunk needs into a file with `plan.partExtension`, for another host. */
-export function cutArgv(plan: ChunkPlan, { part }: Chunk, { input, output }: StepFiles): string[] {
+export function cutArgv(plan: ChunkPlan, { index, part }: Chunk, { input, output }: StepFiles): string[] {
   const timescale = `-video_track_timescale ${plan.timeBase.split('/')[1]} -use_editlist 0`;
   // The output's `-ss` cannot be negative, as timestamps before a wrap of the clock are.
   const liftSec = Math.max(0, Math.ceil(1 - (plan.chunks[0]?.part.pts ?? 0) * numberOf(plan.timeBase)));
@@ -66,6 +66,8 @@ export function cutArgv(plan: ChunkPlan, { part }: Chunk, { input, output }: Ste
       '-i',
       fileArgument(input),
     ],
+    // The last cut reads to the end, so that ffmpeg reports a read error at which the packet list may have stopped.
+    ...(index === plan.chunks.length - 1 ? words(`-map 0:${plan.videoIndex} -c copy -f null -`) : []),
     ...words(`-map 0:${plan.videoIndex} -map_chapters -1 -map_metadata -1 -c copy`),
     ...(part.dts === null ? [] : ['-ss', seconds((part.dts - 0.5) * numberOf(plan.timeBase) + liftSec - 1e-6)]),
     ...words(`-frames:v ${part.packets} -avoid_negative_ts make_zero`),

@@ -10,6 +10,21 @@ const CHUNK_TOLERANCE_SEC = 0.000_05;
 /** Matroska rounds the first frame and every other one to milliseconds. */
 const OUTPUT_TOLERANCE_SEC = 0.001_001;
 
+/**
+ * Reads the end of the input again. ffprobe takes a read error for the end of the file without a word, and a plan from
+ * such a list would leave out the rest of the video.
+ * @throws NotChunkable
+ */
+export async function verifyPlannedEnd(plan: ChunkPlan, input: string, ffprobe: StreamingFfprobe): Promise<void> {
+  const { pts, gaps, part } = plan.chunks.at(-1) as Chunk;
+  const fromSec = part.pts * numberOf(plan.timeBase);
+  const packets = await listPackets(ffprobe, input, { stream: plan.videoIndex, demuxer: plan.demuxer, fromSec });
+  // The margin allows for rounded timestamps, and leaves out the second field of the last frame.
+  const end = gaps.reduce((sum, gap) => sum + gap, pts) - (gaps.at(-1) ?? 0) / 4;
+  if (packets.frames().some((each) => each > end))
+    throw new NotChunkable('ffprobe stopped before the end of the input, as it does after a read error');
+}
+
 /** @returns the `partShiftSec` for `encodeArgv` @throws NotChunkable */
 export async function verifyPart(
   plan: ChunkPlan,

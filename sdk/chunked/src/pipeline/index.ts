@@ -9,7 +9,7 @@ import { type ChunkPlan, type ChunkRequest, planChunks } from '../plan.js';
 import { chunkIdentity } from '../preset-options.js';
 import { type ChunkRunner, encodeChunks, type ScheduleOptions } from '../schedule.js';
 import { audioArgv, concatList, joinArgv } from '../steps.js';
-import { verifyJoined } from '../verify.js';
+import { verifyJoined, verifyPlannedEnd } from '../verify.js';
 import { expectSpace, expectSuccess, flush, type StepEnd } from './disk.js';
 import { stampOf } from './stamp.js';
 import { type LoggedChunk, WorkFolder } from './work-folder.js';
@@ -93,6 +93,7 @@ async function planIn(folder: WorkFolder, order: PipelineOrder, commandStamp: st
   const { plan: stored, commandStamp: storedStamp = folder.stamp } = folder.found[0] ?? {};
   if (stored !== undefined && storedStamp === commandStamp) return stored;
   const fresh = await planChunks(order, order.ffprobe);
+  await verifyPlannedEnd(fresh, readCommand(order.argv).input, order.ffprobe);
   const plan = stored === undefined ? fresh : { ...stored, tracks: fresh.tracks, muxerOptions: fresh.muxerOptions };
   await folder.add({ plan, commandStamp });
   return plan;

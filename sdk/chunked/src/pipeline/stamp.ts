@@ -18,6 +18,9 @@ export async function stampOf(settings: unknown, paths: readonly string[]): Prom
         const { bytesRead } = await file.read(sample, 0, SAMPLE_BYTES, at);
         hash.update(sample.subarray(0, bytesRead));
       }
+    } catch (error) {
+      // A call on a descriptor reports no path.
+      throw Object.assign(error as Error, { path });
     } finally {
       await file.close();
     }

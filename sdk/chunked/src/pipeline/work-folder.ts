@@ -40,7 +40,7 @@ export class WorkFolder {
     // The last line about a file counts.
     const lines = text.split('\n').flatMap(parsed);
     for (const [file, line] of new Map(lines.map((each) => [folder.#fileOf(each), each]))) {
-      const bytes = file && (await stat(file).catch(() => undefined))?.size;
+      const bytes = file && (await sizeOf(file));
       if (line.stamp === stamp && bytes === line.bytes) folder.found.push(line);
       else if (file !== undefined) await rm(file, { force: true });
     }
@@ -59,6 +59,16 @@ export class WorkFolder {
   #fileOf({ chunk, audio }: Entry): string | undefined {
     const { file } = chunk ?? audio ?? {};
     return file && join(this.path, basename(file));
+  }
+}
+
+/** Undefined for a missing file. Any other error says nothing about the chunk, which must then stay. */
+async function sizeOf(file: string): Promise<number | undefined> {
+  try {
+    return (await stat(file)).size;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
   }
 }
 

@@ -6,6 +6,8 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as chunked from '@reelhost/chunked';
+import { verifyPlannedEnd } from '@reelhost/chunked/internal';
+import { encodeInChunks } from '@reelhost/chunked/pipeline';
 import { IS_WHOLE_MATRIX, requires, Scope, shareOf } from '@reelhost/fixtures/harness';
 import {
   beeps,
@@ -104,6 +106,7 @@ function build(ffmpeg: string, ffprobe = join(dirname(ffmpeg), 'ffprobe')) {
   const encode = async (argv: string[], { parts = false, isPreset = false } = {}) => {
     const { input, output } = chunked.readCommand(argv);
     const plan = JSON.parse(JSON.stringify(await chunked.planChunks({ argv, chunkSec: 2, isPreset }, probe)));
+    await verifyPlannedEnd(plan, input, probe);
     const encoded = [];
     for (const chunk of plan.chunks) {
       const [part, file] = [`part.${plan.partExtension}`, `c${chunk.index}.${plan.chunkExtension}`];
@@ -277,6 +280,15 @@ describe.runIf(requires('system-ffmpeg'))('checks', () => {
     const other = await redo({ videoOptions: { ...plan.videoOptions, crf: '40' } });
     expect(() => chunked.concatList(plan, encoded.with(1, other))).toThrow('one codec header');
     await expect(encode(['-i', source('no-pts.avi'), 'out.mp4'])).rejects.toThrow('no timestamp');
+  });
+
+  test('a packet list that a read error has ended silently is not taken for the whole video', async () => {
+    const { probe } = build('ffmpeg');
+    // ffprobe then prints what it would print with a limit.
+    const ffprobe = (argv, onStdout) =>
+      probe(argv.includes('-read_intervals') ? argv : ['-read_intervals', '%+#120', ...argv], onStdout);
+    const order = { argv: ['-i', source('closed.mp4'), 'out.mp4'], chunkSec: 2, cwd: dir, workDir: 'work', ffprobe };
+    await expect(encodeInChunks(order)).rejects.toThrow('ffprobe stopped before the end of the input');
   });
 
   test.each(['ntsc.mkv', 'rotated.mp4'])('the embedded ffmpeg of the demo is exact for %s', async (input) => {
