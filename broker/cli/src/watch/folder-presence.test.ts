@@ -12,7 +12,8 @@ const nas = (...names) => join(dir, 'my näs', ...names);
 const mount = () => execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', nas()]);
 const unmount = () => spawnSync('umount', ['-l', nas()]);
 const optionsOf = (out) => ({ out, stateDir: join(dir, 'state') });
-const start = (out = nas('done')) => findPlaces(dir, { feed: { key: 'audio' }, options: optionsOf(out) });
+const start = (out = nas('done'), folder = dir) =>
+  findPlaces(folder, { feed: { key: 'audio' }, options: optionsOf(out) });
 
 beforeEach(() => void mkdirSync(nas()));
 
@@ -37,6 +38,12 @@ describe.runIf(requires('mount'))('a recorded mount point', () => {
     expect(readdirSync(nas())).toEqual([]);
     mount();
     await expect(start(nas(name))).resolves.toBeDefined();
+  });
+
+  it('is named as the cause if the watched folder has gone with it', async () => {
+    await start();
+    unmount();
+    await expect(start(nas('done'), nas('in'))).rejects.toThrow('nothing is mounted');
   });
 
   it('is forgotten when the owner puts anything into it, also by a running watch', async () => {

@@ -31,7 +31,8 @@ export class FolderPresence {
   /** @param create the output folder as the user has named it, if it may be created @throws the error of creating it */
   findMissing({ folder, out }: Places, create?: string): MissingFolder | undefined {
     const missingOut = out === '' ? undefined : this.#checkOut(out, create);
-    return isReachable(folder) ? missingOut : { which: 'folder' };
+    // Both may lie on the share, and advice to create the watched folder would fill the mount point.
+    return isReachable(folder) ? missingOut : { ...missingOut, which: 'folder' };
   }
 
   #checkOut(out: string, create: string | undefined): MissingFolder | undefined {
