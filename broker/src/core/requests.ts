@@ -26,6 +26,7 @@ import {
   reportSucceeded,
   reportUnusable,
 } from './peers/reports.js';
+import { failStoppedTooOften } from './peers/unannounced-stops.js';
 import { cancelSchedule, declareSchedule } from './schedules/schedules.js';
 import { listSchedules, scheduleStatus } from './schedules/views.js';
 import { closeSession, openSession } from './sessions/sessions.js';
@@ -87,6 +88,7 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   register_tasks: (core, peer, request) => {
     registerTasks(core, peer, request);
     residentRegistered(core, peer);
+    failStoppedTooOften(core, peer);
   },
   unregister_tasks: unregisterTasks,
   heartbeat: (core, peer, request) => reply(core, peer, 'heartbeat_ok', request.request_id, ''),

@@ -57,12 +57,14 @@ export interface PartExit {
   readonly at: number;
 }
 
-/** What the broker says about an executor's process that has exited. */
+/** What is known about an executor's process that has exited. */
 export interface WorkAtExit {
   /** It had a job at that moment. */
   readonly inJob?: boolean;
   /** It has finished a job. */
   readonly hasWorked?: boolean;
+  /** It is the process of all tasks, and has had a stop signal, which the job of any task may have sent. */
+  readonly isSignalled?: boolean;
 }
 
 interface History {
@@ -220,7 +222,7 @@ function exited(state: PartState, exit: PartExit, work: WorkAtExit, policy: Rest
     return starting(history, now, policy, [reap]);
   }
   // The job is to blame, and the broker limits how often it runs. Other jobs need the executor back soon.
-  if (work.inJob === true) return waiting(before, now + policy.firstPauseMs, now, reap);
+  if (work.inJob === true || work.isSignalled === true) return waiting(before, now + policy.firstPauseMs, now, reap);
   if (exit.code !== null && policy.finalCodes.includes(exit.code)) {
     return failed(before, `ended with exit code ${exit.code}, which a restart would not fix`, now, [reap]);
   }

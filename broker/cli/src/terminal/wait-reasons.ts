@@ -1,5 +1,8 @@
 /** Shortens the broker's reasons for a wait, for one line of a terminal. */
 
+/** What to show of an id in a reason. */
+export type NamedIdFormat = (job: { readonly id: string }) => string;
+
 const NAMED_JOB = /(jobs? |, )([0-9a-f]{32})\b(?! has ended without a report)/g;
 
 /** The ids that {@link withShortIds} shortens. */
@@ -11,7 +14,7 @@ export function idsIn(message: string): string[] {
  * The broker names other jobs by their whole id, which leaves a line no room for the cause. It also names internal tasks.
  * A job without a report keeps its id: Tay's clients let the broker make ids, whose first 8 characters are the same for 65 s.
  */
-export function withShortIds(message: string, formatId?: (job: { readonly id: string }) => string): string {
+export function withShortIds(message: string, formatId?: NamedIdFormat): string {
   return message
     .replace(NAMED_JOB, (_all, before: string, id: string) => before + (formatId?.({ id }) ?? id.slice(0, 8)))
     .replace('a free slot of executor task:reelhost.command.v1', 'a free command slot ([commands] concurrency)')

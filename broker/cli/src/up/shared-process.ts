@@ -29,6 +29,8 @@ export class SharedProcess {
   readonly members = new Set<string>();
   /** That of the last task, if it has ended before the process. */
   exitCode: number | undefined;
+  /** It ends because of a stop signal that did not come from `up`. */
+  isSignalled = false;
   readonly #niceness: number;
   #isClosing = false;
 
@@ -47,8 +49,10 @@ export class SharedProcess {
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
     });
     this.child.on('message', (news: TaskNews) => {
-      if (news.type === 'closing') this.#isClosing = true;
-      else if (this.members.size === 1) this.#close(news.exitCode);
+      if (news.type === 'closing') {
+        this.isSignalled ||= !this.#isClosing;
+        this.#isClosing = true;
+      } else if (this.members.size === 1) this.#close(news.exitCode);
       else if (this.members.delete(news.part)) onTaskEnd(news.part, { code: news.exitCode, signal: null });
     });
   }

@@ -339,9 +339,11 @@ export class Supervisor {
           ? {}
           : this.#around.onExecutorExit(plan.executor, exit, (await output)?.text),
     );
+    const shared = parts[0]?.shared;
     const facts = Promise.all(reports).then(async (all) => ({
       inJob: all.some(({ inJob }) => inJob),
       hasWorked: all.some(({ hasWorked }) => hasWorked),
+      isSignalled: shared?.isSignalled === true,
       lastLine: (await output)?.headline,
     }));
     for (const part of parts) void this.#exited(part, pid, exit, facts);

@@ -16,8 +16,6 @@ const MAX_UNANNOUNCED_STOPS = 3;
 /** Call it when an executor reports `interrupted`, before the execution ends. */
 export function countUnannouncedStop(core: Core, { job, terms, phase }: Execution): void {
   if (terms.excused || phase !== 'running' || terms.name !== taskExecutorOf(job)) return;
-  // The supervisor does not give up an executor for an exit that a job may have caused.
-  core.jobsAtExit.set(terms.name, (core.jobsAtExit.get(terms.name) ?? 0) + 1);
   job.unannouncedStops++;
   if (job.unannouncedStops >= MAX_UNANNOUNCED_STOPS) core.stoppedTooOften.add(job);
 }

@@ -8,7 +8,6 @@ import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/inte
 import { mayOffer } from '../jobs/ownership.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
-import { failStoppedTooOften } from '../peers/unannounced-stops.js';
 import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
 import { takenSlots } from './coordinators.js';
 import { awaitStop, recordOps, recordRegistration } from './kept-ops.js';
@@ -183,7 +182,6 @@ export function registerTasks(core: Core, peer: Peer, request: RegisterTasks): v
   peer.workedAt = core.now.mono;
   for (const task of request.tasks) serve(core, peer, task, request.declarations?.[task] ?? PLAIN_DECLARATION);
   recordRegistration(core, peer);
-  failStoppedTooOften(core, peer);
   core.dispatchWanted = true;
   registryChanged(core);
   reply(core, peer, 'tasks_registered', request.request_id, `,"tasks":${JSON.stringify(request.tasks)}`);
