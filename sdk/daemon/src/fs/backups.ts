@@ -91,8 +91,11 @@ export async function tryBackupName(from: string, to: string): Promise<boolean> 
   try {
     await fs.link(from, to);
     return true;
-  } catch {
-    return await moveIfFree(from, to);
+  } catch (error) {
+    const isMoved = await moveIfFree(from, to);
+    // A share may have made the link and lost only its reply.
+    if (!isMoved) throwIfDiskError(error);
+    return isMoved;
   }
 }
 
