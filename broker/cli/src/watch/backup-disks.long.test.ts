@@ -4,6 +4,8 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { FaultyDisk, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterEach, describe, expect, test } from 'vitest';
+import { lookAt } from './folder.js';
+import { OldResults } from './old-results.js';
 import { backUpResults } from './task-backups.js';
 
 const scope = new Scope();
@@ -26,6 +28,23 @@ describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }
       rmSync(`${disk.backing}/done`, { recursive: true });
     });
     expect(injections).toBeGreaterThan(1);
+  });
+
+  test('is due for an exchanged recording although the disk fails after the listing', async () => {
+    const disk = await FaultyDisk.mount(scope);
+    writeFileSync(`${disk.backing}/a.mp4`, 'new');
+    const gone = [];
+    const memory = {
+      unsortedNames: () => ['a.mp4'],
+      of: () => ({ state: 'done', birth: 'old', identity: 'old' }),
+      hasGone: (name) => gone.includes(name),
+      move: (names) => gone.push(...names.gone),
+    };
+    const results = new OldResults({ folder: disk.dir, options: {} }, memory, undefined, () => 'new');
+    const listing = [lookAt(disk.dir, 'a.mp4')];
+    await disk.fail({ call: 'any', lasting: true });
+    results.noteListing(listing, []);
+    expect(results.needBackup('a.mp4')).toBe(true);
   });
 
   test('fails and leaves nothing if every rename is refused', async () => {

@@ -4,7 +4,7 @@
  * Order of events: `build` finds bubblewrap and what to show → `wrap` gives the command line → the program runs →
  * after a success, `deliver` moves its outputs from the stand-in to their place → `close`, in every case.
  */
-import type { runScript } from '@reelhost/daemon/internal';
+import { diskErrorCode, type runScript } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { confined, memoryFolder, SANDBOX_FDS } from '@reelhost/session-ops/internal';
 import type { ChildRequest } from '@reelhost/session-ops/process/child';
@@ -83,7 +83,7 @@ export class JobSandbox {
     const touch: Touch = (all) => run(TOUCH, [env['PATH'] ?? '', task.program, ...all], job.signal);
     await touch([...paths, ...fontPaths(env)]);
     const [common, account] = await Promise.all([taskView(task, env, inMemory, touch), accountFiles()]).catch(
-      (error: unknown) => Promise.reject(fileError(error)),
+      (error: unknown) => Promise.reject(fileError(error, launch)),
     );
     const view = new JobView(common.layout);
     let outputs: JobOutputs | undefined;
@@ -101,7 +101,7 @@ export class JobSandbox {
       return new JobSandbox(request, { env, mechanism, common, account, view, inputs, outputs, dropped, fontBytes });
     } catch (error) {
       await release({ view, outputs });
-      throw fileError(error);
+      throw fileError(error, launch);
     }
   }
 
@@ -158,7 +158,7 @@ export class JobSandbox {
     const { outputs, dropped } = this.parts;
     const committed = await outputs
       ?.commit(launch.outputs?.length !== 0, job.signal)
-      .catch((error: unknown) => Promise.reject(fileError(error)));
+      .catch((error: unknown) => Promise.reject(fileError(error, launch)));
     const besideOut = committed === undefined ? [] : dropped.withoutSettings(committed.folder, committed.ignored);
     return {
       hasOutputs: committed?.hasOutputs ?? false,
@@ -214,8 +214,19 @@ async function release({ view, outputs }: Pick<Parts, 'view' | 'outputs'>): Prom
   await view.close();
 }
 
-function fileError(cause: unknown): unknown {
-  const { code, syscall, message } = cause as NodeJS.ErrnoException;
+function fileError(cause: unknown, { files, cwd }: SandboxRequest['launch']): unknown {
+  const { code, syscall, message, path } = cause as NodeJS.ErrnoException;
   if (cause instanceof TaskError || syscall === undefined) return cause;
+  const diskError = diskErrorCode(cause);
+  if (diskError !== undefined) {
+    // The path of a descriptor would mean nothing to the user.
+    const named = [...originalsOf(files), files.out?.path ?? cwd];
+    const place = path?.startsWith('/proc/') === false ? path : shortList(named).join(' or ');
+    return new TaskError(
+      'file_error',
+      `cannot access ${place} (${diskError}); check the disk or share, and try again`,
+      { cause },
+    );
+  }
   return new TaskError(code === 'ENOSPC' || code === 'EDQUOT' ? 'disk_full' : 'file_error', message, { cause });
 }
