@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { StallWatch } from '@reelhost/daemon/internal/network-limits';
-import { FileDiffers } from '../errors.js';
+import { FileDiffers, StoreFailed } from '../errors.js';
 import { sleep, textOf, throwIfCancelled } from '../gateway/gateway-api.js';
 import { StoreTries, startOf } from './store-tries.js';
 
@@ -35,7 +35,7 @@ const STALLED_AFTER_MS = 20_000;
 
 /**
  * Sends a file. `url` is called for each try. If the store is full but expects room, `mayWait` gets its words and decides
- * whether to try again. @throws StoreFailed, Cancelled
+ * whether to try again. @throws StoreFailed, with a `cause` if the file could not be read, and Cancelled
  */
 export async function upload(
   url: () => Promise<string>,
@@ -61,9 +61,18 @@ export async function upload(
       const waited = `the upload has waited ${STALLED_AFTER_MS / 1_000} s for ${isReading ? 'its source' : store}`;
       moved?.stalled?.(`${waited}, after ${done} of ${content.bytes} bytes`);
     }, STALLED_AFTER_MS);
+    let readError: unknown;
+    const read = async function* (): AsyncGenerator<Uint8Array> {
+      try {
+        yield* content.open();
+      } catch (error) {
+        readError = error;
+        throw error;
+      }
+    };
     const hashed = async function* (): AsyncGenerator<Uint8Array> {
       isReading = true;
-      for await (const chunk of content.open()) {
+      for await (const chunk of read()) {
         isReading = false;
         stall.refresh();
         hash.update(chunk);
@@ -97,6 +106,7 @@ export async function upload(
       const why = await tries.again(answer);
       if (done > 0) setback = why;
     } catch (error) {
+      if (error instanceof StoreFailed && readError !== undefined) error.cause = readError;
       const expectsRoom = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
       if (!expectsRoom || mayWait?.((error as Error).message) !== true) throw error;
       tries.reset();

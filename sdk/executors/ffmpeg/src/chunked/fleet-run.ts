@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { StepKind } from '@reelhost/chunked/internal';
-import { GatewayContact } from '@reelhost/daemon/internal';
+import { GatewayContact, isDiskError } from '@reelhost/daemon/internal';
 import {
   type GatewayOrder,
   jobFile,
@@ -133,6 +133,8 @@ async function encodePatiently(
       return result;
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
+      // An upload that cannot read its file is no outage of the store.
+      if (error instanceof StoreFailed && isDiskError(error.cause)) throw error.cause;
       if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
       const hasWorked = hasReachedRunner(place) || (contact.outage !== undefined && contact.isKnown);
       if (!isOutage(error) || !hasWorked) throw asTaskError(error);
