@@ -11,6 +11,8 @@ const ACTIONS = 24;
 const SETTLE_MS = 15_000;
 /** A stop waits five minutes for each step whose executor cannot start. */
 const STOP_WITHIN_MS = 1_800_000;
+/** How long a full disk may hold up the jobs that a stop waits for. */
+const FULL_DISK_MS = 60_000;
 const FAULTS = ['isDiskFull', 'isBrokerSlow'] as const;
 const PATIENCES: readonly Patience[] = ['all', 'unrepeatable', 'none'];
 
@@ -181,20 +183,20 @@ export class RandomSupervision {
       });
     for (let action = 0; action < 4; action++) await this.#actAndWait();
     if (this.#below(6) === 0) this.#signal('SIGINT');
-    await this.#awaitExit();
+    await this.#awaitExit(FULL_DISK_MS);
     // A job may wait for an executor that cannot start without a new policy, and the stop rightly waits with it.
-    if (host.isDiskFull && [...host.programs].some(({ runs }) => runs.size > 0) && checks.stop?.patience !== 'none') {
+    if (host.isDiskFull && host.exitCode === undefined && checks.stop?.patience !== 'none') {
       checks.note('> the disk has room again');
       host.isDiskFull = false;
       checks.troubleAt = Date.now();
-      await this.#awaitExit();
     }
+    await this.#awaitExit(STOP_WITHIN_MS);
     checks.checkStopped();
   }
 
-  async #awaitExit(): Promise<void> {
+  async #awaitExit(withinMs: number): Promise<void> {
     const { host } = this.checks;
-    for (let ms = 0; ms < STOP_WITHIN_MS && host.exitCode === undefined; ms += 1_000) await host.pass(1_000);
+    for (let ms = 0; ms < withinMs && host.exitCode === undefined; ms += 1_000) await host.pass(1_000);
   }
 
   #signal(name: 'SIGINT' | 'SIGTERM'): void {
