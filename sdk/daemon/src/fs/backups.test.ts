@@ -1,11 +1,14 @@
 import * as fs from 'node:fs';
-import { link } from 'node:fs/promises';
+import { link, lstat, rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { isBackup, keepBackups } from './backups.js';
 
-vi.mock('node:fs/promises', async (real) => ({ ...(await real()), link: vi.fn() }));
+vi.mock('node:fs/promises', async (real) => {
+  const all = await real<typeof fs.promises>();
+  return { ...all, link: vi.fn(), lstat: vi.fn(all.lstat), rename: vi.fn(all.rename) };
+});
 
 let dir: string;
 const at = (name: string) => join(dir, name);
@@ -25,6 +28,21 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
     const { mode, mtimeMs } = fs.statSync(at('a.~11~'));
     expect([read(at('a.~11~')), mode & 0o777, mtimeMs]).toEqual(['a', 0o400, 1_000]);
   });
+
+  if (links === 'without') {
+    test('a file survives a rename whose reply was lost', async () => {
+      fs.writeFileSync(at('a'), 'old');
+      vi.mocked(rename).mockImplementationOnce(async (from, to) => {
+        // sshfs goes on to answer from its cache.
+        vi.mocked(lstat).mockResolvedValueOnce(fs.lstatSync(to));
+        fs.renameSync(from, to);
+        throw { code: 'EIO' };
+      });
+      await expect(keepBackups([at('a')])).rejects.toEqual({ code: 'EIO' });
+      vi.mocked(lstat).mockReset();
+      expect(read(at('a.~1~'))).toBe('old');
+    });
+  }
 
   test('the longest names get backups, which do not replace each other', async () => {
     const paths = ['1', '2'].map((end) => at('ä'.repeat(127) + end));

@@ -18,6 +18,8 @@ const SUFFIX = /\.~([1-9]\d{0,14})~$/;
 /** Leaves room for the suffix within the 255 bytes of a name. */
 export const MAX_BACKUP_STEM_BYTES = 246;
 const MAX_NAMES_SHOWN = 5;
+/** After these errors, a rename has changed nothing. */
+const REFUSALS: readonly string[] = ['EEXIST', 'EPERM', 'EACCES'];
 
 export function isBackup(name: string): boolean {
   return SUFFIX.test(name);
@@ -111,11 +113,11 @@ async function moveIfFree(from: string, to: string): Promise<boolean> {
   try {
     await fs.rename(from, to);
   } catch (error) {
-    // A share may have made the rename and lost only its reply. Then `to` is no longer the empty reservation.
-    if (!isFolder && (await fs.lstat(to)).size > 0) throw error;
-    // rclone refuses a rename over an empty folder.
-    await (isFolder ? fs.rmdir(to) : fs.unlink(to));
-    await fs.rename(from, to);
+    // rclone refuses a rename over an empty folder, and some servers one over a file. After any other error, a share may
+    // have made the rename and lost only its reply. Then `to` is the only copy, though its cached size is still 0.
+    if (isFolder) await fs.rmdir(to);
+    else if (REFUSALS.includes((error as NodeJS.ErrnoException).code ?? '')) await fs.unlink(to);
+    await fs.rename(from, to).catch(() => Promise.reject(error));
   }
   return true;
 }
