@@ -10,6 +10,7 @@ import { isLackOfSpace } from '../core/disk-full.js';
 import { execute } from '../ops/media-ops.js';
 import { type CommandFile, DISK_ERROR_TEXTS, type FileError, FileErrors } from './file-errors.js';
 import { failure } from './refusals.js';
+import { inputsOnSshfs, whileOpen } from './sshfs-inputs.js';
 
 export interface FileCheck {
   readonly files: readonly CommandFile[];
@@ -36,14 +37,17 @@ export function executeChecked(check: FileCheck): typeof execute {
       tail.feed(chunk);
       sinks.onStderr?.(chunk);
     };
-    const end = await execute(tool, argv, timeoutSec, run, { ...sinks, onStderr }, shown).catch((error: unknown) => {
+    const { end, lost } = await whileOpen(inputsOnSshfs(shown?.files ?? [], check.files), run.signal, () =>
+      execute(tool, argv, timeoutSec, run, { ...sinks, onStderr }, shown),
+    ).catch((error: unknown) => {
       throw errors.mount === undefined ? error : unavailable(`${errors.mount}; ${ADVICE}`);
     });
-    const { read, write } = errors;
+    const { read = lost, write } = errors;
     const stderrTail = check.nameOf(Buffer.from(tail.bytes()).toString());
     if (write !== undefined) throw writeFailure(write, check, end.exitCode, stderrTail);
     const isSalvageable = end.exitCode === 0;
-    if (read === undefined || (!isSalvageable && read.code === 'EIO' && errors.isCut)) return end;
+    const isCut = errors.isCut && lost === undefined;
+    if (read === undefined || (!isSalvageable && read.code === 'EIO' && isCut)) return end;
     const message = `cannot read ${describe(read, check)}`;
     if (isSalvageable && check.allowDamaged === true) {
       check.onExcused?.(message);

@@ -47,7 +47,7 @@ const PREFIX =
   /^(?:[\d :-]{8,19}\.\d{3} )?(?:\[([^\]@]{1,80}) @ \w{1,18}\] ){0,2}(?:\[(?:trace|debug|verbose|info|warning|error|fatal)\] )?/;
 const FINISHING = /^Error (?:writing trailer(?: of)?|closing file)(?: |$)/;
 const CLOSED_PIPE: readonly string[] = ['Broken pipe', 'Connection reset by peer'];
-const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
+export const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
   Object.entries(DISK_ERROR_TEXTS).flatMap(([code, texts]) => texts.map((text) => [text, code as DiskErrorCode])),
 );
 

@@ -1,0 +1,88 @@
+/**
+ * sshfs answers a read that a lost connection interrupts with zeros or with the end of the file. It reports the error
+ * only when the file is closed, which ffmpeg ignores. So a shell keeps one input of each such mount open while ffmpeg
+ * runs, and closes it afterwards. A descriptor of this process would freeze all jobs if the share hung.
+ */
+import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { systemPath } from '@reelhost/daemon/internal';
+import { abortReason } from '@reelhost/session-ops/ops/op';
+import type { ShownFile } from '../sandbox/sandbox.js';
+import { CODES, type CommandFile, type FileError } from './file-errors.js';
+
+/** Prints an empty line once the file is open, and dd's error at the end of stdin. A shutdown must not end it early. */
+const HOLD = `
+trap '' HUP INT TERM
+file=$1
+if [ -d "$file" ]; then file=$(find "$file" -type f -print -quit); fi
+[ -f "$file" ] && exec 3<"$file" || exit
+echo
+read -r _
+exec dd count=0 <&3 2>&1`;
+
+/** ffmpeg reads a logo, subtitles, a font or a colour table as it starts, so a later reconnection does no harm. */
+const READ_AT_START = /\.(?:png|jpe?g|webp|bmp|tiff?|svg|srt|ass|ssa|vtt|txt|ttf|ttc|otf|cube)$/i;
+
+/** One file or folder for each mount of sshfs that the command reads from while it runs. */
+export function inputsOnSshfs(shown: readonly ShownFile[], files: readonly CommandFile[]): ShownFile[] {
+  const mounts = listMounts();
+  if (!mounts.some(({ isSshfs }) => isSshfs)) return [];
+  const hasSeries = files.some(
+    ({ role, kind, name }) =>
+      role === 'input' && (kind === 'concat' || (READ_AT_START.test(name) && /[%*?]/.test(name))),
+  );
+  const inputs = new Map<string, ShownFile>();
+  for (const file of shown.filter(({ path }) => hasSeries || !READ_AT_START.test(path))) {
+    const mount = mounts.findLast(({ prefix }) => `${file.path}/`.startsWith(prefix));
+    if (mount?.isSshfs === true && !inputs.has(mount.prefix)) inputs.set(mount.prefix, file);
+  }
+  return [...inputs.values()];
+}
+
+/** @returns the result of `work`, and the error of an input whose connection was lost meanwhile */
+export async function whileOpen<T>(
+  [input, ...others]: readonly ShownFile[],
+  signal: AbortSignal,
+  work: () => Promise<T>,
+): Promise<{ end: T; lost?: FileError }> {
+  if (input === undefined) return { end: await work() };
+  const env = { PATH: systemPath(), LC_ALL: 'C' };
+  const shell = spawn('/bin/sh', ['-c', HOLD, 'sh', input.path], { cwd: '/', env, stdio: ['pipe', 'pipe', 'ignore'] });
+  // ffmpeg reports an input that cannot be opened.
+  shell.on('error', () => undefined).stdin.on('error', () => undefined);
+  const lines = createInterface({ input: shell.stdout, signal })[Symbol.asyncIterator]();
+  const nextLine = async (): Promise<string> => {
+    const line = await lines.next();
+    if (signal.aborted) throw abortReason(signal);
+    return line.value ?? '';
+  };
+  try {
+    await nextLine();
+    const outcome = await whileOpen(others, signal, work);
+    shell.stdin.end();
+    const reason = (await nextLine()).split(': ').at(-1) ?? '';
+    const code = CODES.get(reason);
+    return code === undefined ? outcome : { ...outcome, lost: { name: input.name, reason, code } };
+  } finally {
+    // A process that waits for a mount may survive SIGKILL.
+    shell.kill('SIGKILL');
+    shell.stdout.destroy();
+    shell.unref();
+  }
+}
+
+/** Inner mounts come last. The list is empty without /proc. */
+function listMounts(): { prefix: string; isSshfs: boolean }[] {
+  try {
+    const lines = readFileSync('/proc/self/mounts', 'utf8').trimEnd().split('\n');
+    const mounts = lines.map((line) => {
+      const [, escaped = '', type] = line.split(' ');
+      const point = escaped.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)));
+      return { prefix: point === '/' ? point : `${point}/`, isSshfs: type === 'fuse.sshfs' };
+    });
+    return mounts.sort((a, b) => a.prefix.length - b.prefix.length);
+  } catch {
+    return [];
+  }
+}
