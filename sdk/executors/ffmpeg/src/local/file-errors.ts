@@ -46,6 +46,8 @@ const MAX_LINE_CHARACTERS = 65_536;
 const PREFIX =
   /^(?:[\d :-]{8,19}\.\d{3} )?(?:\[([^\]@]{1,80}) @ \w{1,18}\] ){0,2}(?:\[(?:trace|debug|verbose|info|warning|error|fatal)\] )?/;
 const FINISHING = /^Error (?:writing trailer(?: of)?|closing file)(?: |$)/;
+/** Release 5 goes on after a target of the tee muxer has failed, even without `onfail=ignore`. */
+const TEE_FAILURE = /^Slave muxer #\d{1,4} failed: ([^,]{1,80}), continuing /;
 const CLOSED_PIPE: readonly string[] = ['Broken pipe', 'Connection reset by peer'];
 export const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
   Object.entries(DISK_ERROR_TEXTS).flatMap(([code, texts]) => texts.map((text) => [text, code as DiskErrorCode])),
@@ -89,6 +91,15 @@ export class FileErrors {
     if (line.code !== undefined && text.startsWith('bwrap: ')) this.mount ??= text;
     this.#takeRead(line);
     this.#takeWrite(line);
+    if (source === 'tee') this.#takeTee(text);
+  }
+
+  #takeTee(text: string): void {
+    const reason = TEE_FAILURE.exec(text)?.[1];
+    if (reason === undefined || CLOSED_PIPE.includes(reason)) return;
+    if (this.#outputs.some(({ name }) => name.includes('onfail=ignore'))) return;
+    const name = this.#outputs.find((output) => output.name.includes('|'))?.name;
+    if (name !== undefined) this.write ??= { name, reason, code: CODES.get(reason) };
   }
 
   #takeRead(line: Line): void {
