@@ -59,7 +59,7 @@ export class OutMount {
 }
 
 /** It touches no mount, so a hung one cannot block it. Empty if the system has no /proc. */
-function mountPoints(): string[] {
+export function mountPoints(): string[] {
   try {
     return readFileSync('/proc/self/mountinfo', 'utf8')
       .split('\n')

@@ -85,6 +85,15 @@ describe.runIf(requires('system-ffmpeg'))('a watch', () => {
       expect(readdirSync(at('local-out'))).toEqual(['a.flac']);
     });
 
+    it('with --once fails if its folder is the mount point of a card that is pulled', async () => {
+      user.write('slot-files/a.wav', sound);
+      const card = await mount('slot');
+      const pulled = watch('slot', 'slot-out', '--once', '--settle', '1h');
+      await pulled.told('arrived');
+      execFileSync('umount', ['--lazy', card.dir]);
+      expect(await pulled.ended).toMatchObject({ code: 4, err: expect.stringContaining('slot is no longer mounted') });
+    });
+
     it('rescues a file with --allow-damaged, and repeats none for that flag or for a late mount', async () => {
       user.write('disc-files/good.wav', sound);
       const first = await mount('disc');

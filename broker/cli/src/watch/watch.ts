@@ -30,6 +30,7 @@ import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-j
 import type { Film } from './folder.js';
 import { FolderPresence } from './folder-presence.js';
 import { jobIdOf } from './identity.js';
+import { mountPoints } from './out-mount.js';
 import { stemOf } from './out-names.js';
 import { findPlaces, type Setup, SOON_MS, type WatchOptions } from './setup.js';
 import { Voice } from './voice.js';
@@ -94,7 +95,8 @@ class Watcher {
   }
 
   async #poll(): Promise<void> {
-    const { options, voice } = this.setup;
+    const { folder, options, voice } = this.setup;
+    const needsMount = options.once === true && mountPoints().includes(folder);
     await this.#backlog.oldResults.removeAbandonedCopies();
     // Says at once when this computer has no ffmpeg. `up` tries again by itself.
     if (options.attached !== true) await this.#host();
@@ -103,6 +105,9 @@ class Watcher {
       // The look is valid for these jobs, although one may end during it.
       const inWork = this.#running.size;
       const { ready, waiting, growing } = await this.#look(this.#isHeld() ? 0 : options.atOnce - inWork);
+      // The empty mount point of a pulled card would look like a finished batch.
+      if (needsMount && !mountPoints().includes(folder))
+        throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
       for (const [at, film] of (this.#isHeld() ? [] : ready).entries()) {
         if (!this.#isStopped) await this.#begin(film, waiting + ready.length - at - 1);
       }
