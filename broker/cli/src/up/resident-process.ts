@@ -11,6 +11,7 @@ import { processesWithVariable, readJobPlaceholder } from '@reelhost/daemon/inte
 import { processTable } from '@reelhost/daemon/processes';
 import type { ResourcesView } from '@reelhost/protocol';
 import { digestOf } from '../config/config-source.js';
+import { PARENT_PIPE_VARIABLE } from '../config/parent-pipe.js';
 import type { PartPlan, PartView } from '../config/part.js';
 import { type PartState, startsWhenNeeded } from '../core/supervision.js';
 import { signal } from './signals.js';
@@ -94,6 +95,15 @@ function hostMark(stateDir: string): string {
   return `${digestOf(realpathSync(stateDir)).slice(0, 16)}:`;
 }
 
+/** Leaves out the group of this host, and that of any other, whose parts have a pipe from their parent. */
+function groupsLedBy(marked: readonly number[], table: ReturnType<typeof processTable>): number[] {
+  const leaders = marked.filter((pid) => table.get(pid)?.group === pid);
+  if (leaders.length === 0) return [];
+  const parts = processesWithVariable(PARENT_PIPE_VARIABLE, '1').filter(({ pid }) => !marked.includes(pid));
+  const hosts = [process.pid, ...parts.flatMap(({ pid }) => table.get(pid)?.parent ?? [])];
+  return leaders.filter((leader) => !hosts.some((host) => table.get(host)?.group === leader));
+}
+
 async function endMarked(mark: string, group?: number): Promise<void> {
   // A dying process loses its variables before it closes its devices, so each one is remembered with its start time.
   const seen = new Map<number, string>();
@@ -103,8 +113,7 @@ async function endMarked(mark: string, group?: number): Promise<void> {
     const marked = processesWithVariable(MARK_VARIABLE, mark).map(({ pid }) => pid);
     if (marked.length + seen.size === 0 && group === undefined) return;
     const table = processTable();
-    const ownGroup = table.get(process.pid)?.group;
-    for (const pid of marked) if (table.get(pid)?.group === pid && pid !== ownGroup) groups.add(pid);
+    for (const id of groupsLedBy(marked, table)) groups.add(id);
     const left = [...table].filter(
       ([pid, each]) =>
         // A host that an executor's program has started inherits the mark.
