@@ -18,6 +18,8 @@ export interface UpPartStatus {
   readonly variables?: readonly PartVariable[] | undefined;
   /** An executor's `stop_sec`. Missing before 0.6.0. */
   readonly stopSec?: number | undefined;
+  /** A task's `stop_signal`, if it has one. */
+  readonly stopSignal?: string | undefined;
   /** Set for an executor with `resident = true`. */
   readonly resident?: boolean;
   /** It is about to stop or restart, after these jobs. */
@@ -136,13 +138,15 @@ export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
 }
 
 /** What the supervisor knows of a part. */
-export function describePart({ name, executor, variables, stopSec, state }: PartView): Omit<UpPartStatus, 'lastError'> {
+export function describePart(part: PartView): Omit<UpPartStatus, 'lastError'> {
+  const { name, executor, variables, stopSec, stopSignal, state } = part;
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;
   return {
     name,
     executor,
     variables,
     stopSec,
+    stopSignal,
     phase: state.phase,
     since: state.since,
     pid,

@@ -22,7 +22,7 @@ interface StopFlags {
 const NOW = 'interrupt all jobs; those that are not safe to repeat fail';
 const RUNNING_JOBS = `
 A running job that is not safe to repeat finishes first. Any other gets the
-stop_sec of its executor (10 s), and otherwise starts over at the next start.`;
+stop_sec of its executor (10 s), and otherwise runs again at the next start.`;
 
 function drainOption(): Option {
   return new Option('--drain', 'finish all running jobs first, however long they take').conflicts('now');

@@ -15,6 +15,8 @@ export interface PartPlan {
   readonly stopWithinMs: number;
   /** An executor's `stop_sec`. */
   readonly stopSec?: number;
+  /** A task's `stop_signal`. */
+  readonly stopSignal?: string;
   /** The `max_memory_gib` of an `[[executor]]`. */
   readonly maxMemoryGib?: number;
   /** `up` ends when this part is given up. */

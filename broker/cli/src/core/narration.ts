@@ -49,7 +49,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.stops': ({ why, jobs, limitMs, cutOff }) => {
     const because = /^SIG/.test(String(why)) ? '' : `, because ${why}`;
     if (hasAny(cutOff))
-      return `stopping${because}: jobs that do not finish within stop_sec start over at the next start: ${list(cutOff)}`;
+      return `stopping${because}: jobs that do not finish within stop_sec run again at the next start: ${list(cutOff)}`;
     if (!hasAny(jobs)) return `stopping${because}`;
     return `stopping${because}: waiting up to ${seconds(limitMs)} for ${list(jobs)}. Ctrl-C again does not wait.`;
   },

@@ -105,6 +105,8 @@ interface LocalJobs {
   readonly hasSteps?: boolean;
   /** An earlier host does not tell it. */
   readonly stopSec?: number;
+  /** Those of the limited jobs that get a `stop_signal`, and their longest `stop_sec`. */
+  readonly saving?: { readonly jobs: number; readonly stopSec: number };
 }
 
 /** Null if that is not known. */
@@ -118,8 +120,8 @@ async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): P
   if (broker === null) return null;
   const local = broker.activity?.running.filter(({ from }) => from === 'local') ?? [];
   const executors = up.parts.map(({ executor }) => executor);
-  const jobsOf = (kind: Patience): JobEntry[] => {
-    const held = new Set(awaitedJobs(broker, executors, kind)?.map(({ jobId }) => jobId));
+  const jobsOf = (kind: Patience, among = executors): JobEntry[] => {
+    const held = new Set(awaitedJobs(broker, among, kind)?.map(({ jobId }) => jobId));
     return local.filter(({ id, runningStepIds = [] }) => [id, ...runningStepIds].some((each) => held.has(each)));
   };
   const awaited = jobsOf(patience);
@@ -127,7 +129,8 @@ async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): P
   const limiting = up.parts.filter(({ executor }) =>
     awaitedJobs(broker, [executor], 'all')?.some(({ repeatable }) => repeatable),
   );
-  const stopSec = Math.max(0, ...limiting.map((part) => part.stopSec ?? 0));
+  const signalling = limiting.filter(({ stopSignal }) => stopSignal !== undefined);
+  const signalled = new Set(signalling.flatMap(({ executor }) => jobsOf('all', [executor])));
   const finishing = awaitedJobs(broker, executors, patience) ?? [];
   const nested = local.filter(({ id }) => mayEndWithScript(broker, id, finishing));
   const cancellable = nested.filter(({ id }) => finishing.some(({ jobId }) => jobId === id)).length;
@@ -144,8 +147,16 @@ async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): P
     toStart: (drains ? broker.stats?.needed_by_drain : undefined) ?? broker.stats?.needed_jobs ?? 0,
     limited: Math.max(0, jobsOf('all').length - awaited.length - (nested.length - cancellable)),
     hasSteps,
-    stopSec,
+    stopSec: longestStopSec(limiting.filter((part) => !signalling.includes(part))),
+    saving: {
+      jobs: [...signalled].filter((job) => !awaited.includes(job) && !nested.includes(job)).length,
+      stopSec: longestStopSec(signalling),
+    },
   };
+}
+
+function longestStopSec(parts: UpStatus['parts']): number {
+  return Math.max(0, ...parts.map(({ stopSec }) => stopSec ?? 0));
 }
 
 /** How long the stop waits for jobs that nobody replays. Their `finishBy` includes the drain's limit once it has begun. */
@@ -177,18 +188,26 @@ function priceLines(remote: readonly BridgeJob[]): string[] {
 function announcement(jobs: number, local: LocalJobs | null): string[] {
   const { limited = 0, stopSec = 0, cancellable = 0, stalled = 0, held = [], toStart = 0 } = local ?? {};
   const awaited = jobs - cancellable - stalled - held.length;
+  const startingOver = limited - (local?.saving?.jobs ?? 0);
   const unless = 'unless the script is interrupted first';
   const time = stopSec === 0 ? 'as long as the setting stop_sec allows' : `for up to ${stopSec} s more (stop_sec)`;
   return [
     `reelhost is stopping${awaited === 0 ? '' : `; it finishes ${count(awaited, 'job')} first`}`,
-    ...(limited === 0
+    ...(startingOver <= 0
       ? []
-      : [`${count(limited, 'job')} may run ${time}, and will otherwise start over at the next start`]),
+      : [`${count(startingOver, 'job')} may run ${time}, and will otherwise start over at the next start`]),
+    ...savingLines(local?.saving),
     ...(cancellable === 0 ? [] : [`it finishes ${count(cancellable, 'job')} that a script waits for, ${unless}`]),
     ...(stalled === 0 ? [] : [`it interrupts ${count(stalled, 'script')} soon, unless the awaited work can start`]),
     ...toStartLines(toStart),
     ...heldLines(held),
   ];
+}
+
+function savingLines(saving: LocalJobs['saving']): string[] {
+  if (saving === undefined || saving.jobs === 0) return [];
+  const time = `up to ${saving.stopSec} s (stop_sec)`;
+  return [`${count(saving.jobs, 'job')} may save for ${time}, and will run again at the next start`];
 }
 
 function heldLines(held: readonly HeldJob[]): string[] {

@@ -323,6 +323,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     isOurs: true,
     isShared: true,
     cpuPriority: block.cpu_priority ?? host.config.guest.priority,
+    ...(block.stop_signal && { stopSignal: block.stop_signal }),
   };
 }
 

@@ -48,12 +48,16 @@ describe.concurrent.runIf(requires('linux'))('stop_signal', () => {
       owner,
       ...Object.entries(ends).map(([signal, end]) => task(signal, { signal, onSignal: `save; ${end}` })),
       task('slow', { onSignal: ':', stopSec: 3 }),
-      task('keyless', { signal: '' }),
+      task('keyless', { signal: '', stopSec: 500 }),
       task('awaited', { idempotent: false }),
     );
     const ids = [];
     for (const name of [...Object.keys(ends), 'slow', 'keyless', 'awaited']) ids.push(await begin(owner, name));
-    await owner.ok('stop');
+    expect((await owner.ok('stop')).trimEnd().split('\n')).toEqual([
+      'reelhost is stopping; it finishes 1 job first',
+      '1 job may run for up to 500 s more (stop_sec), and will otherwise start over at the next start',
+      '6 jobs may save for up to 600 s (stop_sec), and will run again at the next start',
+    ]);
     for (const signal of Object.keys(ends))
       await eventually(() => expect(eventsOf(owner, signal)).toEqual(['began', signal, 'saved']));
     await eventually(() => expect(eventsOf(owner, 'slow')).toEqual(['began', 'USR1', 'TERM']));
