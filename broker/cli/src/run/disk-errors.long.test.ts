@@ -77,6 +77,26 @@ for (const build of ['system-ffmpeg', 'current-ffmpeg'] as const)
       expect(host.isReplaced).toBe(false);
     });
 
+    it.each([
+      ['segment', 'write', 'ENOSPC', 'disk_full'],
+      ['segment', 'write', 'EIO', 'disk_unavailable'],
+      ['hls', 'create', 'EIO', 'ffmpeg_failed'],
+    ])('fails the %s muxer whose %s meets %s, as %s', async (muxer, call, error, type) => {
+      const isHls = muxer === 'hls';
+      await host.disk.fail({ call, path: isHls ? /s1\.ts/ : /s0\.ts/, lasting: true, error });
+      const output = `-f ${muxer} disk/${isHls ? 's.m3u8' : 's%d.ts'}`;
+      const { out } = await host.reelhost(`run --json -- -i small.mp4 -c:v libx264 -g 25 ${output}`);
+      await host.disk.heal();
+      expect(JSON.parse(out)).toMatchObject({ error: { type } });
+    });
+
+    // Later releases do not log this error.
+    if (build === 'system-ffmpeg')
+      it('fails a movie filter that meets a read error', async () => {
+        const end = await host.run('-- -filter_complex movie=disk/in.mkv', { call: 'read', nth: 20, lasting: true });
+        expect(end).toMatchObject(failed('disk_unavailable', /movie filter: .*EIO/));
+      });
+
     it('keeps finished chunks for a retry', async () => {
       const end = await host.run(`--chunk 2s ${PRESET}`, { call: 'write', path: /joined/, lasting: true });
       expect(end).toMatchObject(failed('disk_unavailable', /finished chunks are kept/));

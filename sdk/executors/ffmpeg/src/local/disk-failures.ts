@@ -6,7 +6,7 @@ import { diskErrorCode } from '@reelhost/daemon/internal';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { isLackOfSpace } from '../core/disk-full.js';
+import { isDiskFull, isLackOfSpace } from '../core/disk-full.js';
 import { execute } from '../ops/media-ops.js';
 import { type CommandFile, DISK_ERROR_TEXTS, type FileError, FileErrors } from './file-errors.js';
 import { failure } from './refusals.js';
@@ -30,7 +30,7 @@ const WRAPPING: readonly string[] = ['output_folder', 'ffmpeg_unavailable', 'ffp
 /** An `execute` that also throws the TaskErrors disk_unavailable, disk_full, and ffmpeg_failed for an unfinished output. */
 export function executeChecked(check: FileCheck): typeof execute {
   return async (tool, argv, timeoutSec, run, sinks, shown) => {
-    const errors = new FileErrors(check.files);
+    const errors = new FileErrors(check.files, argv);
     const tail = new TailBuffer(LOG_BYTES);
     const onStderr = (chunk: Buffer): void => {
       errors.feed(chunk);
@@ -42,7 +42,8 @@ export function executeChecked(check: FileCheck): typeof execute {
     ).catch((error: unknown) => {
       throw errors.mount === undefined ? error : unavailable(`${errors.mount}; ${ADVICE}`);
     });
-    const { read = lost, write } = errors;
+    const { read = lost } = errors;
+    const write = errors.write ?? (end.exitCode === 0 ? errors.segment : undefined);
     const stderrTail = check.nameOf(Buffer.from(tail.bytes()).toString());
     if (write !== undefined) throw writeFailure(write, check, end.exitCode, stderrTail);
     const isSalvageable = end.exitCode === 0;
@@ -61,7 +62,8 @@ export function executeChecked(check: FileCheck): typeof execute {
 function writeFailure(error: FileError, check: FileCheck, exitCode: number, stderrTail: string): TaskError {
   const message = `cannot write ${describe(error, check)}`;
   if (error.code !== undefined) return unavailable(`${message}; ${ADVICE}`, { stderrTail });
-  if (isLackOfSpace(error.reason))
+  // After a failed write, the segment muxer gives another reason for its trailer.
+  if (isLackOfSpace(error.reason) || isDiskFull(exitCode, stderrTail))
     return new TaskError('disk_full', `no space is left on the disk of ${check.nameOf(error.name)}`);
   // An earlier error may be the cause.
   const earlier = exitCode === 0 ? '' : `${failure(exitCode, stderrTail).message}; `;

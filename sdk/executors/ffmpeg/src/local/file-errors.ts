@@ -48,6 +48,7 @@ const PREFIX =
 const FINISHING = /^Error (?:writing trailer(?: of)?|closing file)(?: |$)/;
 /** Release 5 goes on after a target of the tee muxer has failed, even without `onfail=ignore`. */
 const TEE_FAILURE = /^Slave muxer #\d{1,4} failed: ([^,]{1,80}), continuing /;
+const UNOPENED = "Failed to open file '";
 const CLOSED_PIPE: readonly string[] = ['Broken pipe', 'Connection reset by peer'];
 export const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
   Object.entries(DISK_ERROR_TEXTS).flatMap(([code, texts]) => texts.map((text) => [text, code as DiskErrorCode])),
@@ -59,6 +60,8 @@ export class FileErrors {
   read: FileError | undefined;
   /** The first disk error of an output, or the first error of any kind while an output was finished. */
   write: FileError | undefined;
+  /** A segment that the HLS muxer could not create. It gives no reason, and exits with 0 if that was the last one. */
+  segment: FileError | undefined;
   /** The line in which bubblewrap says that a disk error kept it from mounting a file. */
   mount: string | undefined;
   /** The Matroska demuxer has met the end of a cut file. Within the header, it reports that as EIO. */
@@ -67,9 +70,13 @@ export class FileErrors {
   readonly #outputs: readonly CommandFile[];
   readonly #endedLists = new Set<CommandFile>();
   readonly #decoder = new StringDecoder();
+  readonly #hasMovieFilter: boolean;
   #rest = '';
+  /** Release 5 names no output for a packet's disk error, and may then give another reason for the trailer. */
+  #packetError: Line | undefined;
 
-  constructor(files: readonly CommandFile[]) {
+  constructor(files: readonly CommandFile[], argv: readonly string[] = []) {
+    this.#hasMovieFilter = argv.some((word) => word.includes('movie='));
     this.#inputs = files.filter(({ role }) => role === 'input');
     this.#outputs = files.filter(({ role }) => role === 'output');
   }
@@ -84,6 +91,8 @@ export class FileErrors {
     const [prefix = '', source = ''] = PREFIX.exec(raw) ?? [];
     const text = raw.slice(prefix.length);
     this.isCut ||= text.startsWith('File ended prematurely');
+    if (source === 'hls' && text.startsWith(UNOPENED))
+      this.segment ??= { name: text.slice(UNOPENED.length, -1), reason: 'ffmpeg could not open it', code: undefined };
     const colon = text.lastIndexOf(': ');
     if (colon < 0) return;
     const reason = text.slice(colon + 2);
@@ -104,6 +113,9 @@ export class FileErrors {
 
   #takeRead(line: Line): void {
     const { reason, code } = line;
+    // The filters of a GPU report EIO too.
+    if (code !== undefined && line.subject === 'Error while filtering' && this.#hasMovieFilter)
+      this.read ??= { name: 'the file of a movie filter', reason, code };
     const input = this.#inputOf(line);
     if (input === undefined || input.name === 'pipe:0' || this.#endedLists.has(input)) return;
     if (code !== undefined) this.read ??= { name: input.name, reason, code };
@@ -124,11 +136,13 @@ export class FileErrors {
   #takeWrite(line: Line): void {
     const { subject, reason, code } = line;
     if (code === undefined && !FINISHING.test(subject)) return;
+    if (subject === 'av_interleaved_write_frame()') this.#packetError ??= line;
     const name = this.#outputOf(line)?.name;
     if (name === undefined || STREAM_OUTPUTS.has(name)) return;
     // The tee muxer can have a pipe among its targets.
     if (name.includes('pipe:') && CLOSED_PIPE.includes(reason)) return;
-    this.write ??= { name, reason, code };
+    const cause = this.#packetError ?? line;
+    this.write ??= { name, reason: cause.reason, code: cause.code };
   }
 
   #outputOf({ source, subject }: Line): CommandFile | undefined {
