@@ -185,7 +185,7 @@ export class RandomSupervision {
     if (this.#below(6) === 0) this.#signal('SIGINT');
     await this.#awaitExit(FULL_DISK_MS);
     // A job may wait for an executor that cannot start without a new policy, and the stop rightly waits with it.
-    if (host.isDiskFull && host.exitCode === undefined && checks.stop?.patience !== 'none') {
+    if (host.isDiskFull && [...host.programs].some(({ runs }) => runs.size > 0) && checks.stop?.patience !== 'none') {
       checks.note('> the disk has room again');
       host.isDiskFull = false;
       checks.troubleAt = Date.now();
