@@ -85,3 +85,39 @@ it("a script's count starts anew with each step that succeeds", () => {
     });
   expect(h.job(id).state).toBe('available');
 });
+
+/** Two jobs that have been through two stops together. The first one runs again. */
+function twoSuspects(tasks) {
+  const h = new SharedHost({}, { executors: { 'task:t': {}, 'task:u': {} } });
+  const ids = tasks.map((task) => h.submit(task));
+  let executors = [];
+  const restartProcess = (running) => {
+    executors.forEach((executor, at) => void h.request(executor, 'unregister_tasks', { tasks: ['tu'[at]] }));
+    for (const id of running) h.finish(id, 'interrupted');
+    for (const executor of executors) h.disconnect(executor);
+    executors = ['t', 'u'].map((task) => h.executor(task, { runtime_id: `task:${task}` }));
+    return h.started();
+  };
+  expect([restartProcess([]), restartProcess(ids), restartProcess(ids)]).toEqual([ids, ids, [ids[0]]]);
+  return { h, ids, restartProcess };
+}
+
+it.each(['t', 'u'])("the third stop spares the culprit's neighbour of task %s", (task) => {
+  const { h, ids, restartProcess } = twoSuspects(['t', task]);
+  expect(restartProcess([ids[0]])).toEqual([ids[1]]);
+  h.finish(ids[1]);
+  expect(ids.map((id) => h.job(id).state)).toEqual(['discarded', 'completed']);
+});
+
+it('a job that waits for its turn after two stops holds up no other job', () => {
+  const { h, ids } = twoSuspects(['t', 'u']);
+  const later = h.submit('u');
+  expect(h.started()).toEqual([later]);
+  expect(h.finish(ids[0])).toEqual([ids[1]]);
+});
+
+it('a job does not wait for its turn behind one that waits for it', () => {
+  const { h, ids } = twoSuspects(['t', 'u']);
+  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [ids[1]] });
+  expect(h.started()).toEqual([ids[1]]);
+});

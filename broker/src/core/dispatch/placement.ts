@@ -11,7 +11,7 @@ import { delaysFollowers } from '../jobs/holds.js';
 import { mayServe } from '../jobs/ownership.js';
 import { isBehind } from '../jobs/pacing.js';
 import type { Execution } from '../model/execution.js';
-import { endsSession, isSuspect, type Job } from '../model/job.js';
+import { areRivals, endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
@@ -158,11 +158,18 @@ function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolea
   if (core.coordinators.size > 0 && peer.extension && peer.inFlight >= MAX_RESUME_ENTRIES) return false;
   const free = freeSlots(core, peer);
   if (isSuspect(job)) {
-    const isRival = (other: Job): boolean => isSuspect(other) && !belongsTo(job, other);
-    return free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isRival(other.job));
+    const isRival = (run: Execution): boolean =>
+      areRivals(job, run.job, run.connection === peer) && !belongsTo(job, run.job);
+    // Its rival may be what waits for it.
+    return free > 0 && (![...core.executions.values()].some(isRival) || isAwaitedBySuspect(core, job));
   }
   const { task, sessionId } = job.definition;
   return free > 0 || (mayPrefetch && free + peer.prefetch > 0 && peer.quickTasks.has(task) && sessionId === null);
+}
+
+function isAwaitedBySuspect(core: Core, job: Job): boolean {
+  const waiters = waitersOf(core, job).flatMap((run) => [run, ...ancestorsOf(core, run.job)]);
+  return waiters.some((run) => isSuspect(run.job));
 }
 
 function comesBefore(core: Core, a: Peer, b: Peer): boolean {
