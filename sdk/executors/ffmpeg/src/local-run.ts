@@ -235,7 +235,9 @@ function runIn(
     signal: context.signal,
     timeLimitMs: Number.POSITIVE_INFINITY,
     progress: context.progress,
-    waitForDisks: (paths) => disks.wait(paths),
+    waitForDisks: () => disks.wait(),
+    // Another disk may hang at any moment, and its only bound is the number of files.
+    mayExceedBounds: async () => isSameDisk || (await disks.hasMoreEntries(folder, services.sessionMaxFiles)),
     services: own,
   };
 }

@@ -10,6 +10,8 @@ import { abortReason } from '@reelhost/session-ops/ops/op';
 /** Longer than the interval of a running encode's disk checks, so that one shell serves the whole job. */
 const SHELL_IDLE_MS = 2_500;
 const scripts = new ScriptPool(SHELL_IDLE_MS);
+/** The first line of `find` is the folder itself. */
+const HAS_MORE_ENTRIES = '[ "$(find "$1" 2>/dev/null | wc -l)" -gt "$(($2 + 1))" ]';
 
 export class JobDisks {
   #paths: readonly string[] = [];
@@ -27,6 +29,12 @@ export class JobDisks {
     await waitForDisks(paths, this.signal, scripts.run).catch(() => {
       throw abortReason(this.signal);
     });
+  }
+
+  /** A child process counts, because even Node's asynchronous `opendir` makes synchronous calls on sshfs. */
+  async hasMoreEntries(folder: string, limit: number): Promise<boolean> {
+    const { exitCode } = await scripts.run(HAS_MORE_ENTRIES, [folder, String(limit)], this.signal);
+    return exitCode === 0;
   }
 
   /** Whether the job can remove its files from this folder. A job that is stopped waits only briefly. */

@@ -69,10 +69,12 @@ export interface OpRun<S extends Services = Services> {
   /** Adds a line to the job's log on this host. */
   warn?(text: string): void;
   /**
-   * Set if the files are a user's, on mounts that may hang. Resolves once the disks of `paths` answer, or by default all
-   * disks of the job. @throws the reason of `signal`
+   * Set if the files are a user's, on mounts that may hang. Resolves once all disks of the job answer.
+   * @throws the reason of `signal`
    */
-  waitForDisks?(paths?: readonly string[]): Promise<void>;
+  waitForDisks?(): Promise<void>;
+  /** While this gives false, the executor does not touch the folder of a running program. */
+  mayExceedBounds?: () => Promise<boolean>;
   services: S;
 }
 

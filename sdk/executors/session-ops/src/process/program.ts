@@ -67,7 +67,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     entries: services.sessionMaxFiles,
     hostReserveBytes: run.hostReserveBytes,
     cache: run.cache,
-    waitForDisk: () => run.waitForDisks?.([sessionDir]),
+    mayExceedBounds: run.mayExceedBounds,
   };
   const diskRoom = (): Promise<number> => hostRoom(sessionDir, bounds.hostReserveBytes, bounds.cache);
   const before = await measure(sessionDir, bounds.entries);

@@ -26,8 +26,8 @@ export interface SessionBounds {
   readonly cache?: SourceCache | undefined;
   /** The folder is in the host's own state and not on a user's mount, so a running check may use synchronous calls. */
   readonly isOwnFolder?: boolean;
-  /** Precedes each running check, which on a hung mount would keep one of Node's four threads. */
-  waitForDisk?(): Promise<void> | undefined;
+  /** Precedes each running check, which is skipped if this gives false. */
+  readonly mayExceedBounds?: (() => Promise<boolean>) | undefined;
 }
 
 /** What lies in a session directory. */
@@ -195,14 +195,11 @@ export function watchSession(
 ): { stop(): void } {
   let isStopped = false;
   let timer: NodeJS.Timeout;
+  const check = async (): Promise<TaskError | number> =>
+    (await bounds.mayExceedBounds?.()) === false ? MAX_WATCH_MS : checkRunning(root, bounds, before);
   const look = async (): Promise<void> => {
-    // A rejection means that the program is being stopped.
-    await bounds.waitForDisk?.()?.catch(() => {
-      isStopped = true;
-    });
-    if (isStopped) return;
     const startedAt = performance.now();
-    const found = await checkRunning(root, bounds, before).catch(() => WATCH_MS);
+    const found = await check().catch(() => WATCH_MS);
     if (isStopped) return;
     if (typeof found !== 'number') return onBreach(found);
     // A tree of very many files is looked at less often, so that looking never takes more than a fifth of the time.
