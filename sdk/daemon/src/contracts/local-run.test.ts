@@ -24,6 +24,18 @@ it.runIf(requires('linux')).each([
   expect([existsSync(folder), existsSync(note)]).toEqual([stays, stays]);
 });
 
+it('removes a work folder whose disk was away at the end of its job, and forgets one that stays away', async () => {
+  const stateDir = await scope.tempDir();
+  const folderOf = (job) => join(stateDir, job, workFolderName(job));
+  for (const job of ['returns', 'retired']) noteWorkFolder(stateDir, job, folderOf(job))();
+  await sweepWorkFolders(stateDir);
+  mkdirSync(folderOf('returns'), { recursive: true });
+  utimesSync(join(stateDir, 'work/retired'), 0, 0);
+  await sweepWorkFolders(stateDir);
+  expect(readdirSync(join(stateDir, 'returns'))).toEqual([]);
+  expect(readdirSync(join(stateDir, 'work'))).toEqual([]);
+});
+
 it('leaves the temporary files of other executors alone, whatever their pid, unless they are old', async () => {
   const stateDir = await scope.tempDir();
   mkdirSync(join(stateDir, 'work'));

@@ -14,6 +14,8 @@ import { hasProcessEnded, processMark } from '../platform/processes.js';
 const WORK = 'work';
 /** An older temporary file was left by a crash. */
 const WRITE_WITHIN_MS = 60_000;
+/** How long a folder is remembered whose parent is missing, because its disk may be mounted again. */
+const ABSENT_DISK_MS = 7 * 86_400_000;
 
 /** Where a local run works until its outputs are complete: a hidden folder beside them. */
 interface WorkFolder {
@@ -38,7 +40,7 @@ export function noteWorkFolder(stateDir: string, jobId: string, folder: string):
     pidNamespace: pidNamespace(),
   };
   writeWhole(file, JSON.stringify(work));
-  return () => dropNote(file, folder);
+  return () => (existsSync(dirname(folder)) ? dropNote(file, folder) : abandonWorkFolder(stateDir, jobId));
 }
 
 /** Leaves the job's folder to the sweep, although its executor lives on. */
@@ -56,8 +58,7 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
     const work = readWorkFolder(note);
     if (work !== null && mayBeInUse(work)) continue;
     // Another executor may be writing its note at this moment.
-    if (name.includes('.') && Date.now() - (statSync(note, { throwIfNoEntry: false })?.mtimeMs ?? 0) < WRITE_WITHIN_MS)
-      continue;
+    if (name.includes('.') && ageMs(note) < WRITE_WITHIN_MS) continue;
     if (work === null || basename(work.folder) !== workFolderName(name)) {
       rmSync(note, { force: true });
       continue;
@@ -65,10 +66,15 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
     if (!(await answersSoon(dirname(work.folder)))) continue;
     // Its job may have started again meanwhile.
     if (mayBeInUse(readWorkFolder(note) ?? work)) continue;
-    // Its disk may be read-only, or gone.
+    if (!existsSync(dirname(work.folder)) && ageMs(note) < ABSENT_DISK_MS) continue;
+    // Its disk may be read-only.
     if (existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
     if (!existsSync(work.folder)) dropNote(note, work.folder);
   }
+}
+
+function ageMs(note: string): number {
+  return Date.now() - (statSync(note, { throwIfNoEntry: false })?.mtimeMs ?? 0);
 }
 
 function mayBeInUse({ pid, mark, boot, pidNamespace: namespace, isAbandoned }: WorkFolder): boolean {
