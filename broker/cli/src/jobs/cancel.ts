@@ -1,7 +1,7 @@
 /** `reelhost cancel`: the end of what runs. */
 
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { hasReachableChunks, stateDirOf } from '@reelhost/daemon/internal';
+import { chunkParentOf, hasReachableChunks, stateDirOf } from '@reelhost/daemon/internal';
 import { jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
@@ -188,6 +188,8 @@ async function cancelJob(
       if (stopped && (await hasReachableChunks(stateDir, id))) await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);
     }
+    if (stopped && chunkParentOf(stateDir, job.id) !== undefined)
+      remark(`the chunks of ${shortId(job)} could not be removed; cancel it again when their disk answers`);
     const rest = consequenceOf(job, answer);
     return {
       id: job.id,
