@@ -1,11 +1,14 @@
 /** Encodes beside a FUSE mount whose daemon is stopped, as a NAS that is off, or which is then unmounted. */
+import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { isProcessAlive } from '@reelhost/daemon/platform';
 import { FaultyDisk, requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
 
+const REELHOST = join(import.meta.dirname, '../../bin/reelhost.js');
 /** More than Node has threads for file system calls. */
 const MANY = [1, 2, 3, 4, 5];
 const ENDLESS = '-re -f lavfi -i testsrc2=size=32x32:rate=2 -c:v mpeg4 -flush_packets 1';
@@ -76,11 +79,23 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     expect(executor()).toBe(pid);
   });
 
+  it('lets a running encode of local files end, although it was typed in a folder of the share', async () => {
+    const line = `run --detach -- -re -stream_loop 1 -i ${host.path('in.mp4')} -c:v mpeg4 ${host.path('out/a.avi')}`;
+    const options = { cwd: disk.dir, env: host.env };
+    const { stdout: id } = await promisify(execFile)(process.execPath, [REELHOST, ...line.split(' ')], options);
+    await until(() => `${readdirSync(host.path('out'), { recursive: true })}`.includes('a.avi'), PATIENT);
+    disk.freeze();
+    await ok(`wait ${id.trim()}`);
+    expect(readdirSync(host.path('out'))).toEqual(['a.avi']);
+  });
+
   it('lets a chunked encode be cancelled, and its expired chunks hold up nobody', async () => {
     const id = await startChunks('run --detach --chunk 1s -- -i in.mp4 -c:v libx264 nas/c.mp4');
     const pid = executor();
     disk.freeze();
-    await cancel(id);
+    const { out, err } = await host.reelhost(`cancel --json ${id}`);
+    expect(JSON.parse(out).stopped).toBe(true);
+    expect(err).toContain('cancel it again when their disk answers');
     rmSync(host.path(`h/state/orders/${id}.json`));
     await encodeLocally();
     disk.thaw();

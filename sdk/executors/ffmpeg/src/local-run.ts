@@ -144,6 +144,8 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const local = found === undefined && preset === undefined ? 'typed' : 'found';
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
+  // No argument names some of them, such as the log of a first pass.
+  disks.include(verdict.outputs.map((name) => realPath(names, name)));
   refuseReplacedInputs(guardedOutputs(verdict.model, names), verdict, names);
   const isDry = preset?.dryRun === true;
   if (found === undefined && !isDry) refuseTakenOutputs(verdict.model, names);

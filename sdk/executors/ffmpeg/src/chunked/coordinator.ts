@@ -97,8 +97,10 @@ export class Coordinator {
   }
 
   probeFor({ run }: PreparedCommand, checkInput: () => void): StreamingFfprobe {
-    const ffprobe = sandboxedProbe(this.job.order.cwd, run, checkInput);
-    return (argv, onStdout) => this.modes.whileBusy(() => ffprobe(argv, onStdout), run.signal);
+    const { cwd } = this.job.order;
+    const ffprobe = sandboxedProbe(cwd, run, checkInput);
+    return (argv, onStdout) =>
+      this.modes.whileBusy(() => this.disks.wait([cwd]).then(() => ffprobe(argv, onStdout)), run.signal);
   }
 
   /** Says why there are no chunks. */

@@ -20,8 +20,13 @@ export class JobDisks {
 
   /** Waits for these absolute paths, and includes them in later waits. @throws TaskError when the job is stopped */
   async add(paths: readonly string[]): Promise<void> {
-    this.#paths = [...new Set([...this.#paths, ...paths])];
+    this.include(paths);
     await this.wait(paths);
+  }
+
+  /** Includes these absolute paths in later waits. */
+  include(paths: readonly string[]): void {
+    this.#paths = [...new Set([...this.#paths, ...paths])];
   }
 
   /** Waits without a limit. @throws TaskError when the job is stopped */

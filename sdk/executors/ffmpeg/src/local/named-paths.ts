@@ -14,14 +14,17 @@ import type { JobDisks } from './job-disks.js';
 import { isFile } from './local-names.js';
 import { formatOf, isGraphScript, type Namer, renameOutput, renameValue } from './names.js';
 
-/** Adds `cwd` and the command's files to `disks`. @throws TaskError when the job is stopped */
+/**
+ * Adds the command's files to `disks`. It waits for `cwd` only once, because new names are looked up there.
+ * @throws TaskError when the job is stopped
+ */
 export async function waitForNamedPaths(
   argv: readonly string[],
   cwd: string,
   version: string,
   disks: JobDisks,
 ): Promise<void> {
-  const paths = [cwd];
+  const paths: string[] = [];
   const collect = (typed: string): string => {
     if (!isStdin(typed) && !isStdout(typed)) paths.push(absolute(typed, cwd));
     return typed;
@@ -39,7 +42,9 @@ export async function waitForNamedPaths(
     else collect(file.name);
   }
   const scripts = options.filter(isGraphScript).map(({ value = '' }) => absolute(value, cwd));
-  await disks.add([...paths.splice(0), ...scripts]);
+  const named = [...paths.splice(0), ...scripts];
+  disks.include(named);
+  await disks.wait([cwd, ...named]);
 
   for (const script of scripts) renameInGraph(textOf(script, MAX_GRAPH_CHARACTERS), collector, columns);
   for (const file of files.filter((each) => each.kind === 'input' && formatOf(each) === 'concat')) {
