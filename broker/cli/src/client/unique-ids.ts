@@ -15,6 +15,8 @@ export type ShownJob = Pick<JobEntry, 'id'> & Partial<JobEntry>;
 /** The broker's ids have their millisecond in 12 characters, and a counter in the next 6. After these comes the whole id. */
 const LENGTHS = [ID_SHOWN, 12, 18];
 const PAGE = 500;
+/** For more ids than this, reading the whole list may cost less than a query for each. */
+const FEW_IDS = 100;
 
 /** Where `findEntries` searches for an id. */
 interface Scope {
@@ -22,13 +24,13 @@ interface Scope {
   readonly topLevel?: true;
   /** How many matches of a prefix to read. A session also matches by its other labels. */
   readonly limit: number;
-  /** For more ids than this, reading the whole list costs less than a query for each. Sessions have no index. */
-  readonly maxQueries: number;
+  /** How many rows of the whole list cost as much as a query for one id. Sessions have no index. */
+  readonly rowsPerQuery: number;
 }
 
-const JOBS: Scope = { what: 'jobs', topLevel: true, limit: 2, maxQueries: 5_000 };
-const STEPS: Scope = { what: 'jobs', limit: 2, maxQueries: 5_000 };
-const SESSIONS: Scope = { what: 'sessions', limit: 32, maxQueries: 100 };
+const JOBS: Scope = { what: 'jobs', topLevel: true, limit: 2, rowsPerQuery: 10 };
+const STEPS: Scope = { what: 'jobs', limit: 2, rowsPerQuery: 10 };
+const SESSIONS: Scope = { what: 'sessions', limit: 32, rowsPerQuery: Number.POSITIVE_INFINITY };
 
 /** Like `shortId`, but with more characters for those of these jobs that need them. @throws BrokerError */
 export async function readUniqueIds(client: Broker, jobs: readonly ShownJob[]): Promise<IdFormat> {
@@ -71,19 +73,25 @@ function wholeId({ id, from }: Parameters<IdFormat>[0]): string {
 
 /** Has no entry for an id that is unique at the first length. */
 async function neededLengths(client: Broker, scope: Scope, ids: readonly string[]): Promise<Map<string, number>> {
-  const { what, topLevel, limit, maxQueries } = scope;
+  const { what, topLevel, limit, rowsPerQuery } = scope;
   const known = new Set(ids);
   const learn = (page: readonly unknown[]): void => {
     for (const item of page) known.add(idOf(item));
   };
-  const readsAll = ids.length > maxQueries;
-  if (readsAll) for await (const page of inspectPages(client, what, { topLevel, limit: PAGE })) learn(page);
+  const learnAll = async (): Promise<boolean> => {
+    for await (const page of inspectPages(client, what, { topLevel, limit: PAGE })) {
+      learn(page);
+      if (known.size > ids.length * rowsPerQuery) return false;
+    }
+    return true;
+  };
+  const knowsAll = ids.length > FEW_IDS && (await learnAll());
   const lengths = new Map<string, number>();
   let open = ids;
   for (const [at, length] of LENGTHS.entries()) {
     const shared = sharedPrefixes(known, length);
     const prefixes = open.filter((id) => id.length > length).map((id) => id.slice(0, length));
-    const unchecked = readsAll ? [] : prefixes.filter((prefix) => !shared.has(prefix));
+    const unchecked = knowsAll ? [] : prefixes.filter((prefix) => !shared.has(prefix));
     for (const { data } of await inBatches(unchecked, (id) => inspect(client, what, { id, topLevel, limit })))
       learn(data);
     const ambiguous = sharedPrefixes(known, length);

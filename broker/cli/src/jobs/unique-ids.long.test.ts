@@ -82,3 +82,10 @@ it('top shows more of an id once a job beyond its screen makes that ambiguous', 
   await enqueue({ id: 'aaaaaaaa'.padEnd(32, '0') });
   expect(await shown()).toEqual(['aaaaaaaaaaaa']);
 });
+
+it('a long list notices an old job with the same beginning, whether or not it reads the whole history', async () => {
+  await enqueue({ id: 'aaaaaaaa'.padEnd(32, '0') });
+  for (let batch = 0; batch < 32; batch++) await Promise.all(Array.from({ length: 50 }, () => enqueue()));
+  await enqueue({ id: 'a'.repeat(32) });
+  for (const limit of ['101', '200']) expect(listed('--limit', limit)).toContain('a'.repeat(12));
+});
