@@ -53,6 +53,7 @@ export { processesWithVariable } from './platform/environments.js';
 export { runScript } from './platform/fixed-script.js';
 export { flushFile, flushFolder, ignoreNotFlushable } from './platform/flush.js';
 export { describeExcess, MemoryGauge } from './platform/memory-gauge.js';
+export { liesOnMount, listMounts } from './platform/mounts.js';
 export { NICE, niced } from './platform/nice.js';
 export { lookUpPeer, peerLookupProblem } from './platform/peer-user.js';
 export { isOtherPidNamespace, pidNamespace } from './platform/pid-namespace.js';

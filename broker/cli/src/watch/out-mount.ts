@@ -4,6 +4,7 @@
  */
 import { opendirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { liesOnMount, listMounts } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { digest } from './identity.js';
@@ -35,13 +36,13 @@ export class OutMount {
   unmounted(): Unmounted | undefined {
     if (this.#mounts.length === 0) return undefined;
     const paths = this.#records.map(({ path }) => path);
-    const path = paths.find((each) => each !== '/' && this.#liesOn(each) && !this.#mounts.includes(each));
+    const path = paths.find((each) => each !== '/' && liesOnMount(this.out, each) && !this.#mounts.includes(each));
     return path === undefined ? undefined : { path, isEmpty: isEmptyFolder(path) };
   }
 
   /** Call it when the output folder is there. */
   record(): void {
-    const [mountPoint] = this.#mounts.filter((path) => this.#liesOn(path)).sort((a, b) => b.length - a.length);
+    const mountPoint = this.#mounts.findLast((path) => liesOnMount(this.out, path));
     if (mountPoint === undefined) return;
     for (const { file } of this.#records.filter(({ path }) => path !== mountPoint)) {
       try {
@@ -52,22 +53,10 @@ export class OutMount {
       }
     }
   }
-
-  #liesOn(mountPoint: string): boolean {
-    return join(this.out, '/').startsWith(join(mountPoint, '/'));
-  }
 }
 
-/** It touches no mount, so a hung one cannot block it. Empty if the system has no /proc. */
 export function mountPoints(): string[] {
-  try {
-    return readFileSync('/proc/self/mountinfo', 'utf8')
-      .split('\n')
-      .flatMap((line) => line.split(' ')[4] ?? [])
-      .map((path) => path.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))));
-  } catch {
-    return [];
-  }
+  return listMounts().map(({ path }) => path);
 }
 
 /** The root is always mounted, so a folder on it needs no record. */

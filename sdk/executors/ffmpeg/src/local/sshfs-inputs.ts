@@ -4,12 +4,13 @@
  * runs, and closes it afterwards. A descriptor of this process would freeze all jobs if the share hung.
  */
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { systemPath } from '@reelhost/daemon/internal';
+import { liesOnMount, listMounts, systemPath } from '@reelhost/daemon/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ShownFile } from '../sandbox/sandbox.js';
 import { CODES, type CommandFile, type FileError } from './file-errors.js';
+
+const SSHFS = 'fuse.sshfs';
 
 /** Prints an empty line once the file is open, and dd's error at the end of stdin. A shutdown must not end it early. */
 const HOLD = `
@@ -27,15 +28,15 @@ const READ_AT_START = /\.(?:png|jpe?g|webp|bmp|tiff?|svg|srt|ass|ssa|vtt|txt|ttf
 /** One file or folder for each mount of sshfs that the command reads from while it runs. */
 export function inputsOnSshfs(shown: readonly ShownFile[], files: readonly CommandFile[]): ShownFile[] {
   const mounts = listMounts();
-  if (!mounts.some(({ isSshfs }) => isSshfs)) return [];
+  if (!mounts.some(({ type }) => type === SSHFS)) return [];
   const hasSeries = files.some(
     ({ role, kind, name }) =>
       role === 'input' && (kind === 'concat' || (READ_AT_START.test(name) && /[%*?]/.test(name))),
   );
   const inputs = new Map<string, ShownFile>();
   for (const file of shown.filter(({ path }) => hasSeries || !READ_AT_START.test(path))) {
-    const mount = mounts.findLast(({ prefix }) => `${file.path}/`.startsWith(prefix));
-    if (mount?.isSshfs === true && !inputs.has(mount.prefix)) inputs.set(mount.prefix, file);
+    const mount = mounts.findLast(({ path }) => liesOnMount(file.path, path));
+    if (mount?.type === SSHFS && !inputs.has(mount.path)) inputs.set(mount.path, file);
   }
   return [...inputs.values()];
 }
@@ -69,20 +70,5 @@ export async function whileOpen<T>(
     shell.kill('SIGKILL');
     shell.stdout.destroy();
     shell.unref();
-  }
-}
-
-/** Inner mounts come last. The list is empty without /proc. */
-function listMounts(): { prefix: string; isSshfs: boolean }[] {
-  try {
-    const lines = readFileSync('/proc/self/mounts', 'utf8').trimEnd().split('\n');
-    const mounts = lines.map((line) => {
-      const [, escaped = '', type] = line.split(' ');
-      const point = escaped.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)));
-      return { prefix: point === '/' ? point : `${point}/`, isSshfs: type === 'fuse.sshfs' };
-    });
-    return mounts.sort((a, b) => a.prefix.length - b.prefix.length);
-  } catch {
-    return [];
   }
 }

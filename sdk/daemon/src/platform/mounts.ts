@@ -1,0 +1,27 @@
+import { readFileSync } from 'node:fs';
+
+export interface Mount {
+  readonly path: string;
+  /** Such as `ext4` or `fuse.sshfs`. */
+  readonly type: string;
+}
+
+/** Inner mounts come last. It touches no mount, so a hung one cannot block it. The list is empty without /proc. */
+export function listMounts(): Mount[] {
+  try {
+    const lines = readFileSync('/proc/self/mounts', 'utf8').trimEnd().split('\n');
+    return lines.map(mountOf).sort((a, b) => a.path.length - b.path.length);
+  } catch {
+    return [];
+  }
+}
+
+/** @param path absolute, and without links */
+export function liesOnMount(path: string, mountPoint: string): boolean {
+  return mountPoint === '/' || `${path}/`.startsWith(`${mountPoint}/`);
+}
+
+function mountOf(line: string): Mount {
+  const [, escaped = '', type = ''] = line.split(' ');
+  return { path: escaped.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))), type };
+}
