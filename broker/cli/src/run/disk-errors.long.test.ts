@@ -67,6 +67,31 @@ for (const build of ['system-ffmpeg', 'current-ffmpeg'] as const)
       expect(await host.run('-- -f concat -i list.txt')).toMatchObject(noted(/ffmpeg reported errors/));
     });
 
+    it('tells cut GSM, AAC and Musepack files from unreadable ones', async () => {
+      const gsm = Buffer.alloc(33 * 9_000, Buffer.from('d0'.padEnd(66, '0'), 'hex'));
+      writeFileSync(host.path('backing/whole.gsm'), gsm);
+      writeFileSync(host.path('backing/cut.gsm'), gsm.subarray(0, -5));
+      host.ffmpeg('-i', 'small.mp4', '-c', 'copy', 'whole.aac');
+      const aac = readFileSync(host.path('whole.aac'));
+      writeFileSync(host.path('cut 1.AAC'), Buffer.concat([aac, aac.subarray(0, 3)]));
+      // The header announces 200 frames, and each frame of 32 bytes begins with its length in bits.
+      const header = Buffer.from('4d502b07c8'.padEnd(48, '0'), 'hex');
+      const frames = Buffer.alloc(3_210, Buffer.from('c00e'.padEnd(64, '0'), 'hex'));
+      writeFileSync(host.path('cut.mpc'), Buffer.concat([header, frames]));
+      const copy = '-map 0 -map 1 -c copy -f framecrc';
+      const words = `${copy} -map 2 cut.crc`.split(' ');
+      const cut = await host.reelhost('run -- -v error -i disk/cut.gsm -i cut.mpc -i', 'cut 1.AAC', ...words);
+      expect(cut).toMatchObject({ code: 0 });
+      expect(readFileSync(host.path('cut.crc'), 'utf8').split('\n0,').slice(1)).toHaveLength(8_999);
+
+      // Later releases word a read error within a GSM frame as "Invalid data".
+      if (build !== 'system-ffmpeg') return;
+      for (const [name, lasting] of Object.entries({ 'cut.gsm': true, 'whole.gsm': false })) {
+        const end = await host.run(`-- -i cut.mpc -i disk/${name} ${copy}`, { call: 'read', nth: 7, lasting });
+        expect(end).toMatchObject(failed('disk_unavailable', /^cannot read \S+gsm: .*EIO/));
+      }
+    });
+
     it.each([
       ['EIO', 'disk_unavailable'],
       ['ENOSPC', 'disk_full'],

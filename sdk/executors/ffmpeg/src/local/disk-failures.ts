@@ -8,6 +8,7 @@ import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { isDiskFull, isLackOfSpace } from '../core/disk-full.js';
 import { execute } from '../ops/media-ops.js';
+import { firstDiskError } from './cut-inputs.js';
 import { type CommandFile, DISK_ERROR_TEXTS, type FileError, FileErrors } from './file-errors.js';
 import { failure } from './refusals.js';
 import { inputsOnSshfs, whileOpen } from './sshfs-inputs.js';
@@ -42,7 +43,7 @@ export function executeChecked(check: FileCheck): typeof execute {
     ).catch((error: unknown) => {
       throw errors.mount === undefined ? error : unavailable(`${errors.mount}; ${ADVICE}`);
     });
-    const { read = lost } = errors;
+    const read = (await firstDiskError(errors.reads, shown?.files ?? [], run.signal)) ?? lost;
     const write = errors.write ?? (end.exitCode === 0 ? errors.segment : undefined);
     const stderrTail = check.nameOf(Buffer.from(tail.bytes()).toString());
     if (write !== undefined) throw writeFailure(write, check, end.exitCode, stderrTail);

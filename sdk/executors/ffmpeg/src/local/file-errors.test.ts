@@ -14,7 +14,7 @@ const FILES: CommandFile[] = [
 function scan(log: string) {
   const errors = new FileErrors(FILES);
   for (const byte of Buffer.from(`${log}\n`)) errors.feed(Buffer.of(byte));
-  return { read: errors.read, write: errors.write };
+  return { read: errors.reads[0], write: errors.write };
 }
 
 it.each([

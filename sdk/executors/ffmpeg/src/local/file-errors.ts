@@ -56,8 +56,8 @@ export const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
 
 /** Reads the whole log as it arrives, because later warnings can push the one line out of any tail. */
 export class FileErrors {
-  /** The first disk error of an input. */
-  read: FileError | undefined;
+  /** The distinct disk errors of the inputs. */
+  readonly reads: FileError[] = [];
   /** The first disk error of an output, or the first error of any kind while an output was finished. */
   write: FileError | undefined;
   /** A segment that the HLS muxer could not create. It gives no reason, and exits with 0 if that was the last one. */
@@ -115,13 +115,17 @@ export class FileErrors {
     const { reason, code } = line;
     // The filters of a GPU report EIO too.
     if (code !== undefined && line.subject === 'Error while filtering' && this.#hasMovieFilter)
-      this.read ??= { name: 'the file of a movie filter', reason, code };
+      this.#addRead({ name: 'the file of a movie filter', reason, code });
     const input = this.#inputOf(line);
     if (input === undefined || input.name === 'pipe:0' || this.#endedLists.has(input)) return;
-    if (code !== undefined) this.read ??= { name: input.name, reason, code };
+    if (code !== undefined) this.#addRead({ name: input.name, reason, code });
     // After a corrupt entry has ended a list, ffmpeg 5 reads on, and the concat demuxer answers that with EIO.
     else if (input.kind === 'concat' && line.source === '' && /^(?:Invalid data|End of file)/.test(reason))
       this.#endedLists.add(input);
+  }
+
+  #addRead(error: FileError): void {
+    if (!this.reads.some(({ name, code }) => name === error.name && code === error.code)) this.reads.push(error);
   }
 
   /** Before release 6.1 ffmpeg names the file, as ffprobe still does. Later releases give its number. */

@@ -1,0 +1,55 @@
+/** Three demuxers of ffmpeg 5.1 report EIO for a file that is merely cut. Only the file itself tells that from a disk error. */
+import { spawn } from 'node:child_process';
+import { extname } from 'node:path';
+import { systemPath } from '@reelhost/daemon/internal';
+import { abortReason } from '@reelhost/session-ops/ops/op';
+import type { ShownFile } from '../sandbox/sandbox.js';
+import type { FileError } from './file-errors.js';
+
+interface FileEnd {
+  readonly size: number;
+  /** The last bytes, one fewer than an ADTS header has. */
+  readonly tail: Buffer;
+}
+
+const GSM_FRAME_BYTES = 33;
+const ADTS_HEADER_BYTES = 7;
+
+/** Whether a file's end explains EIO. The keys are extensions, because `-v error` hides the demuxer's name. */
+const EXPLAINS_EIO: Readonly<Record<string, (end: FileEnd) => boolean>> = {
+  '.gsm': ({ size }) => size % GSM_FRAME_BYTES !== 0,
+  // Only a cut within a header gives EIO. A header begins with twelve set bits.
+  '.aac': ({ tail }) => tail.some((byte, at) => byte === 0xff && (tail[at + 1] ?? 0xff) >= 0xf0),
+  // Musepack's frames have neither a marker nor a fixed size.
+  '.mpc': () => true,
+};
+
+/** The first of these read errors that a cut file does not explain. */
+export async function firstDiskError(
+  errors: readonly FileError[],
+  shown: readonly ShownFile[],
+  signal: AbortSignal,
+): Promise<FileError | undefined> {
+  for (const error of errors) {
+    const explains = EXPLAINS_EIO[extname(error.name).toLowerCase()];
+    const file = shown.find(({ name }) => name === error.name);
+    if (error.code !== 'EIO' || explains === undefined || file === undefined) return error;
+    const end = await readThrough(file.path, signal);
+    if (signal.aborted) throw abortReason(signal);
+    if (end === undefined || !explains(end)) return error;
+  }
+  return undefined;
+}
+
+/** Undefined if any part is unreadable. A descriptor of this process would freeze all jobs if the share hung. */
+function readThrough(path: string, signal: AbortSignal): Promise<FileEnd | undefined> {
+  return new Promise((resolve) => {
+    const env = { PATH: systemPath() };
+    const cat = spawn('cat', [path], { cwd: '/', env, signal, stdio: ['ignore', 'pipe', 'ignore'] });
+    let end: FileEnd = { size: 0, tail: Buffer.alloc(0) };
+    cat.on('error', () => resolve(undefined)).on('close', (code) => resolve(code === 0 ? end : undefined));
+    cat.stdout.on('data', (chunk: Buffer) => {
+      end = { size: end.size + chunk.length, tail: Buffer.concat([end.tail, chunk]).subarray(1 - ADTS_HEADER_BYTES) };
+    });
+  });
+}
