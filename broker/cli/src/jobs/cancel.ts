@@ -185,7 +185,9 @@ async function cancelJob(
     const steps = await stepsWithChunks(client, job, stateDir);
     for (const { id, task, state } of [job, ...steps]) {
       if (task !== LOCAL_RUN_TASK || state === 'done') continue;
-      if (stopped && (await hasReachableChunks(stateDir, id))) await removeChunks(stateDir, id);
+      // The disk of a waiting job may have to spin up, whereas that of a running one is silent only if it hangs.
+      if (stopped && (state !== 'running' || (await hasReachableChunks(stateDir, id))))
+        await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);
     }
     if (stopped && chunkParentOf(stateDir, job.id) !== undefined)

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { isProcessAlive } from '@reelhost/daemon/platform';
 import { FaultyDisk, requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
@@ -11,6 +12,8 @@ import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
 const REELHOST = join(import.meta.dirname, '../../bin/reelhost.js');
 /** More than Node has threads for file system calls. */
 const MANY = [1, 2, 3, 4, 5];
+/** Longer than a cleanup waits for a silent disk. */
+const SPIN_UP_MS = 4_000;
 const ENDLESS = '-re -f lavfi -i testsrc2=size=32x32:rate=2 -c:v mpeg4 -flush_packets 1';
 
 describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung share', { timeout: 400_000 }, () => {
@@ -115,6 +118,20 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     await ok(`wait ${id}`);
     expect(await host.differences('in.mp4', 'nas/c.mp4')).toEqual([]);
     expect(onShare().sort()).toEqual(['c.mp4', 'in.mp4']);
+  });
+
+  it('removes the chunks of a cancelled job that was waiting, however long their disk takes to spin up', async () => {
+    const id = await startChunks('run --detach --chunk 1s -- -i in.mp4 -c:v libx264 nas/c.mp4');
+    await ok('pause');
+    await ok('stop --now --wait');
+    await ok('submit -- true');
+    disk.freeze();
+    const cancelled = cancel(id);
+    await until(async () => (await host.reelhost(`jobs ${id}`)).out.includes('cancelled'), SELDOM);
+    await sleep(SPIN_UP_MS);
+    disk.thaw();
+    await cancelled;
+    expect(onShare().filter((name) => name.includes('chunks'))).toEqual([]);
   });
 
   it.each(['this host', 'a fleet'])(
