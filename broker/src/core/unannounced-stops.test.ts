@@ -86,8 +86,8 @@ it("a script's count starts anew with each step that succeeds", () => {
   expect(h.job(id).state).toBe('available');
 });
 
-/** Two jobs that have been through two stops together. The first one runs again. */
-function twoSuspects(tasks) {
+/** Jobs that have been through two stops together. The first one runs again. */
+function suspects(tasks) {
   const h = new SharedHost({}, { executors: { 'task:t': {}, 'task:u': {} } });
   const ids = tasks.map((task) => h.submit(task));
   let executors = [];
@@ -103,21 +103,55 @@ function twoSuspects(tasks) {
 }
 
 it.each(['t', 'u'])("the third stop spares the culprit's neighbour of task %s", (task) => {
-  const { h, ids, restartProcess } = twoSuspects(['t', task]);
+  const { h, ids, restartProcess } = suspects(['t', task]);
   expect(restartProcess([ids[0]])).toEqual([ids[1]]);
   h.finish(ids[1]);
   expect(ids.map((id) => h.job(id).state)).toEqual(['discarded', 'completed']);
 });
 
 it('a job that waits for its turn after two stops holds up no other job', () => {
-  const { h, ids } = twoSuspects(['t', 'u']);
+  const { h, ids } = suspects(['t', 'u']);
   const later = h.submit('u');
   expect(h.started()).toEqual([later]);
   expect(h.finish(ids[0])).toEqual([ids[1]]);
 });
 
 it('a job does not wait for its turn behind one that waits for it', () => {
-  const { h, ids } = twoSuspects(['t', 'u']);
+  const { h, ids } = suspects(['t', 'u']);
   h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [ids[1]] });
   expect(h.started()).toEqual([ids[1]]);
+});
+
+it('an awaited job passes another one of its task that waits for its turn', () => {
+  const { h, ids } = suspects(['t', 'u', 'u']);
+  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [ids[2]] });
+  expect([h.started(), h.finish(ids[2]), h.finish(ids[0])]).toEqual([[ids[2]], [], [ids[1]]]);
+});
+
+it('a job does not wait for its turn behind one that waits for it through a third', () => {
+  const { h, ids } = suspects(['t', 'u']);
+  const between = h.submit('u');
+  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [between] });
+  expect(h.started()).toEqual([between]);
+  h.request(h.client({ within_job: between }), 'watch', { job_ids: [ids[1]] });
+  expect(h.started()).toEqual([ids[1]]);
+});
+
+it("a step does not wait for its turn behind a job that waits for the step's script", () => {
+  const h = new SharedHost({}, { executors: { 'task:t': {} } });
+  h.executor('s');
+  const [waiter, script] = [h.submit('t'), h.submit('s')];
+  expect(h.started()).toEqual([script]);
+  const step = h.submit('t', { parent: script, step: 'one' });
+  for (let stop = 0; stop < 2; stop++) {
+    const executor = h.executor('t', { runtime_id: 'task:t' });
+    expect(h.started()).toEqual([waiter, step]);
+    h.request(executor, 'unregister_tasks', { tasks: ['t'] });
+    for (const id of [waiter, step]) h.finish(id, 'interrupted');
+    h.disconnect(executor);
+  }
+  h.executor('t', { runtime_id: 'task:t' });
+  expect(h.started()).toEqual([waiter]);
+  h.request(h.client({ within_job: waiter }), 'watch', { job_ids: [script] });
+  expect(h.started()).toEqual([step]);
 });

@@ -17,7 +17,7 @@ import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
 import { freeSlots, takenPlaces } from '../sharing/coordinators.js';
-import { activeWaitersOf, waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
+import { activeWaitersOf, waitersOf, waitsForJobs, withEnclosingRuns } from '../sharing/nested-waits.js';
 import { isDraining, needsOn, queueLimit } from '../sharing/policy.js';
 import { residentsInWay, type Wish } from '../sharing/room.js';
 import { candidates } from '../sharing/servers.js';
@@ -168,8 +168,8 @@ function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolea
 }
 
 function isAwaitedBySuspect(core: Core, job: Job): boolean {
-  const waiters = waitersOf(core, job).flatMap((run) => [run, ...ancestorsOf(core, run.job)]);
-  return waiters.some((run) => isSuspect(run.job));
+  const outermost = ancestorsOf(core, job).at(-1)?.job ?? job;
+  return [...withEnclosingRuns(core, waitersOf(core, outermost))].some((run) => isSuspect(run.job));
 }
 
 function comesBefore(core: Core, a: Peer, b: Peer): boolean {
