@@ -2,7 +2,7 @@
 
 import type { BrokerStatus } from '../client/broker-status.js';
 import { MOST_COUNTED } from '../client/history.js';
-import { ID_SHOWN, shortId } from '../client/job-ids.js';
+import { ID_SHOWN, type IdFormat, shortId } from '../client/job-ids.js';
 import { envNamesOf, markedName, stepName } from '../client/job-names.js';
 import { continuationLines, describePauseLimits, limitedBy } from '../client/owner-endings.js';
 import { stepText } from '../jobs/job-text.js';
@@ -45,11 +45,11 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
 }
 
 /** How long each of the gateway's jobs can wait for the end of the pause, the most urgent first. */
-export function pauseLimitLines({ work, bridge }: HostStatus): string[] {
+export function pauseLimitLines({ work, bridge }: HostStatus, formatId: IdFormat = shortId): string[] {
   if (!bridge.alive) return [];
   return limitedBy(work, bridge.jobs).flatMap((job) =>
     [describePauseLimits(job), ...continuationLines(job)].map(
-      (line) => `${plain(shortId({ id: job.jobId, from: 'gateway' }))}: ${line}`,
+      (line) => `${plain(formatId({ id: job.jobId, from: 'gateway' }))}: ${line}`,
     ),
   );
 }

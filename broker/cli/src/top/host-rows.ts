@@ -1,6 +1,7 @@
 /** What `top` shows of the host itself. Executors, the broker and the bridges appear only through their troubles. */
 
 import { GATEWAY_PAUSE } from '../client/bridge-status.js';
+import { shortId } from '../client/job-ids.js';
 import { describeGate } from '../client/work-gate.js';
 import { failedText, pauseLimitLines } from '../status/job-lines.js';
 import { formatBytes } from '../terminal/amounts.js';
@@ -40,7 +41,7 @@ export function titleLine({ host, running, waiting, unlisted }: Snapshot, column
 }
 
 /** Pauses, troubles and warnings, each with its remedy. */
-export function notices({ host }: Snapshot): string[] {
+export function notices({ host, running }: Snapshot): string[] {
   const { state, work, bridge, troubles, warnings } = host;
   const pause = work.isOpen ? [] : [describeGate(work, 'press u to resume')];
   if (state === 'not_running') {
@@ -50,9 +51,8 @@ export function notices({ host }: Snapshot): string[] {
   const problems = [...troubles, ...warnings].map(
     ({ message, fix }) => `${cut(message, MAX_MESSAGE_CELLS)}${fix ? `; ${fix}` : ''}`,
   );
-  return [...pause, ...pauseLimitLines(host), ...(bridge.pausedByGateway ? [GATEWAY_PAUSE] : []), ...problems].map(
-    plain,
-  );
+  const limits = pauseLimitLines(host, (job) => running.find(({ id }) => id === job.id)?.shortId ?? shortId(job));
+  return [...pause, ...limits, ...(bridge.pausedByGateway ? [GATEWAY_PAUSE] : []), ...problems].map(plain);
 }
 
 /** Counted resources, and the slots that the host offers to others. */

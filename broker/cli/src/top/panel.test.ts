@@ -57,6 +57,14 @@ describe('keys', () => {
     );
   });
 
+  it("name a gateway's job in a pause's notice as its row does", () => {
+    const [jobId, resumeBy] = ['0123456789abcdef', new Date(NOW).toISOString()];
+    const bridge = { alive: true, jobs: [{ jobId, isReplayed: true, resumeBy, finishBy: resumeBy }] };
+    const host = { ...HOST, bridge, work: { isOpen: false, code: 'owner', until: null, note: null } };
+    const running = [job(jobId, 'running', { from: 'gateway', shortId: '0123456789ab' })];
+    expect(play({ host, running }, []).screen).toContain('0123456789ab: its session ends');
+  });
+
   it('keep a pause, with its end and note', () => {
     const work = { isOpen: false, code: 'owner', until: new Date(NOW + 90_000).toISOString(), note: '-x y' };
     expect(play({ host: { ...HOST, work } }, ['p', 'P', 'y']).commands).toEqual(['pause --now --for=90s --note=-x y']);
