@@ -80,6 +80,14 @@ describe.concurrent('tasks in one process', () => {
     expect((await owner.ended(await owner.enqueue('idle', { s: 'true' }))).state).toBe('completed');
   });
 
+  test("open no debugger at a job's SIGUSR1, which keeps its effect on programs", async ({ owner }) => {
+    await owner.up(task('a', 'cpu_priority = "low"'));
+    const s = 'kill -USR1 $PPID; sleep 1; sh -c "kill -USR1 \\$\\$"; kill -l $?';
+    expect((await owner.ended(await owner.enqueue('a', { s }))).result.stdout).toBe('USR1\n');
+    await owner.ok('stop', '--wait');
+    expect(await owner.ok('logs')).not.toContain('Debugger');
+  });
+
   test('do not repeat a job that ran while the broker was away', async ({ owner }) => {
     const low = 'cpu_priority = "low"\nstop_sec = 1';
     await owner.up(`[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n${task('a', low)}${task('b', low)}`);

@@ -12,6 +12,8 @@ import { TaskProcess } from './task/task-process.js';
 
 /** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
 export async function run(argv: readonly string[]): Promise<number> {
+  // Some programs send this to their parent when they are ready. Node would open its debugger to every local user.
+  process.on('SIGUSR1', () => undefined);
   // Imported on use: each job of a local task forks this process, in a time that grows with its memory.
   const [role, ...rest] = argv;
   if (role === FLEET_FLAGS.offers) return (await import('./fleet/serve-offers.js')).serveOffers(rest);
