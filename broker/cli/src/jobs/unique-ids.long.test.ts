@@ -1,6 +1,7 @@
 /** Every id that `jobs` or `top` shows names one job. */
 
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { RawPeer } from '@reelhost/conformance';
 import { BrokerHome, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -72,6 +73,15 @@ it("sessions and a gateway's jobs get unique ids too, in a short list and in a l
   for (const limit of ['2', '102'])
     expect(listed('--limit', limit)).toEqual(expect.arrayContaining(['0193a7c2-222', 'renders-200-']));
   expect(reelhost('jobs', '0193a7c2-222')).toContain('job 0193a7c2-2220-7000');
+});
+
+it('report names a failed job by an id that jobs takes', async () => {
+  const dependency = await enqueue({ id: 'aaaaaaaa'.padEnd(32, '0') });
+  await enqueue({ id: 'a'.repeat(32), after: [dependency] });
+  await producer.request('cancel', { job_id: dependency });
+  const page = `${home.directory}/day.html`;
+  expect(reelhost('report', '--out', page)).toContain('(reelhost jobs aaaaaaaaaaaa)');
+  expect(readFileSync(page, 'utf8')).toContain('>aaaaaaaaaaaa<');
 });
 
 it('top shows more of an id once a job beyond its screen makes that ambiguous', async () => {

@@ -2,6 +2,7 @@
 import { responsiveLanesSvg, type Span, type Stretch } from '@reelhost/daemon/timeline-lanes';
 import { escapeHtml, legend, timelinePage } from '@reelhost/daemon/timeline-markup';
 import type { JobEntry, OpEntry } from '../client/history.js';
+import { type IdFormat, shortId } from '../client/job-ids.js';
 import { assignLanes, type DaySummary, union } from '../core/day-summary.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 
@@ -37,7 +38,7 @@ function runOf({ state, startedAt, endedAt, suspendedMs = 0 }: OpEntry): Stretch
 }
 
 /** The whole page. */
-export function reportPage({ title, host, day, jobs, summary }: DayReport): string {
+export function reportPage({ title, host, day, jobs, summary }: DayReport, formatId: IdFormat = shortId): string {
   const { failures, kinds, hours } = summary;
   const ran = jobs.filter((job) => runsOf(job).length > 0);
   const cards = [
@@ -47,7 +48,7 @@ export function reportPage({ title, host, day, jobs, summary }: DayReport): stri
     [formatDuration(summary.busyMs), 'busy'],
   ] as const;
   const busiest = day.from + hours.indexOf(Math.max(...hours)) * HOUR_MS;
-  const failureRows = failures.map((each) => [each.reason, each.count, each.latest.slice(0, 8)]);
+  const failureRows = failures.map((each) => [each.reason, each.count, formatId({ id: each.latest })]);
   const kindRows = kinds.map(({ what, count: number, medianMs, longestMs, totalMs }) => [
     what,
     number,

@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { withBroker } from '../client/broker-access.js';
 import { readHistory } from '../client/history.js';
+import { readUniqueIds } from '../client/unique-ids.js';
 import { expandHome, type PathOptions } from '../config/paths.js';
 import { summarizeDay } from '../core/day-summary.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -31,9 +32,12 @@ export async function report(options: ReportOptions): Promise<number> {
   const start = options.day ?? new Date();
   const day = { from: midnight(start, 0), to: midnight(start, 1) };
   const date = formatDay(start);
-  const { jobs: found, isCut } = await withBroker(options, (client) =>
-    readHistory(client, { limit: MOST_JOBS, since: day.from, until: day.to }),
-  );
+  const { history, formatId } = await withBroker(options, async (client) => {
+    const history = await readHistory(client, { limit: MOST_JOBS, since: day.from, until: day.to });
+    const failed = history.jobs.filter(({ state }) => state === 'failed');
+    return { history, formatId: await readUniqueIds(client, failed) };
+  });
+  const { jobs: found, isCut } = history;
   // A script's own reason is only its exit code.
   const jobs = found.map((job) => ({ ...job, reason: (job.failedStep && stepText(job)) ?? job.reason }));
   const summary = summarizeDay(
@@ -43,7 +47,7 @@ export async function report(options: ReportOptions): Promise<number> {
   const weekday = start.toLocaleDateString('en', { weekday: 'long' });
   const file = options.out === undefined ? resolve(`reelhost-${date}.html`) : expandHome(options.out);
   try {
-    writeFileSync(file, reportPage({ title: `${weekday}, ${date}`, host: hostname(), day, jobs, summary }));
+    writeFileSync(file, reportPage({ title: `${weekday}, ${date}`, host: hostname(), day, jobs, summary }, formatId));
   } catch (cause) {
     const message = `the report cannot be written: ${(cause as Error).message}; choose another file with --out`;
     throw new CommandError(ExitCode.unexpected, message, { cause });
@@ -73,7 +77,7 @@ export async function report(options: ReportOptions): Promise<number> {
   print(`${weekday}   ${facts.join(' · ')}`);
   print(`00 ${hours.map((share) => LEVELS[Math.ceil(share * (LEVELS.length - 1))]).join('')} 24`);
   for (const { reason, count: number, latest } of failures.slice(0, REASONS_SHOWN)) {
-    print(`failed ${number}×: ${reason} (reelhost jobs ${latest.slice(0, 8)})`);
+    print(`failed ${number}×: ${reason} (reelhost jobs ${formatId({ id: latest })})`);
   }
   if (isCut) print(`the report covers only the day's latest ${MOST_JOBS} jobs`);
   print(`wrote ${file}`);
