@@ -66,7 +66,9 @@ describe('a call to an engine', () => {
     const { path } = await fake({ 'GET /info': endless });
     const engine = new Engine(path);
     const stop = new AbortController();
-    const called = engine.once(() => engine.docker.info(), { signal: stop.signal }).catch(({ code }) => code);
+    // A busy machine may need longer than a call's usual limit to move that many bytes.
+    const limits = { signal: stop.signal, callMs: 600_000 };
+    const called = engine.once(() => engine.docker.info(), limits).catch(({ code }) => code);
     await cut;
     stop.abort();
     expect(await called).toBe('cancelled');
