@@ -122,18 +122,17 @@ it('a job does not wait for its turn behind one that waits for it', () => {
   expect(h.started()).toEqual([ids[1]]);
 });
 
-it('an awaited job passes another one of its task that waits for its turn', () => {
+it('the others take their turns while the first waits for the last of them', () => {
   const { h, ids } = suspects(['t', 'u', 'u']);
   h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [ids[2]] });
-  expect([h.started(), h.finish(ids[2]), h.finish(ids[0])]).toEqual([[ids[2]], [], [ids[1]]]);
+  expect([h.started(), h.finish(ids[1])]).toEqual([[ids[1]], [ids[2]]]);
 });
 
-it('a job does not wait for its turn behind one that waits for it through a third', () => {
+it('a job does not wait for its turn behind one that waits for a third, which may depend on it', () => {
   const { h, ids } = suspects(['t', 'u']);
   const between = h.submit('u');
-  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [between] });
   expect(h.started()).toEqual([between]);
-  h.request(h.client({ within_job: between }), 'watch', { job_ids: [ids[1]] });
+  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [between] });
   expect(h.started()).toEqual([ids[1]]);
 });
 

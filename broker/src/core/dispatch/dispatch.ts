@@ -12,7 +12,7 @@ import { opOf } from '../jobs/job-contents.js';
 import { inheritForeign, markForeign } from '../jobs/ownership.js';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
-import { isSuspect, type Job, moveJob, type Secrets } from '../model/job.js';
+import { type Job, moveJob, type Secrets } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
@@ -158,15 +158,12 @@ function reserve(core: Core, round: Round, reserved: Reserved, needs: Needs | nu
   round.reserved.push(reserved);
 }
 
-/** An awaited job must not stand in a lane behind a job that a pause, a drain or a running suspect holds. */
+/** While a pause or a drain holds new work, an awaited job must not stand in a lane behind a job that is held. */
 function separateAwaitedJobs(core: Core): void {
   let isHeld = core.isPaused || core.policy.draining;
   for (const { draining } of core.policy.executors.values()) isHeld ||= draining === true;
   const groups = new Map<Job, string>();
-  let isSuspectRunning = false;
-  for (const { job } of core.executions.values()) isSuspectRunning ||= isSuspect(job);
-  for (const job of isHeld || isSuspectRunning ? dueAwaitedJobs(core) : []) {
-    if (!isHeld && !isSuspect(job)) continue;
+  for (const job of isHeld ? dueAwaitedJobs(core) : []) {
     const waiters = [waitersOf(core, job), activeWaitersOf(core, job)];
     groups.set(job, waiters.map((runs) => runs.map((run) => run.job.id).join()).join(';'));
   }

@@ -11,13 +11,13 @@ import { delaysFollowers } from '../jobs/holds.js';
 import { mayServe } from '../jobs/ownership.js';
 import { isBehind } from '../jobs/pacing.js';
 import type { Execution } from '../model/execution.js';
-import { areRivals, endsSession, isSuspect, type Job } from '../model/job.js';
+import { endsSession, isSuspect, type Job, wasStoppedTwice } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
 import { freeSlots, takenPlaces } from '../sharing/coordinators.js';
-import { activeWaitersOf, waitersOf, waitsForJobs, withEnclosingRuns } from '../sharing/nested-waits.js';
+import { activeWaitersOf, waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
 import { isDraining, needsOn, queueLimit } from '../sharing/policy.js';
 import { residentsInWay, type Wish } from '../sharing/room.js';
 import { candidates } from '../sharing/servers.js';
@@ -154,22 +154,24 @@ export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
 
 /** Whether a slot is free, or the job may wait at the executor. */
 function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
-  if (peer.refusingUntil > core.now.mono) return false;
+  if (peer.refusingUntil > core.now.mono || awaitsTurn(core, job)) return false;
   if (core.coordinators.size > 0 && peer.extension && peer.inFlight >= MAX_RESUME_ENTRIES) return false;
   const free = freeSlots(core, peer);
   if (isSuspect(job)) {
-    const isRival = (run: Execution): boolean =>
-      areRivals(job, run.job, run.connection === peer) && !belongsTo(job, run.job);
-    // Its rival may be what waits for it.
-    return free > 0 && (![...core.executions.values()].some(isRival) || isAwaitedBySuspect(core, job));
+    const isRival = (other: Job): boolean => isSuspect(other) && !belongsTo(job, other);
+    return free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isRival(other.job));
   }
   const { task, sessionId } = job.definition;
   return free > 0 || (mayPrefetch && free + peer.prefetch > 0 && peer.quickTasks.has(task) && sessionId === null);
 }
 
-function isAwaitedBySuspect(core: Core, job: Job): boolean {
-  const outermost = ancestorsOf(core, job).at(-1)?.job ?? job;
-  return [...withEnclosingRuns(core, waitersOf(core, outermost))].some((run) => isSuspect(run.job));
+/**
+ * All tasks share one process, so jobs that were stopped twice run one at a time, and the culprit fails alone. A job that
+ * waits for others has no turn, because any of those could be waiting for this one, or for what this one has claimed.
+ */
+function awaitsTurn(core: Core, job: Job): boolean {
+  const hasTurn = (run: Execution): boolean => wasStoppedTwice(run.job) && !waitsForJobs(core, run);
+  return wasStoppedTwice(job) && [...core.executions.values()].some(hasTurn);
 }
 
 function comesBefore(core: Core, a: Peer, b: Peer): boolean {

@@ -278,17 +278,14 @@ export function runsBefore(a: Job, b: Job): boolean {
   return lead === 0 ? (a.order - b.order || a.seq - b.seq) < 0 : lead > 0;
 }
 
-/**
- * Its executor died twice, or had two unannounced stops. An executor runs one such job at a time, so the culprit does not
- * end its neighbours too.
- */
+/** Its executor died twice. An executor runs one such job at a time, so the culprit does not end its neighbours too. */
 export function isSuspect(job: Job): boolean {
-  return Math.max(job.interruptions, job.unannouncedStops) >= 2 && job.definition.sessionId === null;
+  return job.interruptions >= 2 && job.definition.sessionId === null;
 }
 
-/** Whether two suspects must take turns. Only the jobs of tasks count stops, and all their executors share one process. */
-export function areRivals(a: Job, b: Job, haveOneExecutor: boolean): boolean {
-  return isSuspect(a) && isSuspect(b) && (haveOneExecutor || Math.min(a.unannouncedStops, b.unannouncedStops) >= 2);
+/** The next unannounced stop would fail it. See `awaitsTurn`. */
+export function wasStoppedTwice(job: Job): boolean {
+  return job.unannouncedStops >= 2 && job.definition.sessionId === null;
 }
 
 /** `close` frees what a session uses, so it waits for no resource. */

@@ -3,7 +3,7 @@
  * those that cannot start before a script has ended, because that script may be waiting for the step.
  */
 import { isAhead } from '../model/hold.js';
-import { areRivals, type Job, runsBefore } from '../model/job.js';
+import { isSuspect, type Job, runsBefore } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { Budget } from '../sharing/budget.js';
 import { overtakes } from '../sharing/turns.js';
@@ -45,7 +45,7 @@ function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
   for (const { job, needs, peer } of core.claims) {
     if (!runsBefore(job, step)) continue;
     addClientsBefore(job);
-    const isBehindSuspect = runs.some((run) => areRivals(job, run.job, run.connection === peer));
+    const isBehindSuspect = isSuspect(job) && runs.some((run) => run.connection === peer && isSuspect(run.job));
     if (isBehindSuspect || whyBlocked(core, job, runs, blocked, [peer]) !== undefined) blocked.take(needs);
     else if (!overtakes(core, { job: step, needs: wanted }, { job, needs })) ahead.push(needs);
   }
