@@ -86,71 +86,16 @@ it("a script's count starts anew with each step that succeeds", () => {
   expect(h.job(id).state).toBe('available');
 });
 
-/** Jobs that have been through two stops together. The first one runs again. */
-function suspects(tasks) {
-  const h = new SharedHost({}, { executors: { 'task:t': {}, 'task:u': {} } });
-  const ids = tasks.map((task) => h.submit(task));
-  let executors = [];
-  const restartProcess = (running) => {
-    executors.forEach((executor, at) => void h.request(executor, 'unregister_tasks', { tasks: ['tu'[at]] }));
-    for (const id of running) h.finish(id, 'interrupted');
-    for (const executor of executors) h.disconnect(executor);
-    executors = ['t', 'u'].map((task) => h.executor(task, { runtime_id: `task:${task}` }));
-    return h.started();
-  };
-  expect([restartProcess([]), restartProcess(ids), restartProcess(ids)]).toEqual([ids, ids, [ids[0]]]);
-  return { h, ids, restartProcess };
-}
-
-it.each(['t', 'u'])("the third stop spares the culprit's neighbour of task %s", (task) => {
-  const { h, ids, restartProcess } = suspects(['t', task]);
-  expect(restartProcess([ids[0]])).toEqual([ids[1]]);
-  h.finish(ids[1]);
-  expect(ids.map((id) => h.job(id).state)).toEqual(['discarded', 'completed']);
-});
-
-it('a job that waits for its turn after two stops holds up no other job', () => {
-  const { h, ids } = suspects(['t', 'u']);
-  const later = h.submit('u');
-  expect(h.started()).toEqual([later]);
-  expect(h.finish(ids[0])).toEqual([ids[1]]);
-});
-
-it('a job does not wait for its turn behind one that waits for it', () => {
-  const { h, ids } = suspects(['t', 'u']);
-  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [ids[1]] });
-  expect(h.started()).toEqual([ids[1]]);
-});
-
-it('the others take their turns while the first waits for the last of them', () => {
-  const { h, ids } = suspects(['t', 'u', 'u']);
-  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [ids[2]] });
-  expect([h.started(), h.finish(ids[1])]).toEqual([[ids[1]], [ids[2]]]);
-});
-
-it('a job does not wait for its turn behind one that waits for a third, which may depend on it', () => {
-  const { h, ids } = suspects(['t', 'u']);
-  const between = h.submit('u');
-  expect(h.started()).toEqual([between]);
-  h.request(h.client({ within_job: ids[0] }), 'watch', { job_ids: [between] });
-  expect(h.started()).toEqual([ids[1]]);
-});
-
-it("a step does not wait for its turn behind a job that waits for the step's script", () => {
-  const h = new SharedHost({}, { executors: { 'task:t': {} } });
-  h.executor('s');
-  const [waiter, script] = [h.submit('t'), h.submit('s')];
-  expect(h.started()).toEqual([script]);
-  const step = h.submit('t', { parent: script, step: 'one' });
-  for (let stop = 0; stop < 2; stop++) {
-    const executor = h.executor('t', { runtime_id: 'task:t' });
-    expect(h.started()).toEqual([waiter, step]);
+it('jobs that run together go on together after two stops, and all fail at the third', () => {
+  const { h, id, connect } = begin();
+  const ids = [id, h.submit('t', { retries: 1 })];
+  for (let stop = 0; stop < 3; stop++) {
+    const executor = connect();
+    expect(h.started()).toEqual(ids);
     h.request(executor, 'unregister_tasks', { tasks: ['t'] });
-    for (const id of [waiter, step]) h.finish(id, 'interrupted');
+    for (const each of ids) h.finish(each, 'interrupted');
     h.disconnect(executor);
   }
-  h.executor('t', { runtime_id: 'task:t' });
-  expect(h.started()).toEqual([waiter]);
-  h.request(h.client({ within_job: waiter }), 'watch', { job_ids: [script] });
-  expect(h.started()).toEqual([step]);
+  connect();
+  expect(ids.map((each) => h.job(each).error.type)).toEqual(['interrupted_too_often', 'interrupted_too_often']);
 });

@@ -11,7 +11,7 @@ import { delaysFollowers } from '../jobs/holds.js';
 import { mayServe } from '../jobs/ownership.js';
 import { isBehind } from '../jobs/pacing.js';
 import type { Execution } from '../model/execution.js';
-import { endsSession, isSuspect, type Job, wasStoppedTwice } from '../model/job.js';
+import { endsSession, isSuspect, type Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
@@ -154,7 +154,7 @@ export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
 
 /** Whether a slot is free, or the job may wait at the executor. */
 function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
-  if (peer.refusingUntil > core.now.mono || awaitsTurn(core, job)) return false;
+  if (peer.refusingUntil > core.now.mono) return false;
   if (core.coordinators.size > 0 && peer.extension && peer.inFlight >= MAX_RESUME_ENTRIES) return false;
   const free = freeSlots(core, peer);
   if (isSuspect(job)) {
@@ -163,15 +163,6 @@ function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolea
   }
   const { task, sessionId } = job.definition;
   return free > 0 || (mayPrefetch && free + peer.prefetch > 0 && peer.quickTasks.has(task) && sessionId === null);
-}
-
-/**
- * All tasks share one process, so jobs that were stopped twice run one at a time, and the culprit fails alone. A job that
- * waits for others has no turn, because any of those could be waiting for this one, or for what this one has claimed.
- */
-function awaitsTurn(core: Core, job: Job): boolean {
-  const hasTurn = (run: Execution): boolean => wasStoppedTwice(run.job) && !waitsForJobs(core, run);
-  return wasStoppedTwice(job) && [...core.executions.values()].some(hasTurn);
 }
 
 function comesBefore(core: Core, a: Peer, b: Peer): boolean {

@@ -283,11 +283,6 @@ export function isSuspect(job: Job): boolean {
   return job.interruptions >= 2 && job.definition.sessionId === null;
 }
 
-/** The next unannounced stop would fail it. See `awaitsTurn`. */
-export function wasStoppedTwice(job: Job): boolean {
-  return job.unannouncedStops >= 2 && job.definition.sessionId === null;
-}
-
 /** `close` frees what a session uses, so it waits for no resource. */
 export function endsSession(job: Job): boolean {
   return job.op === 'close' && job.definition.sessionId !== null;

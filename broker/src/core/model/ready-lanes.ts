@@ -5,7 +5,7 @@
  */
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { Heap } from './heap.js';
-import { isSuspect, type Job, runsBefore, wasStoppedTwice } from './job.js';
+import { isSuspect, type Job, runsBefore } from './job.js';
 import type { Peer } from './peer.js';
 
 /** What decides, beside a job's definition, which executors may take it. */
@@ -120,8 +120,7 @@ export class ReadyLanes {
       (large ? 2 : 0) +
       (isSuspect(job) ? 4 : 0) +
       (hasCommandOrder(job.id) ? 8 : 0) +
-      (job.isReserved ? 16 : 0) +
-      (wasStoppedTwice(job) ? 32 : 0);
+      (job.isReserved ? 16 : 0);
     const group = this.#groups.get(job) ?? '';
     const key = `${queue}\0${task}\0${pin ?? ''}\0${group}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
     const known = this.#lanes.get(key);
