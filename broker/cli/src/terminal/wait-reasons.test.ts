@@ -9,3 +9,10 @@ it('keeps the whole id of a job that has ended without a report, and shortens th
   expect(withShortIds(message)).toBe(`resource gpu, held by job 01a2cdd5; ${ADVICE}`);
   expect(restartAdvice(message)).toBe(ADVICE);
 });
+
+it.each([
+  `an attempt of ${ADVICE} and resources`,
+  'executor g refuses jobs; if that lasts, a restart of that executor frees its slots',
+])('finds the advice "%s"', (advice) => {
+  expect(restartAdvice(`a free slot of executor g; ${advice}`)).toBe(advice);
+});

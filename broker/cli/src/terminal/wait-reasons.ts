@@ -23,7 +23,7 @@ export function withShortIds(message: string, formatId?: NamedIdFormat): string 
 
 /** The end of a reason that names work which only a restart of its executor may end. A list has no room for it. */
 export function restartAdvice(message: string): string | undefined {
-  return /; ((?:an attempt of job|job|executor) [^;]+; if [^;]+, a restart of that executor frees .+)$/.exec(
+  return /; ((?:an attempt of job|job|executor) [^;]+; if [^;]+, a restart of that executor frees [a-z ]+)$/.exec(
     withShortIds(message),
   )?.[1];
 }
