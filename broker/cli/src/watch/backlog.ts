@@ -222,7 +222,6 @@ export class Backlog {
   record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
     this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo) : undefined }, job, outcome);
     setAwaited(this.#stateDir, job, false);
-    this.oldResults.noteOutcome(memo.name);
     this.#dropIfSettled(memo.name);
   }
 
@@ -239,7 +238,7 @@ export class Backlog {
     if (options.task !== undefined) {
       const { error, state, result } = endOf(job, outcome);
       if (error === undefined) {
-        this.#memory.add({ ...memo, state: 'done' });
+        this.#store({ ...memo, state: 'done' });
         this.tally.done += 1;
         return voice.tell({ event: 'done', ...about, result: result?.value() ?? null });
       }
@@ -254,7 +253,7 @@ export class Backlog {
         return { path: textOf(path) ?? '', bytes: numberOf(bytes) ?? 0 };
       });
       const results = outputs.flatMap(({ path }) => marksOf(path));
-      this.#memory.add({ ...memo, state: 'done', results });
+      this.#store({ ...memo, state: 'done', results });
       this.tally.done += 1;
       const durationMs = numberOf(result['durationMs']) ?? 0;
       return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
@@ -265,14 +264,20 @@ export class Backlog {
   }
 
   #fail(memo: Attempt, job: string, next: NextStep, message: string): void {
-    if (next === 'failed') this.#memory.add({ ...memo, state: 'failed' });
-    else this.#memory.add({ ...memo, state: 'again', attempt: memo.attempt + 1 });
+    if (next === 'failed') this.#store({ ...memo, state: 'failed' });
+    else this.#store({ ...memo, state: 'again', attempt: memo.attempt + 1 });
     if (next === 'hold') return this.hold(message);
     if (next === 'look') return;
     if (next === 'rest') this.#rests.set(memo.identity, Date.now() + REST_MS);
     this.tally.failed += 1;
     const reason = next === 'rest' ? `${message}; retrying in an hour` : message;
     this.setup.voice.tell({ event: 'failed', file: memo.name, job, reason });
+  }
+
+  /** Call it before the outcome is reported, because its reader may bring another file of this name at once. */
+  #store(outcome: Memo): void {
+    this.#memory.add(outcome);
+    this.oldResults.noteOutcome(outcome.name);
   }
 
   #isSettled(film: Film): boolean {
