@@ -76,6 +76,7 @@ export class Backlog {
     this.#outNames = feed.overwrites ? new OutNames(outNames) : undefined;
     this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
     this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (film) => this.#identities.of(film));
+    this.oldResults.noteStart();
   }
 
   /** How long a scan would still exceed its share of the time. */

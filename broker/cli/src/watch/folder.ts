@@ -13,7 +13,7 @@ import {
   statfsSync,
   statSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { systemProgram } from '@reelhost/daemon/internal';
 import { markOf } from '@reelhost/daemon/local-run';
@@ -163,6 +163,13 @@ export function lookAt(folder: string, name: string): Film | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Those of `names` that their folders do not list. On a share, a look at each file would cost a round trip. */
+export function unlisted(folder: string, names: readonly string[]): string[] {
+  const namesIn = (within: string): string[] => entries(join(folder, within)).map((name) => join(within, name));
+  const listed = new Set([...new Set(names.map(dirname))].flatMap(namesIn));
+  return names.filter((name) => !listed.has(name));
 }
 
 function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {

@@ -1,6 +1,6 @@
-/** A program that reads a watch's events brings the next file as soon as the last one is reported. */
+/** A program that reads a watch's events brings the next file as soon as it gets one. */
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
@@ -8,37 +8,58 @@ import { lookAt } from './folder.js';
 
 const DONE = { state: 'completed', result: null, resultJson: 'null' };
 const FAILED = { state: 'discarded', error: { type: 'command_failed', message: 'exit 1', retryable: false } };
+const inFolder = (name = '') => join(dir, 'in', name);
+
+function bring(name, text) {
+  mkdirSync(dirname(inFolder(name)), { recursive: true });
+  writeFileSync(join(dir, 'draft'), text);
+  renameSync(join(dir, 'draft'), inFolder(name));
+}
+
+function watch(task, tell = () => undefined) {
+  const out = join(dir, 'out');
+  mkdirSync(out, { recursive: true });
+  const options = { task, subfolders: true, settle: 0, stateDir: join(dir, 'state') };
+  const feed = { key: 't', overwrites: task !== undefined };
+  return new Backlog({ folder: inFolder(), out, feed, options, voice: { isNews: () => false, tell } }, () => undefined);
+}
 
 describe.each([
-  ['a task', 'done', 't', DONE],
-  ['a task', 'failed', 't', FAILED],
-  ['an encode', 'done', undefined, DONE],
-  ['an encode', 'failed', undefined, FAILED],
-])('a file that arrives when %s is reported as %s', (_, expected, task, outcome) => {
+  ['needs no backup if it is a save of the earlier one', false],
+  ['needs a backup if the earlier one has gone', true],
+])('a file %s', (_, hasGone) => {
   it.each([
-    ['needs no backup if it is a save of the earlier one', false],
-    ['needs a backup if the earlier one has gone during its job', true],
-  ])('%s', async (_, hasGone) => {
-    const [folder, out] = [join(dir, 'in'), join(dir, 'out')];
-    const bring = (text) => {
-      writeFileSync(join(dir, 'draft'), text);
-      renameSync(join(dir, 'draft'), join(folder, 'a.wav'));
-    };
+    ['a task', 'done', 't', DONE],
+    ['a task', 'failed', 't', FAILED],
+    ['an encode', 'done', undefined, DONE],
+    ['an encode', 'failed', undefined, FAILED],
+  ])('when it arrives as %s is reported as %s', async (_, expected, task, outcome) => {
     const events = [];
-    const tell = ({ event }) => {
+    bring('a.wav', 'first');
+    const backlog = watch(task, ({ event }) => {
       events.push(event);
-      bring('the next one');
-    };
-    for (const path of [folder, out]) mkdirSync(path);
-    bring('first');
-    const options = { task, settle: 0, stateDir: join(dir, 'state') };
-    const feed = { key: 't', overwrites: task !== undefined };
-    const backlog = new Backlog({ folder, out, feed, options, voice: { isNews: () => false, tell } }, () => undefined);
+      bring('a.wav', 'the next one');
+    });
     await backlog.next(new Set(), 0);
-    const attempt = backlog.attemptAt(lookAt(folder, 'a.wav'));
-    if (hasGone) rmSync(join(folder, 'a.wav'));
+    const attempt = backlog.attemptAt(lookAt(inFolder(), 'a.wav'));
+    if (hasGone) rmSync(inFolder('a.wav'));
     backlog.record(attempt, 'job', outcome);
     await backlog.next(new Set(), 0);
     expect([events, backlog.oldResults.needBackup('a.wav')]).toEqual([[expected], hasGone]);
+  });
+
+  it.each([
+    ['a.csv', 'a.csv'],
+    ['day/a.csv', 'day/a.csv'],
+    ['week/a.csv', 'week'],
+  ])('when it arrives as %s between the start and the first listing', async (name, removed) => {
+    bring(name, 'first');
+    const earlier = watch('t');
+    earlier.record(earlier.attemptAt(lookAt(inFolder(), name)), 'job', DONE);
+    if (hasGone) rmSync(inFolder(removed), { recursive: true });
+    const backlog = watch('t');
+    bring(name, 'the next one');
+    await backlog.next(new Set(), 0);
+    expect(backlog.oldResults.needBackup(name)).toBe(hasGone);
   });
 });

@@ -8,7 +8,7 @@
 import { dirname, join } from 'node:path';
 import { keptResultsText } from '@reelhost/daemon/internal';
 import { isMedia } from './file-kinds.js';
-import { type Film, lookAt } from './folder.js';
+import { type Film, lookAt, unlisted } from './folder.js';
 import type { WatchMemory } from './memory.js';
 import type { OutNames } from './out-names.js';
 import type { Setup } from './setup.js';
@@ -37,11 +37,15 @@ export class OldResults {
     for (const subfolder of subfolders) await removeAbandonedCopies(join(out, subfolder));
   }
 
+  /** Call it before the start is reported, because the first listing waits for a host, and files may arrive meanwhile. */
+  noteStart(): void {
+    const expected = this.#knownNames().filter((name) => !this.memory.hasGone(name));
+    if (this.#knowsResults()) this.#note([], unlisted(this.setup.folder, expected));
+  }
+
   /** Call it with each listing, and with an empty one while the folder itself is away. */
   noteListing(films: readonly Film[], running: Iterable<string>): void {
-    // A job that has outlived its watch has a claim, but no outcome.
-    const claimed = this.outNames?.namesIn(this.setup.folder) ?? [];
-    this.#note(films, [...this.memory.unsortedNames(), ...running, ...claimed]);
+    this.#note(films, [...this.#knownNames(), ...running]);
     this.#hasListed = true;
   }
 
@@ -58,9 +62,19 @@ export class OldResults {
     this.memory.move({ back: [file] });
   }
 
+  #knowsResults(): boolean {
+    return this.setup.options.task === undefined || this.setup.feed.overwrites;
+  }
+
+  #knownNames(): string[] {
+    // A job that has outlived its watch has a claim, but no outcome.
+    const claimed = this.outNames?.namesIn(this.setup.folder) ?? [];
+    return [...this.memory.unsortedNames(), ...claimed];
+  }
+
   #note(films: readonly Film[], known: readonly string[]): void {
-    const { folder, feed, options } = this.setup;
-    if (options.task !== undefined && !feed.overwrites) return;
+    if (!this.#knowsResults()) return;
+    const { folder } = this.setup;
     const listed = new Map(films.map((film) => [film.name, film]));
     // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
     const hasLeft = (name: string): boolean => {
