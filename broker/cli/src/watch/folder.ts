@@ -165,11 +165,11 @@ export function lookAt(folder: string, name: string): Film | undefined {
   }
 }
 
-/** Those of `names` that their folders do not list. On a share, a look at each file would cost a round trip. */
-export function unlisted(folder: string, names: readonly string[]): string[] {
+/** Those of `names` that are gone. It reads their folders first, because on a share each look costs a round trip. */
+export function missingFiles(folder: string, names: readonly string[]): string[] {
   const namesIn = (within: string): string[] => entries(join(folder, within)).map((name) => join(within, name));
   const listed = new Set([...new Set(names.map(dirname))].flatMap(namesIn));
-  return names.filter((name) => !listed.has(name));
+  return names.filter((name) => !listed.has(name) && lookAt(folder, name) === undefined);
 }
 
 function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {

@@ -1,10 +1,11 @@
 /** A program that reads a watch's events brings the next file as soon as it gets one. */
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
 import { lookAt } from './folder.js';
+import { WatchMemory } from './memory.js';
 
 const DONE = { state: 'completed', result: null, resultJson: 'null' };
 const FAILED = { state: 'discarded', error: { type: 'command_failed', message: 'exit 1', retryable: false } };
@@ -61,5 +62,34 @@ describe.each([
     bring(name, 'the next one');
     await backlog.next(new Set(), 0);
     expect(backlog.oldResults.needBackup(name)).toBe(hasGone);
+  });
+});
+
+describe('a file that is missing at the start', () => {
+  function finishAndRemove() {
+    bring('a.csv', 'first');
+    const earlier = watch('t');
+    earlier.record(earlier.attemptAt(lookAt(inFolder(), 'a.csv')), 'job', DONE);
+    renameSync(inFolder('a.csv'), join(dir, 'away'));
+  }
+
+  it('needs no backup if it is back at the first listing', async () => {
+    finishAndRemove();
+    const backlog = watch('t');
+    renameSync(join(dir, 'away'), inFolder('a.csv'));
+    expect((await backlog.next(new Set(), 1)).ready).toEqual([]);
+    expect(backlog.oldResults.needBackup('a.csv')).toBe(false);
+  });
+
+  it('fails only a listing while the state cannot be written', async () => {
+    finishAndRemove();
+    vi.spyOn(WatchMemory.prototype, 'move').mockImplementationOnce(() => {
+      throw new Error('ENOSPC');
+    });
+    const backlog = watch('t');
+    bring('a.csv', 'the next one');
+    await expect(backlog.next(new Set(), 0)).rejects.toThrow('ENOSPC');
+    await backlog.next(new Set(), 0);
+    expect(watch('t').oldResults.needBackup('a.csv')).toBe(true);
   });
 });

@@ -8,7 +8,7 @@
 import { dirname, join } from 'node:path';
 import { keptResultsText } from '@reelhost/daemon/internal';
 import { isMedia } from './file-kinds.js';
-import { type Film, lookAt, unlisted } from './folder.js';
+import { type Film, lookAt, missingFiles } from './folder.js';
 import type { WatchMemory } from './memory.js';
 import type { OutNames } from './out-names.js';
 import type { Setup } from './setup.js';
@@ -17,6 +17,8 @@ import { removeAbandonedCopies } from './unfinished-copies.js';
 
 export class OldResults {
   #hasListed = false;
+  /** The first listing stores them, because a watch outlasts a full disk there. */
+  #goneAtStart: readonly string[] = [];
 
   constructor(
     private readonly setup: Setup,
@@ -39,12 +41,14 @@ export class OldResults {
 
   /** Call it before the start is reported, because the first listing waits for a host, and files may arrive meanwhile. */
   noteStart(): void {
-    const expected = this.#knownNames().filter((name) => !this.memory.hasGone(name));
-    if (this.#knowsResults()) this.#note([], unlisted(this.setup.folder, expected));
+    const expected = [...new Set(this.#knownNames())].filter((name) => !this.memory.hasGone(name));
+    if (this.#knowsResults()) this.#goneAtStart = missingFiles(this.setup.folder, expected);
   }
 
   /** Call it with each listing, and with an empty one while the folder itself is away. */
   noteListing(films: readonly Film[], running: Iterable<string>): void {
+    if (this.#goneAtStart.length > 0) this.memory.move({ gone: this.#goneAtStart });
+    this.#goneAtStart = [];
     this.#note(films, [...this.#knownNames(), ...running]);
     this.#hasListed = true;
   }
