@@ -33,6 +33,8 @@ export interface Memo {
   readonly diskErrors?: number | undefined;
   /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
   readonly lostFolder?: boolean;
+  /** Its job was already done when its name returned, so another file may have replaced the results since. Since 0.11.0. */
+  readonly wasDone?: boolean;
 }
 
 /** A change of a file during its job. No file system records whether the task has made it, or a person. */

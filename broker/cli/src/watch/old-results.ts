@@ -106,6 +106,6 @@ export class OldResults {
   /** Its job has made them, or it was only away, as on a disk that is mounted late. */
   #ownsResults(film: Film): boolean {
     const memo = this.memory.of(film.name);
-    return memo?.state === 'done' && memo.identity === this.identityOf(film);
+    return memo?.state === 'done' && memo.wasDone !== true && memo.identity === this.identityOf(film);
   }
 }

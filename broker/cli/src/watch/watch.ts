@@ -175,6 +175,7 @@ class Watcher {
         retried = client.attach(jobIdOf(memo.identity, memo.attempt));
       }
       const needsBackup = this.#backlog.oldResults.needBackup(name);
+      if (needsBackup && (await findEntries(client, id))[0]?.state === 'done') memo = { ...memo, wasDone: true };
       const arrival = { id, film, out, outName, results: memo.results, needsBackup };
       if (needsBackup && feed.overwrites && retried === undefined && !(await this.#backUp(client, memo, arrival)))
         return;
