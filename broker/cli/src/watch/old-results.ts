@@ -17,7 +17,7 @@ import { removeAbandonedCopies } from './unfinished-copies.js';
 
 export class OldResults {
   #hasListed = false;
-  /** The first listing stores them, because a watch outlasts a full disk there. */
+  /** The first listing stores these names. On a full disk it is tried again, whereas a failed start ends the watch. */
   #goneAtStart: readonly string[] = [];
 
   constructor(
