@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { writeHostFile } from '@reelhost/daemon/host-files';
-import { LOGIN_SOCKET_VARIABLE, outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
+import { fullDiskCode, LOGIN_SOCKET_VARIABLE, outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { processMark } from '@reelhost/daemon/processes';
@@ -322,7 +322,8 @@ function isDiskTrouble(error: unknown): boolean {
 }
 
 function isLackOfSpace(error: unknown): boolean {
-  return /^(ENOSPC|SQLITE_FULL|SQLITE_IOERR_(SHMSIZE|WRITE))$/.test((error as NodeJS.ErrnoException).code ?? '');
+  if (fullDiskCode(error) !== undefined) return true;
+  return /^(SQLITE_FULL|SQLITE_IOERR_(SHMSIZE|WRITE))$/.test((error as NodeJS.ErrnoException).code ?? '');
 }
 
 /** The core with its view of this host. */

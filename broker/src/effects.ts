@@ -2,6 +2,7 @@
  * Carries out what the core has decided, once it is durable. Each connection gets everything that a turn sends it in
  * one write.
  */
+import { fullDiskCode } from '@reelhost/daemon/internal';
 import type { Connections } from './connections.js';
 import { type Effect, putSecrets } from './core/index.js';
 import type { Journal } from './journal/journal.js';
@@ -107,7 +108,7 @@ export class Effects {
       .unpin(sessionId)
       .then(
         () => null,
-        (error: NodeJS.ErrnoException) => error.code ?? error.name,
+        (error: NodeJS.ErrnoException) => fullDiskCode(error) ?? error.code ?? error.name,
       )
       .then((errorCode) => this.parts.take({ kind: 'sessionUnpinned', sessionId, jobId, errorCode }));
   }

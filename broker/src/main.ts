@@ -9,7 +9,7 @@ import { dirname, join, sep } from 'node:path';
 import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
 import { boundedLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
-import { reclaimSocket } from '@reelhost/daemon/internal';
+import { fileErrorMessage, fullDiskCode, reclaimSocket } from '@reelhost/daemon/internal';
 import { type LifeLock, LockedError } from '@reelhost/daemon/life-lock';
 import { tryNativeModule } from '@reelhost/daemon/native-module';
 import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
@@ -43,7 +43,7 @@ export async function run(argv: string[], parentGone = new Promise<void>(() => u
     return await serve(options, log, parentGone);
   } catch (error) {
     const { code, exit, advice } = troubleOf(error);
-    log.fatal({ event: 'broker.refused', code, reason: (error as Error).message + advice });
+    log.fatal({ event: 'broker.refused', code, reason: fileErrorMessage(error) + advice });
     return exit;
   }
 }
@@ -58,7 +58,7 @@ const FILE_TROUBLES: readonly (readonly [codes: readonly string[], exit: number,
     'give this user write access, or choose other paths (--state-dir, --socket)',
   ],
   [['EROFS'], ExitCode.tryAgain, 'the location is read-only; choose other paths (--state-dir, --socket)'],
-  [['ENOSPC', 'SQLITE_FULL'], ExitCode.tryAgain, 'free some space'],
+  [['ENOSPC', 'EDQUOT', 'SQLITE_FULL'], ExitCode.tryAgain, 'free some space'],
   [['SQLITE_CANTOPEN', 'SQLITE_READONLY'], ExitCode.tryAgain, 'let this user write all files in the state directory'],
 ];
 
@@ -72,7 +72,7 @@ function troubleOf(error: unknown): { readonly code: string; readonly exit: numb
   if (error instanceof Refusal || error instanceof InvalidSocketPath) {
     return told(error.code, error.code === 'socket_path_in_use' ? alreadyRunning : badConfig);
   }
-  const code = (error as NodeJS.ErrnoException).code ?? 'unexpected';
+  const code = fullDiskCode(error) ?? (error as NodeJS.ErrnoException).code ?? 'unexpected';
   const [, exit, advice] = FILE_TROUBLES.find(([codes]) => codes.includes(code)) ?? [[], unexpected, ''];
   return { code, exit, advice: advice === '' ? '' : `: ${advice}` };
 }

@@ -38,11 +38,11 @@ async function asDaemon(argv: string[]): Promise<number | undefined> {
 
 async function report(error: unknown, argv: readonly string[]): Promise<number> {
   const { printJson, remark } = await import('./terminal/terminal.js');
+  const { fileErrorMessage } = await import('@reelhost/protocol/internal');
   const foreseen = error instanceof CommandError;
   const code = foreseen ? error.code : ExitCode.unexpected;
   const isNowhere = (error as NodeJS.ErrnoException | null)?.syscall === 'uv_cwd';
-  const said = error instanceof Error ? error.message : String(error);
-  const message = isNowhere ? 'the current folder was removed; change to another one' : said;
+  const message = isNowhere ? 'the current folder was removed; change to another one' : fileErrorMessage(error);
   const ownFlags = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv;
   if (ownFlags.includes('--json')) {
     printJson({ schema: 'reelhost.error/1', exitCode: code, message }, true);

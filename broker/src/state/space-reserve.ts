@@ -4,7 +4,7 @@
  */
 import { closeSync, fsyncSync, openSync, renameSync, statSync, unlinkSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { diskSpaceSync } from '@reelhost/daemon/internal';
+import { diskSpaceSync, fullDiskCode } from '@reelhost/daemon/internal';
 
 const BLOCK_BYTES = 1_048_576;
 
@@ -68,8 +68,7 @@ export class SpaceReserve {
       return true;
     } catch (error) {
       remove(draft);
-      const { code } = error as NodeJS.ErrnoException;
-      if (code === 'ENOSPC' || code === 'EDQUOT') return false;
+      if (fullDiskCode(error) !== undefined) return false;
       throw error;
     }
   }

@@ -1,6 +1,13 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
 
-export { awakeClock, isInterruptedStep, OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
+export {
+  awakeClock,
+  fileErrorMessage,
+  fullDiskCode,
+  isInterruptedStep,
+  OFFERS_TASK,
+  TASK_OP_PREFIX,
+} from '@reelhost/protocol/internal';
 export { chunkParentOf, hasReachableChunks } from './contracts/chunk-notes.js';
 export * from './contracts/command-order.js';
 export * from './contracts/fault-retry.js';

@@ -4,6 +4,7 @@ export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { isOlderThan } from './broker-version.js';
 export { isName } from './enqueue-options.js';
 export { rawMemberOf } from './envelope.js';
+export * from './full-disk.js';
 export { capacityOf, LOAD_WITHIN_MS, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
 export * from './inspection-replies.js';
 export * from './job-kinds.js';

@@ -13,6 +13,7 @@ import { rmSync } from 'node:fs';
 import { open, rm, utimes } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
+import { fullDiskCode } from '@reelhost/daemon/internal';
 import { flushFolder } from '@reelhost/daemon/platform';
 import type { FileIndex } from './file-index.js';
 import { FileError, isStagingKey, type Usage } from './file-store.js';
@@ -237,7 +238,7 @@ function rangeOf(header: string | undefined, bytes: number): { from: number; to:
 
 /** Names only the error's code, because its message has the gateway's paths. */
 function diskFailure(error: unknown): FileError {
-  const { code } = (error ?? {}) as NodeJS.ErrnoException;
+  const code = fullDiskCode(error) ?? (error as NodeJS.ErrnoException | undefined)?.code;
   const advice = code === undefined ? '' : ` (${code}); check the gateway's disk`;
   return new FileError('store_failed', `the file could not be stored or read${advice}`);
 }

@@ -2,7 +2,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import { isInterruptedStep } from '@reelhost/protocol/internal';
+import { fullDiskCode, isInterruptedStep } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -110,7 +110,7 @@ export async function reportIfUnstored(client: BrokerClient, step: Step | undefi
 function isStorageFault(error: unknown): boolean {
   if (error instanceof BrokerError) return error.code === 'disk_full' || error.details.reason === 'journal_error';
   if (error instanceof CommandError) return isStorageFault(error.cause);
-  return ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException | undefined)?.code ?? '');
+  return fullDiskCode(error) !== undefined;
 }
 
 /** Turns the broker's refusal of a step into the end of a command; any other error stays as it is. */

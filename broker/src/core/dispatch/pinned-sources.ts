@@ -3,7 +3,7 @@
  * executor that does not know pins, the broker turns them into copies. No job of the session starts meanwhile.
  */
 
-import { leavesSourcesUnchanged } from '@reelhost/protocol/internal';
+import { fullDiskCode, leavesSourcesUnchanged } from '@reelhost/protocol/internal';
 import { endsSession, type Job, moveJob, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Session } from '../model/session.js';
@@ -39,7 +39,7 @@ export function sessionUnpinned(core: Core, sessionId: string, jobId: string, er
   session.awaitsCopies = null;
   if (job?.state !== 'scheduled') return;
   if (errorCode === null || job.id !== jobId) return jobDue(core, job);
-  const type = errorCode === 'ENOSPC' || errorCode === 'EDQUOT' ? 'disk_full' : 'internal_error';
+  const type = fullDiskCode({ code: errorCode }) !== undefined ? 'disk_full' : 'internal_error';
   const message = `the session's cached sources could not be copied for this op (${errorCode})`;
   conclude(core, job, { to: 'discarded', error: { type, message, retryable: true, code: TASK_FAILED } });
 }

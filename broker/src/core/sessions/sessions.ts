@@ -6,6 +6,7 @@
  * runtime id may not.
  */
 
+import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
 import { brokerError, conclude } from '../dispatch/settlement.js';
 import { sessionEnded } from '../jobs/end-watch.js';
 import { executionOf, stopExecution } from '../jobs/executions.js';
@@ -36,10 +37,10 @@ export function openSession(core: Core, peer: Peer, request: RequestOf<'open_ses
   try {
     core.world.makeDirectory(id);
   } catch (error) {
-    const { code, message } = error as { readonly code?: string; readonly message: string };
+    const { code } = error as { readonly code?: string };
     log(core, 'error', 'session.directory_failed', { sessionId: id, code });
-    const isFull = code === 'ENOSPC' || code === 'EDQUOT';
-    return refuse(core, peer, request, isFull ? 'disk_full' : 'unavailable', message);
+    const isFull = fullDiskCode(error) !== undefined;
+    return refuse(core, peer, request, isFull ? 'disk_full' : 'unavailable', fileErrorMessage(error));
   }
   const session = known ?? new Session(id, task, JSON.stringify(request.labels), core.now.wall);
   if (known === null) {

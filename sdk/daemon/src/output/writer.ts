@@ -10,6 +10,7 @@
  * reserve of free space alone, so output cannot starve the journal.
  */
 import { closeSync, constants, mkdirSync, openSync, rmSync, statSync, writevSync } from 'node:fs';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { diskSpaceSync } from '../platform/disk-space.js';
 import { flushFile, flushFolder } from '../platform/flush.js';
 import { isProcessAlive } from '../platform/processes.js';
@@ -100,7 +101,7 @@ export class OutputWriter {
       while (this.#offset < end) this.#append(this.#run, stream, bytes.subarray(this.#offset - offset));
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      const isFull = code === 'ENOSPC' || code === 'EDQUOT';
+      const isFull = fullDiskCode(error) !== undefined;
       this.problem ??= isFull ? this.#fullDisk() : message;
       this.#skipTo(end, isFull ? 'full' : 'failed');
       if (this.#isValue(stream)) this.#cutValue();

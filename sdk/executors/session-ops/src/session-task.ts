@@ -5,7 +5,7 @@
  */
 
 import { basename } from 'node:path';
-import { flushTree, listPins, releaseUnusedPins, watchChanges } from '@reelhost/daemon/internal';
+import { flushTree, fullDiskCode, listPins, releaseUnusedPins, watchChanges } from '@reelhost/daemon/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
 import { abortReason, type OpRun, type OpTable, type Services } from './ops/op.js';
@@ -108,8 +108,9 @@ export async function runSessionOp<S extends Services>(
     const { code } = error as NodeJS.ErrnoException;
     // The broker removes a closed session's folder after the grace period, even if its op still runs.
     if (code === 'ENOENT' && context.signal.aborted) throw abortReason(context.signal);
-    if (code === 'ENOSPC' || code === 'EDQUOT')
-      throw new TaskError('disk_full', `no space left on the disk (${code})`, { retryable: true, cause: error });
+    const full = fullDiskCode(error);
+    if (full !== undefined)
+      throw new TaskError('disk_full', `no space left on the disk (${full})`, { retryable: true, cause: error });
     throw new TaskError('internal_error', `the op failed unexpectedly (${code ?? (error as Error).name})`, {
       retryable: true,
       cause: error,

@@ -3,7 +3,7 @@
  * The task is a step of the op, so the broker ends it whenever the op ends: by a cancel, a hand-back or a crash.
  */
 import { join } from 'node:path';
-import { type Offer, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import { fullDiskCode, type Offer, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { type BrokerClient, type JsonObject, readSessionOrder, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
@@ -86,8 +86,9 @@ export async function runOffered(
   } catch (cause) {
     job.signal.throwIfAborted();
     if (cause instanceof TaskError) throw cause;
-    const { code = 'unexpected' } = cause as NodeJS.ErrnoException;
-    const isFull = ['ENOSPC', 'EDQUOT', 'disk_full'].includes(code);
+    const full = fullDiskCode(cause);
+    const code = full ?? (cause as NodeJS.ErrnoException).code ?? 'unexpected';
+    const isFull = full !== undefined || code === 'disk_full';
     throw new TaskError(isFull ? 'disk_full' : 'internal_error', `${offer.task} could not run (${code})`, {
       retryable: true,
       cause,

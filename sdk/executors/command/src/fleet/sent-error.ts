@@ -1,4 +1,5 @@
 /** Turns a failure on the way to or from a runner into the error of the sender's job, with advice for its owner. */
+import { fileErrorMessage, fullDiskCode } from '@reelhost/daemon/internal';
 import { EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { TaskError } from '@reelhost/sdk';
 
@@ -8,7 +9,6 @@ const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or l
 /** How a host before 0.8.0 refuses a folder as `out`. This sender gives it no other name that is not plain. */
 const NO_FOLDERS = 'args.out: must be a plain file name';
 const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
-export const DISK_FULL: readonly unknown[] = ['ENOSPC', 'EDQUOT'];
 const TOKEN_ADVICE =
   "join as a sender (reelhost gateway invite --sender NAME), or copy internal-token from the gateway's state directory, or its --internal-token-file";
 
@@ -29,9 +29,9 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
     return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
   }
   if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
-  const { code, syscall, message } = cause as NodeJS.ErrnoException;
-  if (syscall === undefined) throw cause;
-  return new TaskError(DISK_FULL.includes(code) ? 'disk_full' : 'file_error', `on this host: ${message}`, { cause });
+  if ((cause as NodeJS.ErrnoException).syscall === undefined) throw cause;
+  const type = fullDiskCode(cause) === undefined ? 'file_error' : 'disk_full';
+  return new TaskError(type, `on this host: ${fileErrorMessage(cause)}`, { cause });
 }
 
 /**

@@ -3,7 +3,7 @@
  * Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
  */
 
-import { type GatewayContact, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import { fileErrorMessage, fullDiskCode, type GatewayContact, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import type { Engine } from '@reelhost/engine';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from '../files/delivery.js';
@@ -12,7 +12,7 @@ import { aliasOf, extensionOf, outFolderOf, outNameOf, plainName } from '../file
 import { pathOf } from '../files/path-arguments.js';
 import type { InputTask } from './inputs/sent-inputs.js';
 import type { RemoteRun, Sender } from './send.js';
-import { DISK_FULL, taskErrorOf } from './sent-error.js';
+import { taskErrorOf } from './sent-error.js';
 import { findFiles, type SentFiles } from './sent-files.js';
 import { SentOutput } from './sent-output.js';
 import { fieldsOf, TaskReply, type TaskRequest, WHOLE_FOLDER } from './task-op.js';
@@ -100,9 +100,8 @@ async function sendAndDeliver(
     output.keepWarnings(reply);
     return withResultWarnings(reply, replaced);
   } catch (cause) {
-    const { code, message } = (cause ?? {}) as NodeJS.ErrnoException;
-    if (out === undefined || !DISK_FULL.includes(code)) throw cause;
-    throw new TaskError('disk_full', `on this host, in ${outFolderOf(out)}: ${message}`, { cause });
+    if (out === undefined || fullDiskCode(cause) === undefined) throw cause;
+    throw new TaskError('disk_full', `on this host, in ${outFolderOf(out)}: ${fileErrorMessage(cause)}`, { cause });
   } finally {
     files.release();
     await delivery?.discard().catch(() => undefined);

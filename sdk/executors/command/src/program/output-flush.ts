@@ -1,5 +1,5 @@
 /** Puts a program's files on the disk before its job succeeds, so that a dependent job finds them after a power cut. */
-import { flushFileSystems, type IsChanged, ignoreNotFlushable } from '@reelhost/daemon/internal';
+import { fileErrorMessage, flushFileSystems, type IsChanged, ignoreNotFlushable } from '@reelhost/daemon/internal';
 import { flushFile } from '@reelhost/daemon/platform';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { ScriptPool } from '@reelhost/session-ops/internal';
@@ -60,7 +60,7 @@ export async function flushRun(finished: FinishedRun, job: TaskContext, scripts:
     await flush(run, job.log.warn, late.signal, scripts);
   } catch (cause) {
     late.signal.throwIfAborted();
-    const why = (cause as Error).message;
+    const why = fileErrorMessage(cause);
     throw new TaskError('flush_failed', `the program succeeded, but its files may not be on disk: ${why}`, { cause });
   } finally {
     clearTimeout(shown);

@@ -1,6 +1,6 @@
 /** The outputs of a sandboxed job. Order of events: `open` → the program runs → `commit` after a success → `discard`. */
 import { relative } from 'node:path';
-import { flushTree, MAX_DEPTH } from '@reelhost/daemon/internal';
+import { fileErrorMessage, flushTree, MAX_DEPTH } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { Delivery } from '../files/delivery.js';
 import { type JobOut, OUT_FOLDER } from '../files/job-files.js';
@@ -77,7 +77,11 @@ export class JobOutputs {
 }
 
 function flushFailed(cause: Error): never {
-  throw new TaskError('flush_failed', `the program succeeded, but its files may not be on disk: ${cause.message}`, {
-    cause,
-  });
+  throw new TaskError(
+    'flush_failed',
+    `the program succeeded, but its files may not be on disk: ${fileErrorMessage(cause)}`,
+    {
+      cause,
+    },
+  );
 }

@@ -4,7 +4,7 @@
  * Order of events: `build` finds bubblewrap and what to show → `wrap` gives the command line → the program runs →
  * after a success, `deliver` moves its outputs from the stand-in to their place → `close`, in every case.
  */
-import { diskErrorCode, type runScript } from '@reelhost/daemon/internal';
+import { diskErrorCode, fileErrorMessage, fullDiskCode, type runScript } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { confined, memoryFolder, SANDBOX_FDS } from '@reelhost/session-ops/internal';
 import type { ChildRequest } from '@reelhost/session-ops/process/child';
@@ -215,7 +215,7 @@ async function release({ view, outputs }: Pick<Parts, 'view' | 'outputs'>): Prom
 }
 
 function fileError(cause: unknown, { files, cwd }: SandboxRequest['launch']): unknown {
-  const { code, syscall, message, path } = cause as NodeJS.ErrnoException;
+  const { syscall, path } = cause as NodeJS.ErrnoException;
   if (cause instanceof TaskError || syscall === undefined) return cause;
   const diskError = diskErrorCode(cause);
   if (diskError !== undefined) {
@@ -228,5 +228,6 @@ function fileError(cause: unknown, { files, cwd }: SandboxRequest['launch']): un
       { cause },
     );
   }
-  return new TaskError(code === 'ENOSPC' || code === 'EDQUOT' ? 'disk_full' : 'file_error', message, { cause });
+  const type = fullDiskCode(cause) === undefined ? 'file_error' : 'disk_full';
+  return new TaskError(type, fileErrorMessage(cause), { cause });
 }

@@ -5,7 +5,7 @@
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { StreamingFfprobe } from '@reelhost/chunked';
-import { chunkParentOf, isDiskError, pathExists } from '@reelhost/daemon/internal';
+import { chunkParentOf, fullDiskCode, isDiskError, pathExists } from '@reelhost/daemon/internal';
 import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/local-run';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
@@ -187,7 +187,7 @@ function markAt(path: string): string {
 
 function asTaskError(cause: unknown, folder: string): unknown {
   const { code, message, path, errno } = cause as NodeJS.ErrnoException;
-  if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk_full') {
+  if (fullDiskCode(cause) !== undefined || code === 'disk_full') {
     // Only the check before the work has figures.
     const text =
       code === 'ENOSPC' && errno === undefined

@@ -2,9 +2,8 @@
  * Fails a local job whose disk has failed, whether ffmpeg or the executor met the error. It never infers one from a
  * duration. A gateway's ops and `--unchecked` do not pass here, because their exit code belongs to their caller.
  */
-import { constants } from 'node:os';
 import { dirname } from 'node:path';
-import { diskErrorCode } from '@reelhost/daemon/internal';
+import { diskErrorCode, fullDiskCode } from '@reelhost/daemon/internal';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
@@ -104,7 +103,7 @@ export async function checkPlaylistDisk(
 
 /** Rethrows the error of a write beside `target`, as disk_full if that disk is full or over its quota. */
 export function throwWriteError(cause: NodeJS.ErrnoException, target: string): never {
-  if (cause.code !== 'ENOSPC' && cause.errno !== -constants.errno.EDQUOT) throw cause;
+  if (fullDiskCode(cause) === undefined) throw cause;
   throw new TaskError('disk_full', `no space is left on the disk of ${dirname(target)}`, { cause });
 }
 

@@ -9,7 +9,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aborted } from 'node:util';
 import type { Logger } from '@reelhost/daemon';
-import { type SourceCacheFolder, STALLED_SOURCE_MS, settleDisk, UNFINISHED_SOURCE } from '@reelhost/daemon/internal';
+import {
+  fullDiskCode,
+  type SourceCacheFolder,
+  STALLED_SOURCE_MS,
+  settleDisk,
+  UNFINISHED_SOURCE,
+} from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { claimedDigest, DigestCheck, isUniqueEtag, keepableEtag, type SourceKey, sourceKey } from './cache-rules.js';
 import { CachedSource } from './cached-source.js';
@@ -86,8 +92,8 @@ export class SourceCache {
 
   /** Empties the cache if `error` is a full disk that `statfs` did not show, such as a user's quota. @returns whether that freed space */
   giveWayAfter(error: unknown): boolean {
-    const { code, syscall } = error as NodeJS.ErrnoException;
-    if (syscall === undefined || (code !== 'ENOSPC' && code !== 'EDQUOT')) return false;
+    const { syscall } = error as NodeJS.ErrnoException;
+    if (syscall === undefined || fullDiskCode(error) === undefined) return false;
     try {
       return this.folder.empty().bytes > 0;
     } catch {

@@ -1,8 +1,8 @@
 /** Tests a disk with a real write, because `statfs` ignores the user's quota and reports free blocks on a full ext4. */
 import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
-import { constants } from 'node:os';
 import { join } from 'node:path';
+import { fullDiskCode } from '@reelhost/daemon/internal';
 import { RESERVED_PREFIX } from './session-path.js';
 
 export const WRITE_PROBE_BYTES = 1 << 20;
@@ -15,9 +15,8 @@ export async function probeWrite(folder: string): Promise<(typeof WRITE_ERRORS)[
     await writeFile(path, Buffer.alloc(WRITE_PROBE_BYTES, 1), { flag: 'wx', mode: 0o600 });
     return undefined;
   } catch (error) {
-    const { code, errno } = error as NodeJS.ErrnoException;
-    // libuv has no name for EDQUOT, so Node reports it as an unknown error with its number.
-    return errno === -constants.errno.EDQUOT ? 'EDQUOT' : WRITE_ERRORS.find((known) => known === code);
+    const code = fullDiskCode(error) ?? (error as NodeJS.ErrnoException).code;
+    return WRITE_ERRORS.find((known) => known === code);
   } finally {
     await rm(path, { force: true });
   }

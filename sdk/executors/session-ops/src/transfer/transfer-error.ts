@@ -1,5 +1,6 @@
 /** The ways a transfer can fail. No message holds the query of a URL, because a presigned URL is a secret. */
 
+import { fullDiskCode } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 
 /** What failed. The op turns `failed` into `stage_failed` or `publish_failed`. */
@@ -43,7 +44,6 @@ export function redactUrl(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname}`;
 }
 
-const DISK_FULL = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 /** Another host would not have these errors. */
 const OF_THE_HOST = new Set(['EACCES', 'EPERM', 'EROFS', 'EIO', 'EMFILE', 'ENFILE']);
 const LOCAL = new Set([...OF_THE_HOST, 'ENOENT', 'ELOOP', 'EISDIR', 'ENOTDIR', 'EEXIST', 'ENAMETOOLONG']);
@@ -56,8 +56,9 @@ export function asTransferError(error: unknown, url: URL): TransferError {
   const { code = '', name, message } = error as NodeJS.ErrnoException;
   if (name === 'AbortError' || code === 'ABORT_ERR')
     return new TransferError('aborted', 'the transfer was stopped', { cause: error });
-  if (DISK_FULL.has(code))
-    return new TransferError('disk_full', `no space left on the disk (${code})`, { retryable: true, cause: error });
+  const full = code === 'EFBIG' ? code : fullDiskCode(error);
+  if (full !== undefined)
+    return new TransferError('disk_full', `no space left on the disk (${full})`, { retryable: true, cause: error });
   if (LOCAL.has(code))
     return new TransferError('failed', `the local file cannot be used (${code})`, {
       retryable: OF_THE_HOST.has(code),
