@@ -2,12 +2,14 @@
  * The command line: finds the command, loads its module on first use, and turns every end into an exit code. Daemons
  * read their own command line (handover.ts); commands.ts declares all other commands.
  */
+import { addFnmTarget } from './config/fnm-path.js';
 import { CommandError, ExitCode } from './exit-codes.js';
 import { guardStandardOutput } from './terminal/standard-output.js';
 
 /** Runs one command line, without node and script. @returns the exit code */
 export async function main(argv: string[]): Promise<number> {
   guardStandardOutput();
+  addFnmTarget(process.env);
   // A terminal that was closed is not an error.
   process.stderr.on('error', () => undefined);
   try {

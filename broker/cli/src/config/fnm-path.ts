@@ -1,0 +1,28 @@
+/** Keeps Node from fnm on a `PATH` that a service or a queued command stores. */
+import { readlinkSync } from 'node:fs';
+import { delimiter, dirname, join, resolve } from 'node:path';
+
+/**
+ * fnm's entry in `PATH` is a link that disappears at a reboot or the last logout, so this inserts its target after it.
+ * The link stays first, so that `fnm use` works in a job. Only one level is read, so that an alias such as `default`
+ * follows an upgrade of Node.
+ */
+export function addFnmTarget(env: NodeJS.ProcessEnv): void {
+  const { FNM_MULTISHELL_PATH: link, PATH: path = '' } = env;
+  if (!link) return;
+  const folders = path.split(delimiter);
+  const at = folders.indexOf(join(link, 'bin'));
+  const target = at < 0 ? undefined : targetBinOf(link);
+  if (target === undefined || folders[at + 1] === target) return;
+  folders.splice(at + 1, 0, target);
+  env['PATH'] = folders.join(delimiter);
+}
+
+function targetBinOf(link: string): string | undefined {
+  try {
+    return resolve(dirname(link), readlinkSync(link), 'bin');
+  } catch {
+    // The link is gone, as in a job that was queued before a reboot.
+    return undefined;
+  }
+}
