@@ -9,11 +9,9 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
-import { writeHostFile } from '@reelhost/daemon/host-files';
 import { fullDiskCode, LOGIN_SOCKET_VARIABLE, outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { ownVersion } from '@reelhost/daemon/own-version';
-import { processMark } from '@reelhost/daemon/processes';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/work-gate';
 import type { SocketPlace } from '@reelhost/protocol';
@@ -34,6 +32,7 @@ import { ExecutorSockets, firstPolicy, type Privacy, readPolicyFile } from './po
 import { LoginSockets } from './socket/login-sockets.js';
 import { canLookUpPeers, PeerLookups } from './socket/peer-lookups.js';
 import { connectionLimit, PRIVATE_MODE, SocketServer } from './socket/server.js';
+import { AddressNote } from './state/address-note.js';
 import { CommandOrders } from './state/command-orders.js';
 import { OutputStore } from './state/output-store.js';
 import { SessionDirectories } from './state/session-directories.js';
@@ -198,12 +197,16 @@ export async function serveLocked(
     // A borrowed journal comes without the host's limits.
     ...(options.borrow ? [] : [output]),
   ];
+  const address = new AddressNote(stateDirectory, log);
   let endGateWatch = (): void => undefined;
   try {
     if (reserve.missingBytes() > 0) degradation.report('disk', lackOfSpace(reserve));
     spaceWatch.run();
+    if (!options.borrow) address.draft(place.path, loginSocket);
+    journalGuard.noteUse();
     try {
-      engine.restore(opened.state, options.borrow);
+      // The executors' time to return begins here, so the rest of the start must not wait for a flush.
+      engine.restore(opened.state, options.borrow, now());
     } catch (error) {
       // What was read was no journal: the next start sets it aside.
       onBroken(error);
@@ -218,10 +221,9 @@ export async function serveLocked(
     orders.sweep();
     await executorSockets.follow(policy);
     await server.listen();
-    if (!options.borrow) noteAddress(stateDirectory, place.path, loginSocket, log);
+    address.publish();
     await loginSockets?.listen(policy);
     journal.onGrown = () => void walWatch.run();
-    journalGuard.noteUse();
     housekeeping.start(chores);
     endGateWatch = watchGateFiles(
       () => stateDirectory,
@@ -257,6 +259,7 @@ export async function serveLocked(
     return 0;
   } finally {
     housekeeping.stop();
+    address.discardDraft();
     endGateWatch();
     output.close();
     server.close();
@@ -276,17 +279,6 @@ async function outlastExecutors({ view }: Engine, take: (input: Input) => void, 
   take({ kind: 'drain' });
   if (owed() > 0) log.warn({ event: 'broker.orphaned', jobs: owed() });
   while (owed() > 0) await delay(REPORTS_POLL_MS, undefined, { ref: false });
-}
-
-/** Ignores errors, because the broker also serves with a full disk. */
-function noteAddress(stateDirectory: string, socket: string, loginSocket: string | undefined, log: Logger): void {
-  const { pid } = process;
-  const address = loginSocket ? { socket: loginSocket, lasting: { socket, pid, mark: processMark(pid) } } : { socket };
-  try {
-    writeHostFile(stateDirectory, 'brokerAddress', { schema: 'reelhost.broker-address/1', ...address });
-  } catch (error) {
-    log.warn({ event: 'address.not_written', reason: (error as Error).message });
-  }
 }
 
 /** Opens the journal, and waits for space on a full disk. Null: the broker was stopped meanwhile. */

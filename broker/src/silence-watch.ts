@@ -2,11 +2,12 @@
  * Looks after connections from which nothing comes. One that left a frame unfinished for too long ends. An executor is
  * asked whether it still answers, if it speaks the extension: a plain Tay client need not know `ping`. All this is
  * written at once, not with a turn: a slow disk must not make an executor look silent. A peer that has stopped
- * reading is cut off when too much waits for it.
+ * reading is cut off when too much waits for it. None of these limits counts the time in which an executor waits for a disk.
  */
 
+import { isInDiskSleep } from '@reelhost/daemon/internal';
 import { ERROR_CODES, encode, encodeError } from '@reelhost/protocol';
-import { awakeClock } from '@reelhost/protocol/internal';
+import { awakeClock, MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { Connections } from './connections.js';
 import { allowedSilenceMs, type PeerView, withheldBytes } from './core/index.js';
 import type { Connection } from './socket/connection.js';
@@ -21,16 +22,18 @@ export class SilenceWatch {
   look(): void {
     const { engine, settings, open, held, take } = this.connections;
     const now = awakeClock.now();
+    const passedMs = now - this.#lookedAt;
     // This process was stopped. All peers get their time again.
-    const wasStopped = now - this.#lookedAt > settings.pongTimeoutMs / 2;
+    const wasStopped = passedMs > settings.pongTimeoutMs / 2;
     this.#lookedAt = now;
     for (const connection of open.values()) {
+      const peer = engine.view.peers.get(connection.id);
+      if (peer !== undefined && !wasStopped) excuseDiskWait(connection, peer, passedMs);
       if (now - connection.unfinishedSince >= settings.frameTimeoutMs) {
         // A peer cannot complete a frame that the driver does not read. Its time begins again then.
         if (wasStopped || held.has(connection) || connection.congested) connection.unfinishedSince = now;
         else this.#endUnfinished(connection);
       }
-      const peer = engine.view.peers.get(connection.id);
       if (wasStopped && connection.isFull) connection.fullSince = now;
       if (peer !== undefined && connection.isFull) this.#cutIfStalled(connection, peer, now);
       if (peer?.extension !== true || peer.mode === 'client') continue;
@@ -41,7 +44,7 @@ export class SilenceWatch {
       } else if (!wasStopped && (!held.has(connection) || connection.congested)) {
         // Counted from the ping, which follows the start of the silence and is sent anew after the host has slept.
         const declaredMs = peer.inFlight > 0 ? allowedSilenceMs(peer) : 0;
-        const isLate = now - pingedAt >= Math.max(settings.pongTimeoutMs, declaredMs);
+        const isLate = now - pingedAt - connection.diskWaitMs >= Math.max(settings.pongTimeoutMs, declaredMs);
         if (isLate && peer.silentSince === null) {
           take({ kind: 'silent', from: connection.id, silentMs: Math.round(now - heardAt) });
         }
@@ -51,6 +54,7 @@ export class SilenceWatch {
       connection.queue(encode('ping', id, { ping_id: id }));
       connection.flush();
       connection.pingedAt = now;
+      connection.diskWaitMs = 0;
     }
   }
 
@@ -71,4 +75,16 @@ export class SilenceWatch {
     connection.flush();
     take({ kind: 'closed', from: connection.id });
   }
+}
+
+/**
+ * Samples the state of an executor that has left a ping unanswered since an earlier look. A single sample at the end of
+ * the limit would not do, because it could fall between two flushes.
+ */
+function excuseDiskWait(connection: Connection, { pid, silentSince }: PeerView, passedMs: number): void {
+  if (connection.heardAt > connection.pingedAt || silentSince !== null || pid === null || !isInDiskSleep(pid)) return;
+  const excusedMs = Math.min(passedMs, MAX_DISK_WAIT_MS - connection.diskWaitMs);
+  connection.diskWaitMs += excusedMs;
+  connection.unfinishedSince += excusedMs;
+  connection.fullSince += excusedMs;
 }

@@ -67,7 +67,7 @@ export class Core {
   /** By the executor's name. See sharing/kept-ops.ts. */
   readonly keptOps: Map<string, OpLists>;
   /** Until this monotonic ms an executor that lists its ops may come back. */
-  ownersAwayUntil: number;
+  ownersAwayUntil = Number.NEGATIVE_INFINITY;
   /** Until this monotonic ms the executors that have outlived the last broker may come back. */
   executorsBackAt = Number.NEGATIVE_INFINITY;
   /** Executing jobs per queue, sessions' jobs apart. */
@@ -125,7 +125,7 @@ export class Core {
   /** UTF-16 units of all secrets that are held for unfinished jobs. */
   secretsHeld = 0;
   /** Monotonic ms of the start. */
-  readonly startedAt: number;
+  startedAt = 0;
   draining = false;
   /** It serves one command while no host runs. It decides nothing that depends on the host's limits. */
   isBorrowed = false;
@@ -150,11 +150,17 @@ export class Core {
     this.recent = new RecentJobs(settings.recentJobs, settings.recentBytes);
     this.taskNames = new Set(archive.taskNames());
     this.keptOps = archive.keptOps();
-    // Executors outlive a broker. A new journal has never had any.
-    this.ownersAwayUntil = identity.generation > 1 ? now.mono + settings.resumeWindowMs : Number.NEGATIVE_INFINITY;
-    this.startedAt = now.mono;
+    this.startAt(now);
     this.policy = new Policy(world.policy);
     this.isPaused = world.isPaused();
+  }
+
+  /** Sets the moment from which the peers of the last broker can return. */
+  startAt(now: Moment): void {
+    this.now = now;
+    this.startedAt = now.mono;
+    // Executors outlive a broker. A new journal has never had any.
+    if (this.identity.generation > 1) this.ownersAwayUntil = now.mono + this.settings.resumeWindowMs;
   }
 }
 

@@ -70,6 +70,7 @@ export type Input =
 export type PeerView = Pick<
   Readonly<Peer>,
   | 'mode'
+  | 'pid'
   | 'extension'
   | 'silentSince'
   | 'inFlight'
@@ -110,7 +111,8 @@ export class Engine {
   }
 
   /** Takes over what a journal holds. Called once, before the first input. */
-  restore(stored: StoredState, isBorrowed = false): void {
+  restore(stored: StoredState, isBorrowed = false, now: Moment = this.#core.now): void {
+    this.#core.startAt(now);
     this.#core.isBorrowed = isBorrowed;
     registerUnstarted(this.#core);
     // A borrower has no policy, and would take every process for gone.

@@ -26,6 +26,8 @@ export class Connection {
   /** When bytes last came from it, and when it was last sent a `ping` (monotonic ms). */
   heardAt = awakeClock.now();
   pingedAt = Number.NEGATIVE_INFINITY;
+  /** How long its process has waited for a disk since that `ping`. */
+  diskWaitMs = 0;
   /** When the present unfinished frame was begun (monotonic ms). Without one: later than all others. */
   unfinishedSince = Number.MAX_VALUE;
   /** Characters of the replies to them. */

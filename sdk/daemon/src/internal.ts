@@ -5,6 +5,7 @@ export {
   fileErrorMessage,
   fullDiskCode,
   isInterruptedStep,
+  MAX_DISK_WAIT_MS,
   OFFERS_TASK,
   TASK_OP_PREFIX,
 } from '@reelhost/protocol/internal';
@@ -57,6 +58,7 @@ export { freeUnreplayable, isUnreplayable } from './output/unreplayable.js';
 export { readJobWarnings, WARNING_OPENINGS, writeJobWarnings } from './output/warnings.js';
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
+export { isInDiskSleep, ownThreadId } from './platform/disk-sleep.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';
 export { processesWithVariable } from './platform/environments.js';
 export { runScript } from './platform/fixed-script.js';

@@ -29,3 +29,4 @@ export * from './progress-facts.js';
 export { readWorking } from './report-reader.js';
 export type { LeftoverPeriod } from './request-messages.js';
 export { isZoneName } from './schedule-reader.js';
+export { MAX_DISK_WAIT_MS } from './slow-disk.js';

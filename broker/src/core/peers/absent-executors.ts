@@ -27,6 +27,10 @@ const AWAY_CHECK_MS = 200;
 const FIRST_AWAY_CHECK_MS = 30;
 /** How long the jobs of a named executor wait for its supervisor to say how it ended. */
 const EXIT_REPORT_MS = 2000;
+const SILENCE_ADVICE =
+  '; if its jobs block it that long, raise max_silence_sec in its [[executor]] block, or the max silence in its SDK';
+/** Our executors for queued commands, `[[task]]` blocks and offers, whose silence the owner cannot configure. */
+const WITHOUT_BLOCK = /^reelhost-executor-(?:command|fleet|offers)\//;
 
 /** Handles the end of a connection. Its capacity is gone at once, but its executions may be resumed. */
 export function peerClosed(core: Core, peer: Peer): void {
@@ -156,9 +160,10 @@ export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
     peerPid: peer.pid,
     silentMs,
   });
+  const advice = WITHOUT_BLOCK.test(peer.software ?? '') ? '' : SILENCE_ADVICE;
   for (const execution of core.executions.values()) {
     if (execution.connection !== peer || execution.phase === 'detached') continue;
-    execution.cause = `was silent for ${Math.round(silentMs / 1000)} s; if its jobs block it that long, raise max_silence_sec in its [[executor]] block, or the max silence in its SDK`;
+    execution.cause = `was silent for ${Math.round(silentMs / 1000)} s${advice}`;
     conclude(core, execution.job, interruptedFate(core, execution));
     stopExecution(core, execution, 'cancel');
   }

@@ -1,0 +1,62 @@
+/**
+ * Writes `broker.address.json` in two steps. The content is flushed before the executors' time to return begins, and it gets
+ * its name only once the broker listens. Errors are only logged, because the broker also serves with a full disk.
+ */
+import { renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Logger } from '@reelhost/daemon';
+import { type BrokerAddressFile, HOST_FILES } from '@reelhost/daemon/host-files';
+import { flushFolder } from '@reelhost/daemon/platform';
+import { processMark } from '@reelhost/daemon/processes';
+
+export class AddressNote {
+  readonly #file: string;
+  /** The broker's lock keeps other writers away from this name. */
+  readonly #draft: string;
+  #isDrafted = false;
+
+  constructor(
+    private readonly stateDir: string,
+    private readonly log: Logger,
+  ) {
+    this.#file = join(stateDir, HOST_FILES.brokerAddress);
+    this.#draft = `${this.#file}.next`;
+  }
+
+  /** Blocks until the disk has the content. */
+  draft(socket: string, loginSocket: string | undefined): void {
+    const { pid } = process;
+    const address: BrokerAddressFile = {
+      schema: 'reelhost.broker-address/1',
+      ...(loginSocket ? { socket: loginSocket, lasting: { socket, pid, mark: processMark(pid) } } : { socket }),
+    };
+    this.discardDraft();
+    this.#attempt(() => {
+      writeFileSync(this.#draft, `${JSON.stringify(address)}\n`, { mode: 0o600, flag: 'wx', flush: true });
+      this.#isDrafted = true;
+    });
+  }
+
+  /** Replaces the last broker's address with the draft, if there is one. The name is flushed beside the event loop. */
+  publish(): void {
+    if (!this.#isDrafted) return;
+    this.#attempt(() => renameSync(this.#draft, this.#file));
+    flushFolder(this.stateDir).catch((error: unknown) => this.#warn(error));
+  }
+
+  discardDraft(): void {
+    this.#attempt(() => rmSync(this.#draft, { force: true }));
+  }
+
+  #attempt(write: () => void): void {
+    try {
+      write();
+    } catch (error) {
+      this.#warn(error);
+    }
+  }
+
+  #warn(error: unknown): void {
+    this.log.warn({ event: 'address.not_written', reason: (error as Error).message });
+  }
+}
