@@ -22,13 +22,16 @@ import { BrokerLink } from './work/broker-link.js';
 /** Resolves with the exit code. @throws ConfigError */
 export async function serve(options: BridgeOptions): Promise<number> {
   const { identity, dial, stateDir } = options;
-  const { protocol, files } = options.definition;
+  const { protocol, files, rowsOutliveBoot } = options.definition;
   const gateway = dial.url;
   const log = eventLog('bridge', options.logLevel);
   const clock = suspendClock(systemClocks(join(stateDir, `${files.stem}.slept`)));
   const version = ownVersion(import.meta.url);
-  const journal = openJournal(join(stateDir, `${files.stem}.sqlite`), clock.bootId, (movedTo) =>
-    log('error', 'journal.damaged', { movedTo }),
+  const journal = openJournal(
+    join(stateDir, `${files.stem}.sqlite`),
+    clock.bootId,
+    (movedTo) => log('error', 'journal.damaged', { movedTo }),
+    rowsOutliveBoot,
   );
   const rows = journal.restore(clock.now());
   log('info', 'bridge.started', { version, gateway: gateway.host, kind: identity.kind, restoredJobs: rows.length });

@@ -11,6 +11,8 @@ export type UpstreamDefinition = {
   readonly protocol: string;
   /** Its files are `<stem>.sqlite`, `<stem>.lock` and the status file, so that protocols can share a state directory. */
   readonly files: { readonly stem: string; readonly status: keyof typeof HOST_FILES };
+  /** Whether it writes rows that are valid `FOREVER`. Only then does its journal flush each commit. */
+  readonly rowsOutliveBoot: boolean;
   /** Adds its flags to those that all protocols have. */
   readonly declare: (command: Command) => void;
   /** Validates the parsed flags and the files that they name. @throws ConfigError */

@@ -15,17 +15,25 @@ const SCHEMA_VERSION = 1;
 
 export type Journal = ReturnType<typeof journalOf>;
 
-/** Moves a damaged file aside: the broker has the results too, so its content is not worth a stopped runner. */
-export function openJournal(path: string, bootId: string, onDamage: (movedTo: string) => void): Journal {
+/**
+ * Moves a damaged file aside: the broker has the results too, so its content is not worth a stopped runner.
+ * @param rowsOutliveBoot false spares each commit its flush, which blocks the event loop and with it the renewal of leases
+ */
+export function openJournal(
+  path: string,
+  bootId: string,
+  onDamage: (movedTo: string) => void,
+  rowsOutliveBoot = true,
+): Journal {
   try {
-    return journalOf(path, bootId);
+    return journalOf(path, bootId, rowsOutliveBoot);
   } catch (error) {
     if (!isDamage(error) || !existsSync(path)) throw error;
     const aside = `${path}.damaged-${statSync(path).mtimeMs.toFixed(0)}`;
     renameSync(path, aside);
     for (const suffix of ['-wal', '-shm']) if (existsSync(path + suffix)) renameSync(path + suffix, aside + suffix);
     onDamage(aside);
-    return journalOf(path, bootId);
+    return journalOf(path, bootId, rowsOutliveBoot);
   }
 }
 
@@ -33,13 +41,13 @@ function isDamage(error: unknown): boolean {
   return error instanceof Database.SqliteError && ['SQLITE_CORRUPT', 'SQLITE_NOTADB'].includes(error.code);
 }
 
-function journalOf(path: string, bootId: string) {
+function journalOf(path: string, bootId: string, rowsOutliveBoot: boolean) {
   closeSync(openSync(path, 'a', 0o600));
   chmodSync(path, 0o600);
   const database = new Database(path, { timeout: 5_000 });
   try {
     database.pragma('journal_mode = WAL');
-    setSqliteFlush(database, 'FULL');
+    setSqliteFlush(database, rowsOutliveBoot ? 'FULL' : 'NORMAL');
     const version = Number(database.pragma('user_version', { simple: true }));
     if (version > SCHEMA_VERSION)
       throw new ConfigError(`${path} was written by a newer reelhost: update, or give another --state-dir`);

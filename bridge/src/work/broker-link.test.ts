@@ -134,3 +134,13 @@ test('a cancelled task is reported once, with its own outcome, and only when it 
   stop.resolve();
   expect(await perform()).toEqual([{ kind: 'taskSettled', id: 'i', outcome: RESULT }]);
 });
+
+test('a wedged broker that turns out to be full is reported again, once', async () => {
+  const { client, perform } = await connected();
+  const probe = async () => (await perform({ kind: 'probeBroker' })).filter(({ kind }) => kind === 'brokerWedged');
+  client.inspect = refusal('request_timeout');
+  expect(await probe()).toMatchObject([{ isFull: false }]);
+  client.inspect = async () => ({ data: { journal: { degraded: 'disk_full' } } });
+  expect(await probe()).toMatchObject([{ isFull: true }]);
+  expect(await probe()).toEqual([]);
+});

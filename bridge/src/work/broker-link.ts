@@ -60,6 +60,7 @@ export class BrokerLink {
   #client: BrokerClient | null = null;
   #isStopped = false;
   #isReady = false;
+  #isWedged = false;
   #isHostTaken = false;
   #lowSpace: number | null = null;
   #probing: Promise<BrokerHealth> | null = null;
@@ -205,8 +206,10 @@ export class BrokerLink {
       this.#lowSpace = lowSpace;
       this.options.emit({ kind: 'spaceChanged', lowSpace });
     }
-    if (state !== 'alive' && this.#isReady) {
+    // A wedged broker may turn out to be full, for which jobs do not wait as long.
+    if (this.#isReady ? state !== 'alive' : this.#isWedged && state === 'full') {
       this.#isReady = false;
+      this.#isWedged = state === 'silent';
       this.options.emit({ kind: 'brokerWedged', isFull: state === 'full' });
     }
     if (state === 'alive' && !this.#isReady && this.#client !== null) void this.#greet(this.#client);

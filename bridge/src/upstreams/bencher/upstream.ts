@@ -26,6 +26,7 @@ const MAX_INBOUND_BYTES = 8 * MIB;
 export const bencher: UpstreamDefinition = {
   protocol: 'bencher',
   files: { stem: 'bencher', status: 'bencherStatus' },
+  rowsOutliveBoot: true,
   declare,
   configure,
   check: async ({ dial }) => [await checkKey(dial)],

@@ -32,6 +32,7 @@ const MAX_LABELS = 64;
 export const reelbolt: UpstreamDefinition = {
   protocol: 'reelbolt',
   files: { stem: 'bridge', status: 'bridgeStatus' },
+  rowsOutliveBoot: false,
   declare,
   configure,
   check: async ({ skewMs }) => [checkClock(skewMs)],

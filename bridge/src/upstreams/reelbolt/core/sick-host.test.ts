@@ -35,6 +35,23 @@ it('a broker gets two minutes, and its executors 30 s more', () => {
   expect(failures(away().advance(10_000))).toMatchObject([{ code: 'broker_unavailable' }]);
 });
 
+it('a wedged broker gets ten minutes, and a full one two', () => {
+  for (const [isFull, limitMs] of [
+    [false, 600_000],
+    [true, 120_000],
+  ]) {
+    const rig = held().input({ kind: 'brokerWedged', isFull });
+    expect(failures(rig.advance(limitMs - 5_000))).toEqual([]);
+    expect(failures(rig.advance(10_000))).toMatchObject([{ code: 'broker_unavailable' }]);
+  }
+});
+
+it('the successor of a wedged broker gets its own two minutes', () => {
+  const rig = held().input({ kind: 'brokerWedged', isFull: false }).advance(180_000);
+  expect(failures(rig.input({ kind: 'brokerLost' }).advance(115_000))).toEqual([]);
+  expect(failures(rig.advance(10_000))).toMatchObject([{ code: 'broker_unavailable' }]);
+});
+
 it('with a cloned key the pause grows, the gateway is told, and the third take-over ends the fight', () => {
   const rig = new Rig().connected().answered().closed(4409);
   rig.advance(rig.redialIn).welcome().advance(90_000).closed(4409);

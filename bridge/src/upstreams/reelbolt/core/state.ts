@@ -162,7 +162,10 @@ export class BridgeState {
   capabilitiesSince: number;
   sleepers: readonly Sleeper[] = [];
   /** Held jobs that nothing serves now. See unserved.ts. */
-  readonly unserved = new WeakMap<Assignment, { readonly since: number; readonly hasBroker: boolean }>();
+  readonly unserved = new WeakMap<
+    Assignment,
+    { readonly since: number; readonly broker: 'ready' | 'wedged' | 'away' }
+  >();
   notOffered: StatusView['notOffered'] = [];
   /** The offered tasks that could not start now. Undefined on a host that offers none. */
   blockedOps: string[] | undefined;

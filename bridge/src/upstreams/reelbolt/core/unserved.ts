@@ -1,4 +1,5 @@
 /** Gives up held jobs that nothing on this host can serve. Otherwise their leases would be renewed for hours. */
+import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { problem } from './answers.js';
 import { endJob, failure } from './endings.js';
 import { opSettled } from './ops.js';
@@ -15,15 +16,15 @@ const ANSWER_MS = 2_000;
 
 export function endUnserved(turn: Turn): void {
   const { state, now } = turn;
-  const hasBroker = state.broker === 'ready';
+  const broker = state.broker === 'absent' || state.broker === 'full' ? 'away' : state.broker;
   for (const job of state.jobs.values()) {
-    if (job.ending !== null || (hasBroker && state.capabilities.jobTypes.includes(job.jobType))) {
+    if (job.ending !== null || (broker === 'ready' && state.capabilities.jobTypes.includes(job.jobType))) {
       state.unserved.delete(job);
       continue;
     }
     const known = state.unserved.get(job);
-    // After the broker's return, executors need time to register again.
-    if (known?.hasBroker !== hasBroker) state.unserved.set(job, { since: now, hasBroker });
+    // After the broker's return, executors need time to register again. So does the successor of a wedged broker to start.
+    if (known?.broker !== broker) state.unserved.set(job, { since: now, broker });
     else if (now >= known.since + limitOf(turn, job).ms) giveUp(turn, job);
   }
 }
@@ -31,8 +32,10 @@ export function endUnserved(turn: Turn): void {
 /** How long an unserved job waits, and its error after that. */
 function limitOf({ state }: Turn, { jobType }: Assignment): { ms: number; code: string; what: string } {
   if (state.broker !== 'ready') {
-    const what = `the broker has been ${state.broker} for ${BROKER_AWAY_MS / 1_000} s`;
-    return { ms: BROKER_AWAY_MS, code: 'broker_unavailable', what };
+    // A broker that is connected but late may only wait for its disk.
+    const ms = state.broker === 'wedged' ? MAX_DISK_WAIT_MS : BROKER_AWAY_MS;
+    const what = `the broker has been ${state.broker} for ${ms / 1_000} s`;
+    return { ms, code: 'broker_unavailable', what };
   }
   const code = 'executor_unavailable';
   // An executor that cannot start after standby has done nothing for the job.
