@@ -40,6 +40,16 @@ describe('the thread that judges argvs', () => {
     expect(await judgeArgv(order(['-i', 'in.mp4', 'out.mp4']))).toMatchObject({ verdict: 'allow' });
   });
 
+  it('does not count the time in which its event loop is blocked, as by a flush', async () => {
+    const plain = order(['-i', 'in.mp4', 'out.mp4']);
+    await judgeArgv(plain);
+    // From this phase of the loop, timers run before the thread's answer is read.
+    await new Promise(setImmediate);
+    const verdicts = [judgeArgv(plain, undefined, 1_000), judgeArgv(slow(), undefined, 300)];
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
+    expect(await Promise.all(verdicts)).toMatchObject([{ verdict: 'allow' }, { rule: 'argv.time' }]);
+  });
+
   it('ends at once when the op is cancelled, and lets no other op wait', async () => {
     const cancel = new AbortController();
     const judged = judgeArgv(slow(), cancel.signal);

@@ -8,6 +8,7 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
+import { isInDiskSleep, MAX_DISK_WAIT_MS } from '@reelhost/daemon/internal';
 import { builtFile } from '@reelhost/session-ops/built-file';
 import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
@@ -20,6 +21,7 @@ import type { Pins } from './session-files.js';
 
 /**
  * Longest time one argv may take to judge; an ordinary one takes about a millisecond. Refused with rule `argv.time`.
+ * A wait for a disk does not count.
  */
 export const MAX_JUDGE_MS = 10_000;
 /** Most heap that judging one argv may need. Refused with rule `argv.memory`. */
@@ -42,8 +44,12 @@ export type ArgvAnswer = Omit<ArgvAllowance, 'rebuild'> | Denial;
 
 /** An unused thread ends after this time, to free its heap. */
 const IDLE_THREAD_MS = 60_000;
+const TICK_MS = 100;
 
-let idle: Worker | undefined;
+/** The thread writes its id in the operating system to `systemId`. */
+type Thread = Worker & { readonly systemId: Int32Array };
+
+let idle: Thread | undefined;
 let idleTimer: NodeJS.Timeout | undefined;
 
 /** Judges an argv as `checkArgv` does. @throws TaskError the reason of `signal` when it is aborted. */
@@ -56,7 +62,7 @@ export async function judgeArgv(
   idle = undefined;
   clearTimeout(idleTimer);
   thread.ref();
-  const deadline = AbortSignal.timeout(maxMs);
+  const { deadline, timer } = startDeadline(thread, maxMs);
   try {
     thread.postMessage(order);
     const [answer]: ArgvAnswer[] = await once(thread, 'message', { signal: AbortSignal.any([signal, deadline]) });
@@ -70,7 +76,25 @@ export async function judgeArgv(
     if ((error as NodeJS.ErrnoException).code === 'ERR_WORKER_OUT_OF_MEMORY')
       return tooMuch('argv.memory', `${MAX_JUDGE_MIB} MiB of memory`);
     throw error;
+  } finally {
+    clearInterval(timer);
   }
+}
+
+/**
+ * Counts ticks instead of reading a clock. So a flush that blocks this event loop, while the answer may be waiting, costs
+ * one tick. A tick at which the thread itself waits for a disk costs nothing.
+ */
+function startDeadline({ systemId }: Thread, maxMs: number): { deadline: AbortSignal; timer: NodeJS.Timeout } {
+  const controller = new AbortController();
+  let usedMs = 0;
+  let diskWaitMs = 0;
+  const timer = setInterval(() => {
+    if (diskWaitMs < MAX_DISK_WAIT_MS && isInDiskSleep(Atomics.load(systemId, 0))) diskWaitMs += TICK_MS;
+    else usedMs += TICK_MS;
+    if (usedMs >= maxMs) controller.abort();
+  }, TICK_MS);
+  return { deadline: controller.signal, timer };
 }
 
 /** By this phrase an engine tells a bad upload from a fault of the platform. */
@@ -84,9 +108,11 @@ function tooMuch(rule: string, bound: string): Denial {
   return denial({ rule, message }, -1, '');
 }
 
-function startThread(): Worker {
+function startThread(): Thread {
+  const systemId = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const thread = new Worker(builtFile('./bundle-argv-thread.cjs', import.meta.url), {
     env: {},
+    workerData: systemId,
     resourceLimits: { maxOldGenerationSizeMb: MAX_JUDGE_MIB, maxYoungGenerationSizeMb: 16 },
   });
   // A thread that fails while it is idle or being ended has nobody to tell.
@@ -94,7 +120,7 @@ function startThread(): Worker {
   thread.on('exit', () => {
     if (idle === thread) idle = undefined;
   });
-  return thread;
+  return Object.assign(thread, { systemId });
 }
 
 function endIdleThread(): void {
@@ -102,7 +128,7 @@ function endIdleThread(): void {
   idle = undefined;
 }
 
-function keep(thread: Worker): void {
+function keep(thread: Thread): void {
   if (idle === undefined) {
     idle = thread;
     thread.unref();

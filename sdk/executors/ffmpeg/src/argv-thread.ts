@@ -1,9 +1,12 @@
 /** The thread of argv-judge.ts: one question at a time, one answer to each. */
-import { parentPort } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
+import { ownThreadId } from '@reelhost/daemon/internal';
 import type { ArgvAnswer, ArgvOrder } from './argv-judge.js';
 import { checkArgv } from './core/argv/check.js';
 import { localFiles } from './local/local-files.js';
 import { sessionFiles } from './session-files.js';
+
+Atomics.store(workerData as Int32Array, 0, ownThreadId());
 
 parentPort?.on('message', ({ tool, argv, session, version, local, pins }: ArgvOrder) => {
   let diskError: Error | undefined;
