@@ -5,6 +5,7 @@
 
 import { type Envelope, EXTENSION, encode, type MessageFields, type Push, readPush } from '@reelhost/protocol';
 import { isOlderThan } from '@reelhost/protocol/internal';
+import { LINK_TIMING } from './core/link-machine.js';
 import type { Outgoing } from './core/outbox.js';
 import { type RequestEffect, type RequestKind, RequestTable } from './core/request-table.js';
 import { Deferred } from './deferred.js';
@@ -13,8 +14,16 @@ import { type ConnectionTerms, IDLE_TERMS, readHelloOk } from './hello-reply.js'
 import { Link, type LinkOwner } from './link.js';
 import { refusal, replyError, sendError } from './request-errors.js';
 
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+/** An option of `BrokerClient.connect` for reelhost's own commands. */
+export interface ReplyPatience {
+  /** Is asked whenever a request's time has run out. True gives that request `requestTimeoutMs` more. */
+  readonly keepsWaiting?: ((waitedMs: number, isConnected: boolean) => boolean) | undefined;
+}
+
 /** The fields of `hello`, and how long to wait for replies. */
-export interface ConnectionOptions {
+export interface ConnectionOptions extends ReplyPatience {
   readonly socketPath: string | undefined;
   readonly connectOnce: boolean;
   readonly reconnect: boolean;
@@ -25,6 +34,7 @@ export interface ConnectionOptions {
   readonly fromJob?: string | undefined;
   readonly passiveWait?: boolean | undefined;
   readonly shellPid?: number | undefined;
+  readonly connectTimeoutMs?: number | undefined;
   readonly requestTimeoutMs: number;
 }
 
@@ -60,6 +70,8 @@ interface Waiting extends Outgoing {
   readonly type: string;
   readonly reply: Deferred<Envelope>;
   readonly limitMs: number;
+  /** What `keepsWaiting` has added to the limit. */
+  addedMs: number;
   readonly late: () => void;
   readonly manner: RequestManner;
   timer: NodeJS.Timeout | undefined;
@@ -84,7 +96,10 @@ export class ClientConnection implements LinkOwner {
   constructor(options: ConnectionOptions, owner: ConnectionOwner) {
     this.#options = options;
     this.#owner = owner;
-    this.#link = new Link(options.socketPath, this);
+    const { connectTimeoutMs = 0 } = options;
+    // The link must not hang up on a handshake for which the caller still waits.
+    const handshakeMs = Math.max(LINK_TIMING.handshakeMs, connectTimeoutMs <= MAX_TIMER_MS ? connectTimeoutMs : 0);
+    this.#link = new Link(options.socketPath, this, { ...LINK_TIMING, handshakeMs });
   }
 
   /** Whether the broker is connected now. */
@@ -131,6 +146,7 @@ export class ClientConnection implements LinkOwner {
       advancedAt: undefined,
       reply,
       limitMs,
+      addedMs: 0,
       late: () => this.#late(id, waiting),
       manner,
       timer: undefined,
@@ -273,10 +289,15 @@ export class ClientConnection implements LinkOwner {
   }
 
   #late(requestId: string, waiting: Waiting): void {
-    const { type, limitMs, advancedAt } = waiting;
+    const { type, limitMs, addedMs, advancedAt } = waiting;
+    const { keepsWaiting, requestTimeoutMs } = this.#options;
     const leftMs = advancedAt === undefined ? 0 : advancedAt + limitMs - performance.now();
     if (leftMs > 0) startTimer(waiting, leftMs);
-    else this.#fail(requestId, new BrokerError('request_timeout', `no reply to ${type} within ${limitMs} ms`));
+    else if (keepsWaiting?.(requestTimeoutMs + addedMs, this.isUp) === true) {
+      waiting.addedMs += requestTimeoutMs;
+      startTimer(waiting, requestTimeoutMs);
+    } else
+      this.#fail(requestId, new BrokerError('request_timeout', `no reply to ${type} within ${limitMs + addedMs} ms`));
   }
 
   #fail(requestId: string, error: unknown): void {
@@ -331,5 +352,5 @@ function isDialFailure(reason: unknown): boolean {
 
 function startTimer(waiting: Waiting, ms: number = waiting.limitMs): void {
   // A limit beyond what a timer can count means no limit.
-  waiting.timer = setTimeout(waiting.late, Math.min(ms, 2 ** 31 - 1));
+  waiting.timer = setTimeout(waiting.late, Math.min(ms, MAX_TIMER_MS));
 }

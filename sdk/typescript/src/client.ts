@@ -16,7 +16,7 @@ import {
   submissionJobId,
 } from '@reelhost/protocol';
 import { type EndedJobs, rawMemberOf } from '@reelhost/protocol/internal';
-import { ClientConnection, type ConnectionOwner } from './client-connection.js';
+import { ClientConnection, type ConnectionOwner, type ReplyPatience } from './client-connection.js';
 import {
   type EnqueueRequest,
   enqueueFields,
@@ -155,7 +155,7 @@ export class BrokerClient implements ConnectionOwner {
   #onEnds: ((ended: EndedJobs) => void) | undefined;
   #process: ReturnType<typeof processFields> | undefined;
 
-  private constructor(options: ClientOptions) {
+  private constructor(options: ClientOptions & ReplyPatience) {
     this.#event = options.onEvent ?? stderrLog('client');
     const connection = {
       socketPath: options.socketPath,
@@ -169,6 +169,8 @@ export class BrokerClient implements ConnectionOwner {
       fromJob: options.fromJob ?? options.withinJob ?? [process.env['REELHOST_JOB_ID']].find(isJobId),
       shellPid: options.shellPid,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
+      connectTimeoutMs: options.connectTimeoutMs,
+      keepsWaiting: options.keepsWaiting,
     };
     this.#connection = new ClientConnection(connection, this);
     this.#jobs = new JobWatches(this.#connection, this.#event);

@@ -1,16 +1,19 @@
 /** Connects a command that waits for jobs to the host that is to finish them. It starts no host. */
+import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
 import { type RunningHost, startCommand } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { asCommandError } from './broker-access.js';
-import { codeOf, connect } from './connection.js';
+import { codeOf } from './connection.js';
 import { enclosingJob } from './enclosing-job.js';
-import { type AskOptions, askAcrossRestarts } from './next-broker.js';
+import { type AskOptions, askAcrossRestarts, isUpRunning } from './next-broker.js';
 import { serviceStart } from './own-service.js';
 import { parentShell } from './parent-shell.js';
+import { asTimedOut, connectPatiently } from './slow-broker.js';
 
-/** How long a host that is just starting may take. */
+/** How long a host that is just starting may take to listen. */
 const HOST_WITHIN_MS = 10_000;
+const DIAL_EVERY_MS = 100;
 
 /** @throws CommandError */
 export async function awaitHost(
@@ -25,12 +28,23 @@ export async function awaitHost(
     passiveWait: true,
     shellPid: parentShell(),
   };
-  const settings = { connectTimeoutMs: HOST_WITHIN_MS, ...nested, ...(onEvent && { onEvent }) };
-  const tryConnect = ({ socket }: RunningHost): Promise<BrokerClient | undefined> =>
-    connect(socket, command, settings).catch((cause: unknown) => {
-      if (codeOf(cause) !== 'not_running') throw asCommandError(cause);
-      return undefined;
-    });
+  const { waitLimit } = options;
+  const settings = { ...nested, ...(onEvent && { onEvent }) };
+  const appearsBy = performance.now() + HOST_WITHIN_MS;
+  const tryConnect = async (host: RunningHost): Promise<BrokerClient | undefined> => {
+    for (; ; await wait(DIAL_EVERY_MS)) {
+      try {
+        return await connectPatiently(host, command, settings, { waitLimit });
+      } catch (cause) {
+        const isAbsent = codeOf(cause) === 'not_running';
+        const isLate = performance.now() >= appearsBy;
+        if (isAbsent && (isLate || isUpRunning(host.stateDir))) return undefined;
+        // During a login, the folder of a socket can be root's for a moment.
+        if (isLate || !(isAbsent || codeOf(cause) === 'socket_forbidden'))
+          throw asCommandError(asTimedOut(cause, waitLimit));
+      }
+    }
+  };
   const client = await askAcrossRestarts(options, tryConnect, (answer) => answer === undefined);
   if (client !== undefined) return client;
   const message = `no host is running, so no job can finish; start it: ${serviceStart(options) ?? startCommand(options)}`;

@@ -15,10 +15,12 @@ import { hasJournal, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { connect } from './connection.js';
 import { type AskOptions, askAcrossRestarts } from './next-broker.js';
+import { asTimedOut, connectPatiently } from './slow-broker.js';
 import { otherMachineHint } from './status-file.js';
 
-const CONNECT_WITHIN_MS = 4_000;
-const ANSWER_WITHIN_MS = 10_000;
+const BRIEF_LIMITS = { connectTimeoutMs: 4_000, requestTimeoutMs: 10_000 };
+/** For a command that neither submits nor waits. */
+const ANSWER_WITHIN_MS = 60_000;
 /** Longest wait for a journal that other commands or a starting host have locked. */
 const JOURNAL_WITHIN_MS = 60_000;
 const RETRY_MS = 200;
@@ -35,6 +37,11 @@ const FLAGS_OF_FIELDS: ReadonlyMap<string, string> = new Map([
   ['args', "the job's arguments"],
 ]);
 
+export interface AccessOptions extends AskOptions {
+  /** The command can do without the answer, and so does not wait for a slow broker. */
+  readonly isBrief?: boolean;
+}
+
 /** The host that is asked. */
 export interface AskedHost extends RunningHost {
   /** False: its broker was started for this command only. */
@@ -46,17 +53,17 @@ export interface AskedHost extends RunningHost {
  * @throws CommandError notRunning when nothing ever ran here, unhealthy when the broker does not answer or stays away
  */
 export async function withBroker<T>(
-  options: AskOptions,
+  options: AccessOptions,
   use: (client: BrokerClient, host: AskedHost) => Promise<T>,
 ): Promise<T> {
   for (const until = Date.now() + JOURNAL_WITHIN_MS; Date.now() < until; await wait(RETRY_MS * Math.random())) {
     const askHost = (host: RunningHost): Promise<{ readonly value: T } | undefined> =>
-      ask(host.socket, (client) => use(client, { ...host, runs: true }));
+      ask(host, options, (client) => use(client, { ...host, runs: true }));
     const ofHost = await askAcrossRestarts(options, askHost, (answer) => answer === undefined);
     if (ofHost !== undefined) return ofHost.value;
     const host = runningHost(options);
     const answer = await borrowJournal(host, (socket) =>
-      ask(socket, (client) => use(client, { ...host, runs: false })),
+      ask({ ...host, socket }, options, (client) => use(client, { ...host, runs: false })),
     );
     if (answer !== undefined) return answer.value;
   }
@@ -83,17 +90,20 @@ export function asCommandError(error: unknown): unknown {
 
 /** Undefined when no broker is there, or when it went away. */
 async function ask<T>(
-  socketPath: string,
+  host: RunningHost,
+  { isBrief, wait, submits, waitLimit }: AccessOptions,
   use: (client: BrokerClient) => Promise<T>,
 ): Promise<{ readonly value: T } | undefined> {
   let client: BrokerClient | undefined;
   try {
-    const limits = { connectTimeoutMs: CONNECT_WITHIN_MS, requestTimeoutMs: ANSWER_WITHIN_MS };
-    client = await connect(socketPath, 'jobs', { ...limits, reconnect: false });
+    const withinMs = wait === true || submits === true ? undefined : ANSWER_WITHIN_MS;
+    client = await (isBrief === true
+      ? connect(host.socket, 'jobs', { ...BRIEF_LIMITS, reconnect: false })
+      : connectPatiently(host, 'jobs', { reconnect: false }, { withinMs, waitLimit }));
     return { value: await use(client) };
   } catch (error) {
     const isRefusal = error instanceof BrokerError && !['not_running', 'unavailable'].includes(error.code);
-    if (client === undefined ? isRefusal : client.isConnected) throw asCommandError(error);
+    if (client === undefined ? isRefusal : client.isConnected) throw asCommandError(asTimedOut(error, waitLimit));
     return undefined;
   } finally {
     await client?.close();

@@ -12,14 +12,18 @@ export class EndlessWait {
   error: CommandError | undefined;
   /** Resolves when `error` is set. */
   readonly found: Promise<void>;
+  #isAsking = false;
   #timer: NodeJS.Timeout | undefined;
 
   /** `awaited` returns the id of the first unfinished job. Each of the others is the first in its turn. */
   constructor(client: BrokerClient, awaited: () => string) {
     this.found = new Promise((resolve) => {
       const poll = async (): Promise<void> => {
-        if (!client.isConnected) return;
-        const { data: job } = await inspect(client, 'job', { id: awaited() });
+        if (!client.isConnected || this.#isAsking) return;
+        this.#isAsking = true;
+        const { data: job } = await inspect(client, 'job', { id: awaited() }).finally(() => {
+          this.#isAsking = false;
+        });
         if (job.waiting?.endless === undefined) return;
         const why = withShortIds(job.waiting.endless);
         const message = `this job would wait forever for job ${shortId(job)}: ${why}; to run work within a job, use --step NAME`;

@@ -5,12 +5,12 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { NO_JOB_MARKER } from '@reelhost/daemon/internal';
+import { MAX_DISK_WAIT_MS, NO_JOB_MARKER } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { processMark } from '@reelhost/daemon/processes';
 import { readGate } from '@reelhost/daemon/work-gate';
-import type { BrokerClient } from '@reelhost/sdk';
+import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../command-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { type HostPaths, type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
@@ -19,7 +19,7 @@ import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
-import { codeOf, connect, inspect } from './connection.js';
+import { codeOf, inspect } from './connection.js';
 import { enclosingJob } from './enclosing-job.js';
 import { confirmFfmpegFault, type FfmpegFault, wakeFfmpeg } from './ffmpeg-fault.js';
 import { isFfmpeg, isProbing, PROBING_TEXT, PROBING_WITHIN_MS, pollDelayMs } from './ffmpeg-probing.js';
@@ -27,10 +27,11 @@ import { HostLog, readHostLog } from './host-log.js';
 import { inheritanceWarning } from './inherited-limits.js';
 import { textOf } from './json-fields.js';
 import { LEVELS, readLine } from './log-line.js';
-import { brokerAway, isUpRunning } from './next-broker.js';
+import { AWAY, awaitsBroker, brokerAway, isUpRunning, NOTE_AFTER_MS, noteBrokerWait } from './next-broker.js';
 import { outsideJob } from './outside-job.js';
 import { reloadIfChanged } from './requests.js';
 import { readSchedules } from './schedule-list.js';
+import { connectPatiently } from './slow-broker.js';
 import {
   isUpAlive,
   isUpStopping,
@@ -149,13 +150,20 @@ function isOwnWorkOfJob(options: HostChoice): boolean {
 async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
   const { options, askedAt } = attempt;
   const wants = options.attached === true ? 'wait' : 'start';
+  let lateAt = askedAt + START_WITHIN_MS;
   for (;;) {
     // A broker notes its lasting socket when it starts.
     const host = runningHost(options);
     attempt.host = host;
-    const connection = await tryConnect(host.socket, options);
+    const connection = await tryConnect(attempt);
     if (connection !== undefined) return connection;
-    const isLate = Date.now() - askedAt > START_WITHIN_MS;
+    const waitedMs = Date.now() - askedAt;
+    if (waitedMs >= NOTE_AFTER_MS && awaitsBroker(host.stateDir, waitedMs)) {
+      noteBrokerWait(AWAY, attempt.note);
+      // If that `up` ends, the next host gets the whole time for its start.
+      lateAt = Math.min(Date.now() + START_WITHIN_MS, askedAt + MAX_DISK_WAIT_MS);
+    }
+    const isLate = Date.now() > lateAt;
     switch (withoutBroker({ wants, isUpRunning: isUpRunning(host.stateDir), ownHost: attempt.ownHost, isLate })) {
       case 'start over':
         return undefined;
@@ -187,7 +195,7 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
   const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < connectedAt + START_WITHIN_MS;
   while (needsExecutorNow(attempt)) {
     // Read first, so that another turn follows a slow retry that has ended a fault.
-    const isLate = Date.now() - attempt.askedAt > START_WITHIN_MS;
+    const isLate = Date.now() - connectedAt > START_WITHIN_MS;
     const state = await Promise.race([canRun(client), lost]);
     if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(stateDir, 'standby')))) break;
     if (state === 'lost') return void (await client.close());
@@ -294,20 +302,20 @@ interface Connection {
   readonly lost: Promise<'lost'>;
 }
 
-async function tryConnect(socketPath: string, options: HostChoice): Promise<Connection | undefined> {
+async function tryConnect({ host, options, note }: Attempt): Promise<Connection | undefined> {
   const withinJob = waitingJob(options);
   let lose: () => void = () => undefined;
   const lost = new Promise<'lost'>((resolve) => {
     lose = () => resolve('lost');
   });
   try {
-    const client = await connect(socketPath, options.isWatch === true ? 'watch' : 'run', {
+    const settings: ClientOptions = {
       runtimeId: `reelhost-run-${process.pid}`,
-      connectOnce: true,
       fromJob: enclosingJob(),
       ...(withinJob !== undefined && { withinJob, passiveWait: !isOwnWorkOfJob(options) }),
       onEvent: (event) => event === 'client.disconnected' && lose(),
-    });
+    };
+    const client = await connectPatiently(host, options.isWatch === true ? 'watch' : 'run', settings, { note });
     return { client, lost };
   } catch (error) {
     if (codeOf(error) === 'not_running') return undefined;

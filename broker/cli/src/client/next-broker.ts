@@ -1,17 +1,20 @@
 /** Between two brokers of a living `reelhost up`, jobs go on. A command must not take that host for idle or absent. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { withoutBroker } from '../core/host-reach.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
-import { remark } from '../terminal/terminal.js';
+import { canRedraw, remark } from '../terminal/terminal.js';
 import { isUpAlive, readUpStatus } from './status-file.js';
 
 /** Twice the default of `max_pause_ms`. */
 const NEXT_BROKER_WITHIN_MS = 60_000;
 const TELL_AFTER_MS = 2_000;
+/** When a command says that it waits for a host that is slow. */
+export const NOTE_AFTER_MS = 5_000;
 const LOOK_EVERY_MS = 100;
-const AWAY = 'the host runs, but its broker does not answer';
+export const AWAY = 'the host runs, but its broker does not answer';
 
 /** The `--timeout` of a command that waits for jobs. It counts from the first wait, for a broker or for a job. */
 export class WaitLimit {
@@ -33,6 +36,8 @@ export class WaitLimit {
 export interface AskOptions extends PathOptions {
   /** The command was told to wait, and so has no limit. */
   readonly wait?: boolean | undefined;
+  /** The command goes on to submit jobs, and so waits as long as `submit` does. */
+  readonly submits?: boolean | undefined;
   /** Replaces the limit. */
   readonly brokerWithinMs?: number | undefined;
   readonly waitLimit?: WaitLimit | undefined;
@@ -49,23 +54,38 @@ export async function askAcrossRestarts<T>(
 ): Promise<T> {
   const withinMs = options.brokerWithinMs ?? (options.wait === true ? Number.POSITIVE_INFINITY : NEXT_BROKER_WITHIN_MS);
   const beganAt = performance.now();
-  let hasTold = false;
   for (;;) {
     const host = runningHost(options);
     const answer = await ask(host);
     if (!isAway(answer)) return answer;
     const waitedMs = performance.now() - beganAt;
-    const isLate = waitedMs >= withinMs;
+    const isLate = waitedMs >= withinMs && !(options.submits === true && awaitsBroker(host.stateDir, waitedMs));
     const action = withoutBroker({ wants: 'know', isUpRunning: isUpRunning(host.stateDir), ownHost: 'none', isLate });
     if (action === 'no host') return answer;
     if (action === 'broker away') throw brokerAway();
     if (options.waitLimit?.leftMs() === 0) throw options.waitLimit.timedOut(AWAY);
-    if (!hasTold && waitedMs >= TELL_AFTER_MS) {
-      remark(`${AWAY}; waiting for it`);
-      hasTold = true;
-    }
+    if (waitedMs >= TELL_AFTER_MS) noteBrokerWait(AWAY);
     await wait(LOOK_EVERY_MS);
   }
+}
+
+/** A command may use several connections, but it has only one standard error. */
+let hasNoted = false;
+
+/** Says why this command waits for its broker, unless it has said so before. */
+export function noteBrokerWait(why: string, note: (text: string) => void = remark): void {
+  if (hasNoted) return;
+  hasNoted = true;
+  // A progress line may be in the way.
+  if (canRedraw(process.stderr)) process.stderr.write('\r\u001b[K');
+  note(`${why}; waiting for it`);
+}
+
+/** Whether a command that submits still waits, because a living `up` has not given up on starting its broker. */
+export function awaitsBroker(stateDir: string, waitedMs: number): boolean {
+  const up = readUpStatus(stateDir);
+  if (waitedMs >= MAX_DISK_WAIT_MS || up === null || !isUpAlive(up)) return false;
+  return up.parts.some(({ name, phase }) => name === 'broker' && phase !== 'failed' && phase !== 'stopped');
 }
 
 /** False once its last part has stopped: `up` then only waits for its last notification, which may run a command. */

@@ -19,9 +19,11 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { processMark } from '@reelhost/daemon/processes';
 import { writeWhole } from '@reelhost/daemon/whole-file';
+import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { hasChanged } from '../config/config-source.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../exit-codes.js';
 import type { UpLog } from './host-log.js';
+import { NOTE_AFTER_MS, noteBrokerWait } from './next-broker.js';
 import { olderHostError } from './older-host.js';
 import type { Patience } from './patience.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from './status-file.js';
@@ -48,14 +50,19 @@ export const NO_CHANGES: UpChanges = { started: [], restarted: [], stopped: [], 
 type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; readonly message: string };
 
 /** Sends a request. @throws CommandError the refusal of `up`; notRunning or unhealthy without a reply */
-export async function askUp(stateDir: string, up: UpStatus, request: UpRequest): Promise<UpChanges> {
+export async function askUp(
+  stateDir: string,
+  up: UpStatus,
+  request: UpRequest,
+  withinMs = REPLY_WITHIN_MS,
+): Promise<UpChanges> {
   // SIGUSR2 would kill it.
   if (up.stopping === undefined) {
     throw olderHostError('this command');
   }
   const file = send(stateDir, up, request);
   try {
-    for (const until = Date.now() + REPLY_WITHIN_MS; Date.now() < until; await wait(LOOK_EVERY_MS)) {
+    for (const until = Date.now() + withinMs; Date.now() < until; await wait(LOOK_EVERY_MS)) {
       const wasAlive = isUpAlive(up);
       if (existsSync(`${file}.reply`)) {
         const reply = JSON.parse(readFileSync(`${file}.reply`, 'utf8')) as Reply;
@@ -68,6 +75,12 @@ export async function askUp(stateDir: string, up: UpStatus, request: UpRequest):
   } finally {
     withdraw(file);
   }
+}
+
+/** For a command that submits. `up` flushes a new policy before it replies, so it gets as long as a broker does. */
+export async function askUpPatiently(stateDir: string, up: UpStatus, request: UpRequest): Promise<void> {
+  const timer = setTimeout(() => noteBrokerWait('the host is still applying its configuration'), NOTE_AFTER_MS);
+  await askUp(stateDir, up, request, MAX_DISK_WAIT_MS).finally(() => clearTimeout(timer));
 }
 
 /** @returns the path of the request and its reply, without an ending */

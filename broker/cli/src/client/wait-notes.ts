@@ -24,6 +24,7 @@ export function showWaits(
   let isOver = false;
   let hasWaited = false;
   let running = { id: '', seenAt: 0 };
+  let openLooks = 0;
   let nextSearchAt = 0;
   let told: readonly string[] = [];
   // The progress line would cut an error short.
@@ -74,7 +75,13 @@ export function showWaits(
     if (!isOver) tellOutages(outages);
   };
   // A look that fails is made up for by the next one.
-  const timer = setInterval(() => void look().catch(() => undefined), LOOK_EVERY_MS);
+  const timer = setInterval(async () => {
+    // Questions to a slow broker must not pile up.
+    if (openLooks > 0 && client.isConnected) return;
+    openLooks += 1;
+    await look().catch(() => undefined);
+    openLooks -= 1;
+  }, LOOK_EVERY_MS);
   return () => {
     isOver = true;
     clearInterval(timer);

@@ -10,7 +10,9 @@ import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 export async function checkTimeZones(running: PathOptions | undefined): Promise<CheckResult> {
   // A broker that does not answer is reported by another check.
   const schedules =
-    running === undefined ? [] : await withBroker({ ...running, brokerWithinMs: 0 }, readSchedules).catch(() => []);
+    running === undefined
+      ? []
+      : await withBroker({ ...running, brokerWithinMs: 0, isBrief: true }, readSchedules).catch(() => []);
   const own = hostTimeZone();
   const zones = new Set([own ?? [], schedules.map(({ timezone }) => timezone)].flat());
   const faults = (await Promise.all([...zones].map((zone) => zoneRulesFault(zone)))).filter(Boolean);

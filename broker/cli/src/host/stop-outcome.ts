@@ -13,7 +13,9 @@ export async function unfinishedLines(host: PathOptions, ids: readonly string[])
   if (ids.length === 0) return [];
   let jobs: JobEntry[];
   try {
-    jobs = (await withBroker(host, (client) => inBatches(ids, (id) => findEntries(client, id)))).flat();
+    jobs = (
+      await withBroker({ ...host, isBrief: true }, (client) => inBatches(ids, (id) => findEntries(client, id)))
+    ).flat();
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     return [`warning: cannot tell whether all jobs have finished: ${error.message}`];

@@ -89,7 +89,7 @@ async function remarkOnStep(id: string, options: PathOptions): Promise<void> {
     describeStep(client, await findJob(client, id));
   const asked = existsSync(socket)
     ? askBroker(socket, ANSWER_WITHIN_MS, ask)
-    : withBroker({ ...options, brokerWithinMs: 0 }, ask);
+    : withBroker({ ...options, brokerWithinMs: 0, isBrief: true }, ask);
   const step = await asked.catch(() => undefined);
   if (step !== undefined) remark(step);
 }
@@ -98,7 +98,7 @@ async function remarkOnStep(id: string, options: PathOptions): Promise<void> {
 async function untilJobEnds(id: string, options: PathOptions, signal: AbortSignal): Promise<void> {
   for (let hasEnded = false; !hasEnded && !signal.aborted; ) {
     let pauseMs = ASK_JOURNAL_EVERY_MS;
-    hasEnded = await withBroker({ ...options, brokerWithinMs: 0 }, async (client, { runs }) => {
+    hasEnded = await withBroker({ ...options, brokerWithinMs: 0, isBrief: true }, async (client, { runs }) => {
       if (runs) pauseMs = ASK_EVERY_MS;
       const job = await findJob(client, id);
       return job.endedAt !== null && untilStopped(client, job.id);

@@ -172,7 +172,10 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       line.clear();
       remark('lost the host; restarting it');
       await client.close();
-      client = await openHost(options, remark);
+      client = await openHost(options, remark).catch((error: unknown) => {
+        remark(`the job was submitted and may still run; see: reelhost jobs ${id}`);
+        throw error;
+      });
       job = client.attach(id);
       confinement = await tellConfinement(client, command, confinement);
     }

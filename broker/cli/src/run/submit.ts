@@ -23,6 +23,7 @@ import { clearFleetOf } from '../client/cancelled-encode.js';
 import { codeOf, inspect, requireStateDir } from '../client/connection.js';
 import { selectJobs, UNFINISHED } from '../client/job-filter.js';
 import type { JobOptions } from '../client/job-options.js';
+import { enqueueJob } from '../client/unconfirmed-job.js';
 import type { Distribution } from './distribution.js';
 
 /** What to run, and where. */
@@ -66,7 +67,7 @@ export async function submit(
     rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
   };
   try {
-    const job = await client.enqueue({ ...options, id, task: LOCAL_RUN_TASK, args });
+    const job = await enqueueJob(client, { ...options, id, task: LOCAL_RUN_TASK, args });
     if (job.jobId !== id) discardOrder();
     await removeReplacedChunks(client, replaceable);
     return job;

@@ -10,7 +10,7 @@ import type { JobFlags } from '../client/job-options.js';
 import { olderHostError } from '../client/older-host.js';
 import { outsideJob } from '../client/outside-job.js';
 import { commandLine } from '../client/queued-command.js';
-import { askUp } from '../client/requests.js';
+import { askUpPatiently } from '../client/requests.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
 import { stepOf } from '../client/step-request.js';
 import { COMMAND_PARTS, defined } from '../config/part.js';
@@ -104,7 +104,7 @@ export async function serveCommands(client: BrokerClient, flags: CommandFlags): 
   if (up === null || !isUpAlive(up)) {
     remark('warning: this broker runs without a host; the command waits for: reelhost up');
   } else if (!isPlanned() && !isUpStopping(up)) {
-    await askUp(stateDir, up, { type: 'replan' });
+    await askUpPatiently(stateDir, up, { type: 'replan' });
     if (!isPlanned()) throw new CommandError(ExitCode.badConfig, 'this host has [commands] enabled = false');
   }
   // A step must not wait for the slot that its script holds.

@@ -23,6 +23,7 @@ import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type RawJson } from '@reelhost/sdk';
 import { requireCurrentRelease, requireStateDir } from '../client/connection.js';
+import { UNSURE } from '../client/unconfirmed-job.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { MAX_STDIN_BYTES, stdinTooLarge } from './job-stdin.js';
@@ -47,9 +48,6 @@ export interface Input {
 
 /** A value such as `{uses.gpu}`, which cannot hold a secret. */
 const PLACEHOLDER_ONLY = /^\{(?:uses|after)\.[\w.-]+\}$/;
-
-/** After these the job may exist. */
-const UNSURE = /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
 
 /** Root is not the owner of another user's host, which could not read its files. */
 export function ownsHost(stateDir: string): boolean {

@@ -24,6 +24,7 @@ import { timeoutOf } from '../client/job-options.js';
 import { interruptSignal } from '../client/job-wait.js';
 import { commandLine } from '../client/queued-command.js';
 import { stepRefusal } from '../client/steps.js';
+import { enqueueJob } from '../client/unconfirmed-job.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -70,7 +71,7 @@ interface Rerun {
 /** All jobs are validated before the first is submitted. @returns 0, or with `--wait` what `wait` returns */
 export async function rerun(words: readonly string[], options: RerunOptions): Promise<number> {
   const { wait = false, json = false } = options;
-  const jobs = await withBroker(options, (client) => findJobs(client, words));
+  const jobs = await withBroker({ ...options, submits: true }, (client) => findJobs(client, words));
   if (jobs.length > 1 && (options.follow === true || options.stdin !== undefined))
     throw new CommandError(ExitCode.usage, '--follow and --stdin take one job');
   return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
@@ -127,7 +128,7 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
 function submit(client: BrokerClient, plan: Rerun, newJobs: ReadonlyMap<string, JobHandle>): Promise<JobHandle> {
   const after = plan.request.after?.map((id) => newJobs.get(id)?.jobId ?? id);
   const request = { ...plan.request, ...(after && { after }) };
-  return withOrder(client, plan.order, (send) => send((id) => client.enqueue({ ...request, ...(id && { id }) })));
+  return withOrder(client, plan.order, (send) => send((id) => enqueueJob(client, { ...request, ...(id && { id }) })));
 }
 
 async function planRerun(

@@ -38,7 +38,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   const { wait = false, json = false } = options;
   const filter = actionFilter(ids, options, RETRIABLE);
   const states = filter?.states ?? RETRIABLE;
-  const { jobs, foreign } = await withBroker(options, async (client, { runs }) => {
+  const { jobs, foreign } = await withBroker({ ...options, submits: true }, async (client, { runs }) => {
     if (filter === undefined) return { jobs: await findJobs(client, ids), foreign: 0 };
     // Since 0.2.0, `--failed --task NAME` succeeds for any name.
     const found = await selectJobs(client, { ...filter, states, onlyWarns: options.failed }, runs);

@@ -17,6 +17,7 @@ import {
   warnIfStale,
 } from '../client/step-request.js';
 import { executorWarnings } from '../client/step-warnings.js';
+import { enqueueJob } from '../client/unconfirmed-job.js';
 import { ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { endOf, printResult } from './job-end.js';
@@ -44,8 +45,8 @@ export async function enqueueStep(
     const { named = {}, templates = {} } = order?.environment ?? {};
     const variables = Object.entries({ ...named, ...templates }).sort(([a], [b]) => (a < b ? -1 : 1));
     const work = [argv, mergeOutput, process.cwd(), variables, input.digest('hex')];
-    const handle = await client.enqueue({ ...request, ...stepTerms(step, work), ...(id !== undefined && { id }) });
-    // Without an order the SDK chooses the id. A recorded job has ended already.
+    const handle = await enqueueJob(client, { ...request, ...stepTerms(step, work), ...(id !== undefined && { id }) });
+    // Without an order the id is not known here. A recorded job has ended already.
     const isRecorded = id === undefined ? typeof handle.job?.completedAt === 'number' : handle.jobId !== id;
     if (isRecorded) discardOrder?.();
     return { handle, isRecorded };

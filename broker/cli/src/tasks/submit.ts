@@ -6,8 +6,9 @@ import { BrokerError, type JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
 import { jobName, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { interruptSignal } from '../client/job-wait.js';
+import { interruptSignal, untilEnd } from '../client/job-wait.js';
 import { stepOf } from '../client/step-request.js';
+import { enqueueJob, UnconfirmedJob } from '../client/unconfirmed-job.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode, usage } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
@@ -23,6 +24,8 @@ import { withTaskHostOnDemand } from './task-host.js';
 
 /** Jobs that are sent at once, and so share a commit. */
 const AT_ONCE = 64;
+/** How long the jobs that are sent may take to be confirmed after Ctrl-C or SIGTERM. */
+const INTERRUPTED_REPLY_MS = 25_000;
 const PART_WARNING =
   'warning: a queue that begins with "part-of:" is reserved for the steps of a job; "reelhost jobs", filters and notifications leave its jobs out';
 
@@ -81,11 +84,14 @@ export function submitTask(
       const enqueue = (input: Input): Promise<JobHandle> =>
         submit(
           (id) =>
-            client.enqueue({ ...request, args: input.args, name: nameOf(input), ...(id !== undefined && { id }) }),
+            enqueueJob(client, { ...request, args: input.args, name: nameOf(input), ...(id !== undefined && { id }) }),
           undefined,
           input.own,
         ).then(spooled);
-      return { ...(await enqueueAll(enqueue, inputs, interrupt)), interrupt };
+      const sent = enqueueAll(enqueue, inputs, interrupt);
+      await untilEnd(sent, interrupt);
+      if ((await untilEnd(sent, undefined, INTERRUPTED_REPLY_MS)) === undefined) await client.close();
+      return { ...(await sent), interrupt };
     });
     releaseHost();
     if (jobs.length === 0) throw failure;
@@ -135,7 +141,11 @@ async function enqueueAll(
       if (reply.status === 'fulfilled') jobs.push(reply.value);
       else if (line !== undefined && isTooLarge(reply.reason))
         tooLarge ??= usage(`line ${line}: ${reply.reason.message}`);
-      else failure ??= asCommandError(reply.reason);
+      else {
+        failure ??= asCommandError(reply.reason);
+        if (line !== undefined && reply.reason instanceof UnconfirmedJob)
+          remark(`line ${line}: job ${reply.reason.jobId} was sent and may exist`);
+      }
     }
   }
   return { jobs, failure: failure ?? tooLarge };

@@ -20,6 +20,8 @@ import { readDemands } from './job-demands.js';
 
 /** How long a new executor gets to register, before a task is called unserved. */
 const REGISTER_WITHIN_MS = 10_000;
+/** The most that waiting for the broker's replies adds to that. */
+const MAX_LATE_REPLIES_MS = 30_000;
 const LOOK_EVERY_MS = 100;
 const MAX_NAMES_SHOWN = 10;
 const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
@@ -113,7 +115,11 @@ export async function withTaskHostOnDemand<T>(
 
 /** Waits a little for executors that have just started. Without `awaitsAny`, only for that of a `[[task]]`. */
 export async function lookUpTask(client: BrokerClient, task: string, awaitsAny = true): Promise<TaskFacts> {
+  // On a slow disk, a broker listens long after its executors have started, and its replies to them are late too.
+  let listensSince: number | undefined;
+  let repliesMs = 0;
   for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
+    const sentAt = Date.now();
     const { data: runtimes } = await inspect(client, 'runtimes');
     const up = readUpStatus(requireStateDir(client));
     const all = up?.parts ?? [];
@@ -141,8 +147,11 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);
     const absent = all.filter((part) => part.executor && !ready.includes(part.executor) && mayServe(part, task));
     const isLoading = absent.length > 0;
+    if (isLoading) listensSince ??= await inspect(client, 'stats').then(({ data }) => Date.now() - data.uptime_ms);
+    repliesMs = Math.min(repliesMs + Date.now() - sentAt, MAX_LATE_REPLIES_MS);
     const isNew = ({ since, restarts }: UpPartStatus): boolean =>
-      restarts === 0 && Date.now() < Math.min(since, askedAt) + REGISTER_WITHIN_MS;
+      restarts === 0 &&
+      Date.now() - repliesMs < Math.min(Math.max(since, listensSince ?? 0), askedAt) + REGISTER_WITHIN_MS;
     if (absent.some(isNew) && (awaitsAny || own.length > 0)) continue;
     const declared = all.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
     const served = runtimes.flatMap(({ tasks }) => Object.keys(tasks));

@@ -13,8 +13,8 @@ export function watchSilence(socket: string, limitMs: number, supervisor: Superv
   const look = async (): Promise<void> => {
     if (isLooking) return;
     isLooking = true;
-    // On a busy computer an answer may take long.
-    const broker = await readConnected(socket, limitMs / 2);
+    // With a busy CPU or a slow disk, an answer may take long.
+    const broker = await readConnected(socket, limitMs);
     isLooking = false;
     if (broker.code !== 'broker_stuck') brokerHeardAt = Date.now();
     const silent = silentParts(supervisor, broker, Date.now() - brokerHeardAt, limitMs);

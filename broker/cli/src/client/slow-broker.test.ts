@@ -1,0 +1,108 @@
+/** How long commands and `up` wait for a broker that is late. The socket is real, and the clock is not. */
+import { join } from 'node:path';
+import { ScriptedBroker } from '@reelhost/conformance';
+import { Scope } from '@reelhost/fixtures/harness';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { watchSilence } from '../up/silence-watch.js';
+import { awaitHost } from './await-host.js';
+import { withBroker } from './broker-access.js';
+import { openHost } from './local-host.js';
+import { awaitsBroker, WaitLimit } from './next-broker.js';
+import { writeUpStatus } from './status-file.js';
+import { enqueueJob } from './unconfirmed-job.js';
+
+const scope = new Scope();
+let broker: ScriptedBroker;
+let host: { stateDir: string; socket: string };
+
+beforeEach(async () => {
+  const stateDir = await scope.tempDir('late');
+  broker = scope.use(await ScriptedBroker.listen(join(stateDir, 's')));
+  host = { stateDir, socket: broker.path };
+  vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance', 'Date'] });
+});
+afterEach(() => {
+  vi.useRealTimers();
+  return scope.close();
+});
+
+async function failure(work: Promise<unknown>) {
+  let error: unknown;
+  work.catch((cause) => {
+    error = cause;
+  });
+  let seconds = 0;
+  for (; error === undefined && seconds < 700; seconds += 1) await vi.advanceTimersByTimeAsync(1_000);
+  return { seconds, error };
+}
+
+const ask = (client) => client.inspect('stats').finally(() => scope.use(client));
+const openToSubmit = () => openHost({ ...host, attached: true, needsFfmpeg: false }, () => undefined);
+const upWith = (parts) => writeUpStatus(host.stateDir, { config: 'c.toml', startedAt: 0, stopping: false, parts });
+const timed = (ms: number) => ({ ...host, wait: true, waitLimit: new WaitLimit(ms) });
+
+it.each([
+  ['submit', 600, 600, () => openToSubmit().then(ask)],
+  ['follow', 600, 600, () => awaitHost(host, 'follow').then(ask)],
+  ['wait', 600, 600, () => withBroker({ ...host, wait: true }, ask)],
+  ['rerun', 600, 600, () => withBroker({ ...host, submits: true }, ask)],
+  ['jobs', 60, 60, () => withBroker(host, ask)],
+  ['doctor', 4, 10, () => withBroker({ ...host, isBrief: true }, ask)],
+  ['wait --timeout 5s', 5, 5, () => withBroker(timed(5_000), ask)],
+  ['follow --timeout 5s', 5, 5, () => awaitHost(timed(5_000), 'follow').then(ask)],
+  ['wait --timeout 1ms', 4, 4, () => withBroker(timed(1), ask)],
+])('%s allows %i s for the handshake and %i s for a reply', async (_command, handshakeSec, replySec, run) => {
+  const ungreeted = run();
+  await (await broker.peer(0)).take('hello');
+  expect((await failure(ungreeted)).seconds).toBe(handshakeSec);
+  const unanswered = run();
+  const peer = await broker.peer(1);
+  await peer.greet({ extension: true });
+  await peer.take('inspect');
+  expect((await failure(unanswered)).seconds).toBe(replySec);
+});
+
+it.each([
+  ['restarts its broker', 600, true],
+  ['is gone', 30, false],
+])('if the host %s, a job that was sent is given up after %i s, with its id', async (_what, seconds, isUp) => {
+  if (isUp) upWith([]);
+  const opening = openToSubmit();
+  const peer = await broker.peer(0);
+  await peer.greet({ extension: true });
+  const client = scope.use(await opening);
+  const sent = enqueueJob(client, { task: 't', args: {} });
+  const { options } = await peer.take('enqueue');
+  await broker.close();
+  while (client.isConnected) await new Promise(setImmediate);
+  const message = expect.stringMatching(`may exist.*reelhost jobs ${options.id}`);
+  expect(await failure(sent)).toMatchObject({ seconds, error: { message } });
+});
+
+it('a submit waits ten minutes only for a broker that up still starts', () => {
+  expect(awaitsBroker(host.stateDir, 0)).toBe(false);
+  upWith([{ name: 'broker', phase: 'waiting' }]);
+  expect([599_000, 600_000].map((ms) => awaitsBroker(host.stateDir, ms))).toEqual([true, false]);
+  for (const parts of [[], [{ name: 'broker', phase: 'failed' }]]) {
+    upWith(parts);
+    expect(awaitsBroker(host.stateDir, 0)).toBe(false);
+  }
+});
+
+it.each([30_000, 100_000])(
+  'up waits the whole %i ms for its broker, and replaces one that stays silent',
+  async (ms) => {
+    const parts = [{ name: 'broker', kind: 'broker', state: { phase: 'running', since: 0 } }];
+    const restartSilent = vi.fn();
+    scope.defer('watch', watchSilence(host.socket, ms, { parts, restartSilent }));
+    await vi.advanceTimersByTimeAsync(ms / 5);
+    const peer = await broker.peer(0);
+    await vi.advanceTimersByTimeAsync(ms - 1);
+    await peer.greet({ extension: true });
+    await peer.take('inspect');
+    expect(restartSilent).not.toHaveBeenCalled();
+    await vi.advanceTimersByTimeAsync(3 * ms);
+    expect(restartSilent).toHaveBeenCalledWith('broker', expect.any(Number));
+  },
+);

@@ -1,0 +1,28 @@
+/** A job that was sent without a reply may run all the same. Its user needs its id, or would submit it a second time. */
+import { randomBytes } from 'node:crypto';
+import { type BrokerClient, BrokerError, type EnqueueRequest, type JobHandle } from '@reelhost/sdk';
+
+/** After these the job may exist. */
+export const UNSURE = /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
+
+/** It has the code of its cause. */
+export class UnconfirmedJob extends BrokerError {
+  constructor(
+    readonly jobId: string,
+    cause: BrokerError,
+  ) {
+    const why = cause.code === 'client_closed' ? 'no reply before this command was interrupted' : cause.message;
+    const advice = `before you submit it again, see: reelhost jobs ${jobId}`;
+    super(cause.code, `${why}\nthe job was sent and may exist; ${advice}`, { cause });
+  }
+}
+
+/** Like `client.enqueue`. @throws UnconfirmedJob, or the broker's refusal */
+export async function enqueueJob(client: BrokerClient, request: EnqueueRequest): Promise<JobHandle> {
+  const id = request.id ?? randomBytes(16).toString('hex');
+  try {
+    return await client.enqueue({ ...request, id });
+  } catch (error) {
+    throw error instanceof BrokerError && UNSURE.test(error.code) ? new UnconfirmedJob(id, error) : error;
+  }
+}
