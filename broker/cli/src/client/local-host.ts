@@ -69,6 +69,8 @@ export interface HostChoice extends PathOptions {
   readonly follow?: boolean | undefined;
   /** The command queues a list of jobs, which a pause or a plain stop holds even if a job waits for them. */
   readonly isBatch?: boolean;
+  /** Ends the wait for a broker that does not listen. */
+  readonly signal?: AbortSignal;
 }
 
 /**
@@ -152,6 +154,7 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
   const wants = options.attached === true ? 'wait' : 'start';
   let lateAt = askedAt + START_WITHIN_MS;
   for (;;) {
+    options.signal?.throwIfAborted();
     // A broker notes its lasting socket when it starts.
     const host = runningHost(options);
     attempt.host = host;
@@ -251,12 +254,16 @@ function isStopping(up: UpStatus | null): boolean {
  */
 export function keepHost(client: BrokerClient, options: HostChoice, note: (text: string) => void): () => void {
   const { lost, end } = untilLost(client);
+  const released = new AbortController();
   const restart = async (): Promise<void> => {
-    const next = await openHost(options, note);
+    const next = await openHost({ ...options, signal: released.signal }, note);
     await next.close();
   };
-  lost.then(restart).catch(({ message }: Error) => note(message));
-  return end;
+  lost.then(restart).catch(({ message }: Error) => released.signal.aborted || note(message));
+  return () => {
+    end();
+    released.abort();
+  };
 }
 
 /** Resolves when the host has been away for so long that it must be started again. Call `end` when nobody waits. */
