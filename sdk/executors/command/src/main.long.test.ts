@@ -64,7 +64,7 @@ test('names a missing program, and the signal that killed one', async () => {
   expect((await (await serve(['no-such-program'])).outcome()).error.message).toContain('not found');
   const killed = await serve(['sh', '-c', 'head -c 99999 /dev/zero; head -c 99999 /dev/zero >&2; kill -9 $$']);
   expect((await killed.outcome()).error).toMatchObject({
-    message: 'sh was killed by SIGKILL',
+    message: 'sh was killed by SIGKILL, perhaps because memory ran out',
     details: { exitCode: 137, signal: 'SIGKILL' },
   });
 });

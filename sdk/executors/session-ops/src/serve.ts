@@ -181,6 +181,7 @@ async function serve<Own extends object, Table extends OptionTable>(
         resourceBounds(options['op-memory-bytes'], options['op-processes']),
         options.priority,
       ),
+      executorName: definition.name,
       priority: options.priority,
       hold,
       sourceCache: sourceCacheOf(options, opened?.services ?? {}, log),

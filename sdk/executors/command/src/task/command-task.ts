@@ -148,7 +148,8 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
     const warnings = [...outcome.warnings, ...losses];
     return { exitCode, ...capture.result(), ...(warnings.length > 0 && { warnings }) };
   }
-  const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`;
+  const why = signal === 'SIGKILL' ? ', perhaps because memory ran out' : '';
+  const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}${why}`;
   const { latestLine } = capture;
   await capture.flush(true);
   const tails = capture.tails();

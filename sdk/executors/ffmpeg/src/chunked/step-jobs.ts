@@ -94,7 +94,8 @@ export class StepJobs {
       const exitCode = Number((details as JsonObject | undefined)?.['exitCode']);
       if (HOST_FAULT.test(type) || SIGNALLED.includes(exitCode)) {
         faults += 1;
-        if (faults >= MAX_JOBS_PER_STEP) throw new TaskError(type, message, { retryable: true });
+        const cause = type === 'memory_limit' && { details: (details ?? {}) as JsonObject };
+        if (faults >= MAX_JOBS_PER_STEP) throw new TaskError(type, message, { retryable: true, ...cause });
       } else if (type === 'ffmpeg_failed') return { exitCode, stderrTail };
       else throw new TaskError(type, message, { retryable });
     }

@@ -25,6 +25,8 @@ export interface Services {
   sessionMaxFiles: number;
   /** Bounds the memory and the processes of all programs. */
   resources: ResourceWatch;
+  /** The name of the executor, for advice about its configuration. */
+  executorName?: string;
   /** How much the programs give way to those of the owner. */
   priority: Priority | 'normal';
   /** Lets programs stand still while this host may not work. */

@@ -87,7 +87,11 @@ describe('a program of an op', () => {
     const hold = `/* ${token} */ const held = []; setInterval(() => held.length < 18 && held.push(Buffer.alloc(16 << 20, 1)), 20); setTimeout(() => process.exit(), 20_000)`;
     const parent = `for (let n = 0; n < 3; n++) require('child_process').spawn(process.execPath, ['-e', ${JSON.stringify(hold)}], { env: {}, detached: true });`;
     const resources = new ResourceWatch({ memoryBytes: 600 * MIB, tasks: 1_000, allMemoryBytes: 2_000 * MIB });
-    expect(await outcomeOf(parent, { resources })).toMatchObject({ code: 'memory_limit', retryable: false });
+    expect(await outcomeOf(parent, { resources })).toMatchObject({
+      code: 'memory_limit',
+      retryable: false,
+      details: { reason: 'own_bound' },
+    });
     // The children have no marker, a session of their own, and no parent any more.
     expect(commandLines().filter((line) => line.includes(token))).toEqual([]);
   });

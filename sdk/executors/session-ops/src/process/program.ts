@@ -23,6 +23,7 @@ import {
 import { type ChildOutcome, type ChildStdio, runChild } from './child.js';
 import { type Command, limited, yieldToOthers } from './kernel-limits.js';
 import { type ProcessTree, signalTree } from './process-tree.js';
+import { breachError, killedError } from './resource-errors.js';
 import type { ResourceBreach } from './resource-watch.js';
 
 /** A time limit for programs whose op names none, in seconds. */
@@ -111,7 +112,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
           breach ??= error;
           stop('bound');
         };
-        ends.push(services.resources.watch(tree, (found) => end(resourceError(name, found)), services.priority));
+        const onBreach = (found: ResourceBreach): void => end(breachError(name, found, services.executorName));
+        ends.push(services.resources.watch(tree, onBreach, services.priority));
         if (writes) ends.push(watchSession(sessionDir, bounds, before.files, end).stop);
       },
     },
@@ -125,8 +127,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   const isSignalled = outcome.exitCode === HUNG_UP || endedByStopSignal(name, outcome);
   const isInterrupted = outcome.stopped === null && isSignalled && (await interruptIfStopping(run.signal));
   await run.waitForDisks?.();
-  if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED)
-    breach = new TaskError('memory_limit', `${name} was killed, most likely because memory ran out; ${LESS}`);
+  if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED) breach = killedError(name);
   if (breach === undefined && writes) {
     // The program may end between two looks, or at the kernel's limit for a file. A file that met that limit has just
     // its size.
@@ -162,20 +163,6 @@ function killWhenCancelled(signal: AbortSignal, tree: ProcessTree): () => void {
     signal.removeEventListener('abort', onAbort);
     clearTimeout(timer);
   };
-}
-
-const LESS = 'use fewer or smaller inputs at a time';
-
-function resourceError(name: string, { bound, used, allowed }: ResourceBreach): TaskError {
-  return bound === 'memory'
-    ? new TaskError(
-        'memory_limit',
-        `${name} needed ${used} bytes of memory, but the limit is ${allowed}; ${LESS}, or raise --op-memory-bytes`,
-      )
-    : new TaskError(
-        'process_limit',
-        `${name} had ${used} processes and threads, but the limit is ${allowed}; use fewer threads, or raise --op-processes`,
-      );
 }
 
 function unavailable(name: string, code: string | undefined, cause?: unknown): TaskError {

@@ -31,6 +31,8 @@ export interface ResourceBreach {
   readonly bound: 'memory' | 'tasks';
   readonly used: number;
   readonly allowed: number;
+  /** It is the bound of all programs, and `used` is their sum. */
+  readonly isShared?: boolean;
 }
 
 /** Half of the memory for one op, three quarters for all together. Another bound of one op may raise that of all. */
@@ -162,8 +164,13 @@ export class ResourceWatch {
     if (recent <= allowed) return;
     const sizes = limited.map(({ gauge }) => gauge.confirm(0));
     const used = sizes.reduce((sum, size) => sum + size, 0);
-    const largest = limited[sizes.indexOf(Math.max(...sizes))];
-    if (used > allowed && largest !== undefined) this.#report(largest, { bound: 'memory', used, allowed });
+    const most = Math.max(...sizes);
+    const largest = limited[sizes.indexOf(most)];
+    if (used <= allowed || largest === undefined) return;
+    // It may have crossed its own bound since that was checked.
+    const own = largest.limits.memoryBytes;
+    const excess = most > own ? { used: most, allowed: own } : { used, allowed, isShared: true };
+    this.#report(largest, { bound: 'memory', ...excess });
   }
 
   #report(watched: Watched, breach: ResourceBreach): void {

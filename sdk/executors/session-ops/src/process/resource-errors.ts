@@ -1,0 +1,41 @@
+/** The errors of a program that was killed for its memory or its processes. Each names the cause and a remedy. */
+import { describeExcess } from '@reelhost/daemon/internal';
+import { TaskError } from '@reelhost/sdk';
+import type { ResourceBreach } from './resource-watch.js';
+
+/** The `reason` in the details of a `memory_limit`. A watch chooses its next step by it. */
+type MemoryReason = 'own_bound' | 'shared_bound' | 'killed';
+
+/** The error of a program that has crossed a bound of the executor with this name. */
+export function breachError(name: string, breach: ResourceBreach, executor: string | undefined): TaskError {
+  const { bound, used, allowed, isShared } = breach;
+  const table = executor === undefined ? 'its [[executor]]' : `the [[executor]] with name = "${executor}"`;
+  const setting = (flag: string, value: string): string =>
+    `args = ["${flag}", "${value}"] in the host's configuration, under ${table}`;
+  if (bound === 'tasks') {
+    const problem = `${name} had ${used} processes and threads, but the limit is ${allowed}`;
+    return new TaskError('process_limit', `${problem}; use fewer threads, or set ${setting('--op-processes', 'N')}`);
+  }
+  const sizes = describeExcess(used, allowed);
+  if (isShared === true) {
+    const problem = `${name} was the largest of the programs that together needed ${sizes} for all programs`;
+    return memoryError('shared_bound', `${problem}; to run fewer at once, set ${setting('--concurrency', 'N')}`);
+  }
+  const remedy = `to raise it, set ${setting('--op-memory-bytes', 'BYTES')}`;
+  return memoryError('own_bound', `${name} needed ${sizes} for one program; ${remedy}`);
+}
+
+/** The error of a program that has died of a SIGKILL which its executor did not send. */
+export function killedError(name: string): TaskError {
+  const remedy = 'close other programs on the host, or use fewer or smaller inputs at a time';
+  return memoryError('killed', `${name} was killed, most likely because memory ran out; ${remedy}`);
+}
+
+/** Whether the program was killed within its own bound, so that it may succeed with fewer neighbours. */
+export function wasKilledForRoom(error: unknown): error is TaskError {
+  return error instanceof TaskError && error.code === 'memory_limit' && error.details?.['reason'] !== 'own_bound';
+}
+
+function memoryError(reason: MemoryReason, message: string): TaskError {
+  return new TaskError('memory_limit', message, { details: { reason } });
+}
