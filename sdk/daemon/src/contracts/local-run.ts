@@ -47,9 +47,18 @@ export interface LocalRunOrder {
   /** What the steps of a chunked encode inherit from the job. */
   readonly terms?: StepTerms | undefined;
   /** This job is a step of a chunked encode. It runs only while that job has its folder, and the input this mark. */
-  readonly step?: { readonly of: string; readonly input: string; readonly mark: string } | undefined;
+  readonly step?: StepOrder | undefined;
   /** Nothing is encoded: this job removes what the cancelled job with this id has left at `gateway`. */
   readonly clears?: string | undefined;
+}
+
+/** What ties a step to its chunked encode. */
+export interface StepOrder {
+  readonly of: string;
+  readonly input: string;
+  readonly mark: string;
+  /** A kill of this job would fail the whole encode, so the job may wait for memory instead. */
+  readonly isLastTry?: boolean;
 }
 
 /** The fleet that encodes. */

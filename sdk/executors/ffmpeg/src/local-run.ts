@@ -226,7 +226,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
 /** The bounds of a gateway's session do not hold for the person's own disk. What the host needs stays free. */
 function runIn(
   folder: string,
-  { job: { stateDir, context, services }, disks }: Coordinator,
+  { job: { order, stateDir, context, services }, disks }: Coordinator,
   links: string | undefined,
   shown: readonly ShownFile[],
 ): OpRun<MediaServices> {
@@ -240,7 +240,9 @@ function runIn(
     if (fault === undefined && isSameHome && !existsSync(links)) linkFiles(links, shown);
     return fault;
   };
-  const own = { ...services, ...endless, prepare };
+  // A pipe cannot be replayed, and may carry an endless recording.
+  const crowd = order.pipes === undefined ? services.crowd : undefined;
+  const own = { ...services, ...endless, prepare, crowd };
   return {
     files: folderFiles(folder, { ...own, hostReserveBytes }),
     sessionDir: folder,

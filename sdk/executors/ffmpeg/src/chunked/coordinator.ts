@@ -13,6 +13,7 @@ import { Spool } from '../local/command-log.js';
 import { asDiskFailure } from '../local/disk-failures.js';
 import { JobDisks } from '../local/job-disks.js';
 import { realPath } from '../local/local-names.js';
+import { MemoryWait } from '../local/memory-wait.js';
 import { explainedByOutFolder, requireOutFolder } from '../local/out-folder.js';
 import type { LocalJob, PreparedCommand } from '../local/own-command.js';
 import { Modes } from './modes.js';
@@ -27,6 +28,7 @@ const CHUNK = /(?:^|\/)chunk-[\w-]{1,64}\.\w{3}$/;
 const OUTPUT = /^output-\d+-[0-9a-f]{16}(?:\.[^.]*)?$/;
 const KILLED = ['memory_limit', 'killed'];
 const MAX_TRIES = 3;
+const STARTS_OVER = 'note: the encode was killed, most likely because memory ran out, and starts over\n';
 
 /** A coordinator's folder, and how it orders a command that writes there. */
 export interface Workplace {
@@ -43,13 +45,15 @@ export class Coordinator {
   readonly notices: JsonObject[] = [];
   /** What `reelhost run` shows at once. */
   readonly log: Spool;
+  readonly #memoryWait: MemoryWait;
   #isOpen = false;
 
   constructor(readonly job: LocalJob) {
     this.reporter = new Reporter(job.context, () => this.steps.ownReports());
     this.steps = new StepJobs(job, this.reporter, () => this.modes.delegate());
     this.disks = new JobDisks(job.context.signal);
-    this.modes = new Modes(this.reporter, this.disks);
+    this.#memoryWait = new MemoryWait(job);
+    this.modes = new Modes(this.reporter, this.disks, () => this.#memoryWait.delegate());
     this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 
@@ -57,7 +61,7 @@ export class Coordinator {
   async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
     const { order, stateDir, context } = this.job;
     try {
-      const result = await this.#despiteKills(work);
+      const result = await this.#memoryWait.around(() => this.#despiteKills(work), () => this.#startOver());
       await this.discard();
       rmSync(jobFile(stateDir, context.jobId, 'token'), { force: true });
       return result;
@@ -133,6 +137,12 @@ export class Coordinator {
         this.notices.length = 0;
       }
     }
+  }
+
+  #startOver(): void {
+    this.notices.length = 0;
+    // The log of a step is read as ffmpeg's own.
+    if (this.job.order.step === undefined) this.log.write(Buffer.from(STARTS_OVER));
   }
 
   /** @returns the error for the job */

@@ -28,6 +28,7 @@ export class Modes {
   constructor(
     private readonly reporter: Reporter,
     private readonly disks?: JobDisks,
+    private readonly onSlotGivenUp?: () => void,
   ) {}
 
   /** Without it, the job must leave heavy work to steps. */
@@ -65,6 +66,7 @@ export class Modes {
   }
 
   #enter(mode: Exclude<Mode, 'planning'>): void {
+    if (this.hasSlot) this.onSlotGivenUp?.();
     this.#mode = mode;
     if (mode === 'waiting') this.#period += 1;
     this.reporter.coordinate(mode === 'waiting' ? undefined : this.#period);

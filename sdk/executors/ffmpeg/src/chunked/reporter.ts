@@ -32,6 +32,8 @@ export class Reporter {
   /** Undefined while the length of the output is unknown. */
   #share: number | undefined = 0;
   #text = 'starting';
+  /** Continues the text while some parts wait and others work. */
+  #waitingParts = '';
   #transfer: EncodeProgress['transfer'];
   /** Without the chunks of earlier runs and the time spent waiting. */
   #pace: { from: number; ms: number } | undefined;
@@ -83,10 +85,15 @@ export class Reporter {
   }
 
   #tick(): void {
-    const paused = [...this.steps.values()].find(({ stage }) => stage === 'paused');
+    const started = [...this.steps.values()].filter(({ stage }) => stage !== 'queued');
+    const paused = started.find(({ stage }) => stage === 'paused');
+    const waiting = started.filter(({ stage }) => stage === 'waiting');
+    const [{ detail = '' } = {}] = waiting;
+    this.#waitingParts = waiting.length === 0 ? '' : `, ${waiting.length} ${detail}`;
     const why = this.echo?.waiting ?? this.waitingForFleet;
     if (paused !== undefined) this.#obstacle = { stage: 'paused', detail: paused.detail ?? '' };
     else if (this.outage !== undefined) this.#obstacle = outageReport(this.outage);
+    else if (waiting.length > 0 && waiting.length === started.length) this.#obstacle = { stage: 'waiting', detail };
     else this.#obstacle = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
     if (this.#obstacle === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
     this.#report();
@@ -96,7 +103,8 @@ export class Reporter {
     const { from = 0, ms = 0 } = this.#pace ?? {};
     const share = this.#share ?? from;
     const leftSec = Math.ceil(((ms / 1_000) * (1 - share)) / (share - from));
-    const detail = leftSec > 0 && Number.isFinite(leftSec) ? `${this.#text}, ${formatTime(leftSec)} left` : this.#text;
+    const text = this.#text + this.#waitingParts;
+    const detail = leftSec > 0 && Number.isFinite(leftSec) ? `${text}, ${formatTime(leftSec)} left` : text;
     const known = this.#share !== undefined && { percent: Math.min(99, 100 * share) };
     const terms = { held: true, coordinating: true, ...(this.#busy !== undefined && { busy: this.#busy }) };
     this.context.progress({ stage: 'ffmpeg', ...known, detail, ...this.#obstacle, ...terms });

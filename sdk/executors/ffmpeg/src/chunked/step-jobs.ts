@@ -75,7 +75,8 @@ export class StepJobs {
     const key = [order.step?.mark, order.argv, services.programs.version];
     for (let serial = 0, faults = 0; ; serial += 1) {
       const id = digest([key, serial]);
-      const handle = await this.#enqueue(id, order, signal);
+      const step = order.step && { ...order.step, isLastTry: faults + 1 === MAX_JOBS_PER_STEP };
+      const handle = await this.#enqueue(id, { ...order, step }, signal);
       const outcome = await this.#follow(handle, signal, onProgress);
       const logFile = jobFile(stateDir, id, 'log');
       const stderrTail = existsSync(logFile) ? readFileSync(logFile, 'utf8') : '';

@@ -11,12 +11,7 @@ import { isWellFormed } from '@reelhost/sdk/unicode';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { unpin } from '@reelhost/session-ops/internal';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, type OpRun, parseArgs } from '@reelhost/session-ops/ops/op';
-import {
-  MAX_TIMEOUT_SEC,
-  type ProgramEnd,
-  type ProgramRequest,
-  runProgram,
-} from '@reelhost/session-ops/process/program';
+import { MAX_TIMEOUT_SEC, type ProgramEnd, type ProgramRequest } from '@reelhost/session-ops/process/program';
 import { refusesWrites } from '@reelhost/session-ops/session/disk-usage';
 import { z } from 'zod';
 import { judgeArgv } from '../argv-judge.js';
@@ -27,6 +22,7 @@ import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations } 
 import { ProgressMeter, ProgressParser, withoutSuspension } from '../core/progress.js';
 import { brokenFilterText } from '../probe/capabilities.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
+import { runInCrowd } from './crowd.js';
 import { devicesFor, gpuProblem } from './gpu-access.js';
 import { withRebuiltArgv } from './rebuilt-argv.js';
 import type { MediaServices } from './services.js';
@@ -218,7 +214,7 @@ export async function execute(
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
   let end: ProgramEnd;
   try {
-    end = await runProgram(op, { ...wrapped, ...sinks, name, inner, timeoutSec, writes: name === 'ffmpeg' });
+    end = await runInCrowd(op.services.crowd, op, { ...wrapped, ...sinks, name, inner, timeoutSec, writes: name === 'ffmpeg' });
   } catch (error) {
     if (!(error instanceof TaskError) || error.code !== `${name}_unavailable`) throw error;
     const fault = await findFault?.();

@@ -51,6 +51,8 @@ export interface ProgramRequest extends Command {
   onStdout?(chunk: Buffer): void;
   onStderr?(chunk: Buffer): void;
   readonly onStarted?: ((tree: ProcessTree) => void) | undefined;
+  /** Called as soon as a program that has started is gone. */
+  onEnded?(): void;
 }
 
 /** How a program ended by itself. */
@@ -107,6 +109,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
         yieldToOthers(pid, services.priority);
         ends.push(services.hold.attend(tree, run));
         request.onStarted?.(tree);
+        ends.push(() => request.onEnded?.());
         if (Number.isFinite(run.timeLimitMs)) ends.push(killWhenCancelled(run.signal, tree));
         const end = (error: TaskError): void => {
           breach ??= error;

@@ -63,6 +63,11 @@ export class WorkHold {
     return isPausedNow(this.#gate);
   }
 
+  /** What a local job without a running program reports while work is held. Undefined while it may go on. */
+  get idleReport(): ProgressReport | undefined {
+    return this.#gate.holdsRunning ? { ...reportOf(this.#gate, []), held: true } : undefined;
+  }
+
   /** The gate has changed. */
   apply(gate: WorkGate): void {
     this.#gate = gate;

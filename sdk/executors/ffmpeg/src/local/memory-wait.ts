@@ -1,0 +1,60 @@
+/**
+ * Starts a local job again that was killed to make room for other programs. The job waits in its slot, so fewer run at
+ * once. It waits only where it would otherwise fail, and its time limit runs on.
+ *
+ * Order of events: the kill → its work folder is removed → it lines up → the jobs before it have ended, no program runs
+ * and the host may work → it runs from its beginning → it leaves the line.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import type { ProgressReport } from '@reelhost/sdk';
+import { abortReason } from '@reelhost/session-ops/ops/op';
+import { CrowdedOut, type Place } from '../ops/crowd.js';
+import type { LocalJob } from './own-command.js';
+
+const WAITING: ProgressReport = { stage: 'waiting', detail: 'waiting for memory' };
+/** Each look repeats the report, because a broker that has restarted has lost it. */
+const LOOK_EVERY_MS = 500;
+
+export class MemoryWait {
+  #place: Place | undefined;
+  #hasSlot = true;
+
+  constructor(private readonly job: LocalJob) {}
+
+  /** Runs the work until it ends in another way than by being crowded out. */
+  async around<T>(work: () => Promise<T>, beforeRestart: () => void): Promise<T> {
+    const { order, services } = this.job;
+    const isLastTry = order.step === undefined || order.step.isLastTry === true;
+    for (;;) {
+      try {
+        if (this.#place !== undefined) await this.#untilDue(this.#place).then(beforeRestart);
+        return await work();
+      } catch (error) {
+        if (!(error instanceof CrowdedOut && isLastTry && this.#hasSlot)) throw error;
+      } finally {
+        this.#place?.leave();
+      }
+      this.#place = services.crowd?.lineUp();
+    }
+  }
+
+  /** The job has given up its slot. Its parts may have to line up, and must not wait behind it. */
+  delegate(): void {
+    this.#hasSlot = false;
+    this.#place?.leave();
+  }
+
+  async #untilDue(place: Place): Promise<void> {
+    const { context, services } = this.job;
+    const { signal, progress } = context;
+    progress(WAITING);
+    for (let wasHeld = false; ; ) {
+      await wait(LOOK_EVERY_MS, undefined, { signal }).catch(() => Promise.reject(abortReason(signal)));
+      const held = services.hold.idleReport;
+      if (held === undefined && place.isDue()) return progress({ stage: 'resumed' });
+      if (held === undefined && wasHeld) progress({ stage: 'resumed' });
+      progress(held ?? WAITING);
+      wasHeld = held !== undefined;
+    }
+  }
+}

@@ -1,0 +1,42 @@
+import { beforeEach, expect, it } from 'vitest';
+import { Crowd } from './crowd.js';
+
+let now = 0;
+let crowd: Crowd;
+beforeEach(() => {
+  crowd = new Crowd(() => now);
+});
+
+it.each([
+  ['was killed just before it', 10, true],
+  ['has ended long before it', 60_000, false],
+])('tells whether a program ended among others, if its neighbour %s', (_, gapMs, hadOthers) => {
+  const [first, second] = [crowd.enter(), crowd.enter()];
+  now += 5_000;
+  expect(first()).toBe(true);
+  now += gapMs;
+  expect(second()).toBe(hadOthers);
+});
+
+it('does not take the probe before an encode for its neighbour', () => {
+  crowd.enter()();
+  const encode = crowd.enter();
+  now += 10;
+  expect(encode()).toBe(false);
+});
+
+it('calls one waiting job at a time, and none in the gap between two programs', () => {
+  const end = crowd.enter();
+  const places = [crowd.lineUp(), crowd.lineUp(), crowd.lineUp()];
+  const dueAfter = (ms: number): boolean[] => {
+    now += ms;
+    return places.map((place) => place.isDue());
+  };
+  expect(dueAfter(60_000)).toEqual([false, false, false]);
+  end();
+  expect(dueAfter(100)).toEqual([false, false, false]);
+  places[1]?.leave();
+  expect(dueAfter(60_000)).toEqual([true, false, false]);
+  places[0]?.leave();
+  expect(dueAfter(0)).toEqual([false, false, true]);
+});
