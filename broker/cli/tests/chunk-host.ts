@@ -1,11 +1,12 @@
 /** A private host for tests of chunked encodes. Its ffmpeg can keep a ledger of chunks and wait at one of them. */
 
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { Scope, until } from '@reelhost/fixtures/harness';
+import { hasProcessEnded } from '@reelhost/daemon/platform';
+import { descendantsOf, Scope, until } from '@reelhost/fixtures/harness';
 import { beeps, differences, numberedFrames, playback, preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, afterEach } from 'vitest';
 import { endLocalHost } from '../src/client/local-host.js';
@@ -34,6 +35,8 @@ export class ChunkHost {
     REELHOST_HOME: this.path('h'),
     REELHOST_CONFIG: this.path('config.toml'),
   };
+  /** The words before each command, such as those that enter a control group. */
+  launcher: readonly string[] = [];
 
   constructor(config = '[[executor]]\nname = "ffmpeg"\n') {
     writeFileSync(this.path('config.toml'), config, { mode: 0o600 });
@@ -102,17 +105,27 @@ exec '${FFMPEG}' "$@"
   }
 
   reelhost(line: string, ...more: string[]): Promise<{ code: unknown; out: string; err: string }> {
+    const [program = '', ...words] = [...this.launcher, process.execPath, REELHOST, ...line.split(' '), ...more];
     return new Promise((resolve) => {
-      execFile(
-        process.execPath,
-        [REELHOST, ...line.split(' '), ...more],
-        { cwd: this.dir, env: this.env },
-        (error, out, err) => {
-          if (error !== null) lastFailure = `; "reelhost ${line}" exited with ${error.code}: ${err.slice(-400)}`;
-          resolve({ code: error === null ? 0 : error.code, out: out.trim(), err });
-        },
-      );
+      execFile(program, words, { cwd: this.dir, env: this.env }, (error, out, err) => {
+        if (error !== null) lastFailure = `; "reelhost ${line}" exited with ${error.code}: ${err.slice(-400)}`;
+        resolve({ code: error === null ? 0 : error.code, out: out.trim(), err });
+      });
     });
+  }
+
+  /** Waits for the job's end. */
+  async errorOf(id: string): Promise<{ message: string }> {
+    return JSON.parse((await this.reelhost(`wait --json ${id}`)).out).error;
+  }
+
+  /** Kills the supervisor and all its descendants before any of them can react. */
+  async crash(): Promise<void> {
+    const up = JSON.parse(readFileSync(this.path('h/state/up.status.json'), 'utf8'));
+    const pids: number[] = [up.pid, ...descendantsOf(up.pid)];
+    // Some may have ended meanwhile.
+    for (const signal of ['STOP', 'KILL']) spawnSync('sh', ['-c', 'kill -s "$0" "$@"', signal, ...pids.map(String)]);
+    await until(() => pids.every((pid) => hasProcessEnded(pid, null)), PATIENT);
   }
 
   kill(part: string): void {

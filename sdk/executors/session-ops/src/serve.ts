@@ -61,7 +61,8 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
 }
 
 /** What a local task gets: never the arguments of its job, because anybody at the socket may write them. */
-export type LocalContext = Pick<TaskContext, 'jobId' | 'terms' | 'signal' | 'progress'>;
+export type LocalContext = Pick<TaskContext, 'jobId' | 'terms' | 'signal' | 'progress'> &
+  Partial<Pick<TaskContext, 'attempt'>>;
 
 /** What `open` gets. */
 export interface ExecutorHost<Table extends OptionTable = OptionTable> {
@@ -269,10 +270,10 @@ function localDefinition<Own extends object>(
   return {
     idempotent: true,
     handler: (_args, context) => {
-      const { jobId, terms, signal } = context;
+      const { jobId, attempt, terms, signal } = context;
       const progress = holdAware(context.progress.bind(context));
       const own = withStepRules(services, context);
-      return logged({}, context, services, log, () => local.run({ jobId, terms, signal, progress }, own));
+      return logged({}, context, services, log, () => local.run({ jobId, attempt, terms, signal, progress }, own));
     },
   };
 }

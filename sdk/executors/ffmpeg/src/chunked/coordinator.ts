@@ -61,7 +61,10 @@ export class Coordinator {
   async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
     const { order, stateDir, context } = this.job;
     try {
-      const result = await this.#memoryWait.around(() => this.#despiteKills(work), () => this.#startOver());
+      const result = await this.#memoryWait.around(
+        () => this.#despiteKills(work),
+        () => this.#startOver(),
+      );
       await this.discard();
       rmSync(jobFile(stateDir, context.jobId, 'token'), { force: true });
       return result;
@@ -176,8 +179,13 @@ export class Coordinator {
     if (!(error instanceof TaskError)) return error;
     const id = this.job.context.jobId.slice(0, 8);
     const advice = `finished ${hasChunks ? 'chunks' : 'outputs'} are kept: "reelhost retry ${id}" resumes, "reelhost cancel ${id}" removes them`;
-    const { code, message, retryable, details } = error;
-    return new TaskError(code, `${message}; ${advice}`, { retryable, ...(details && { details }), cause: error });
+    const { code, message, retryable, final, details } = error;
+    return new TaskError(code, `${message}; ${advice}`, {
+      retryable,
+      final,
+      ...(details && { details }),
+      cause: error,
+    });
   }
 }
 

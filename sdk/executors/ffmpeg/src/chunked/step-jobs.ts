@@ -2,6 +2,9 @@
  * Runs the ffmpeg commands of a chunked encode as ordinary local jobs: validated, sandboxed and delivered whole. The id
  * of a step follows from its command, so a coordinator that starts again finds the steps that ran on without it. So
  * does a later job that has taken over the folder of a failed one.
+ *
+ * A step's definition names its job and that job's attempt, which a retry raises and an interruption does not. The broker
+ * refuses an id with another definition, so its journal tells the steps of this attempt from those of earlier ones.
  */
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -37,7 +40,7 @@ export interface StepEnd {
 }
 
 /** Ends that say nothing about the command. A step of 0.3.0 may have lost its order in a power cut. */
-const HOST_FAULT = /^(?:interrupted_too_often|executor_lost|memory_limit|not_local|output_lost|\w+_unavailable)$/;
+const HOST_FAULT = /^(?:executor_lost|memory_limit|not_local|output_lost|\w+_unavailable)$/;
 /** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
 export const SIGNALLED = [137, 143, 255];
 /** ffmpeg 5 can exit with 0 after this. */
@@ -78,6 +81,7 @@ export class StepJobs {
       const step = order.step && { ...order.step, isLastTry: faults + 1 === MAX_JOBS_PER_STEP };
       const handle = await this.#enqueue(id, { ...order, step }, signal);
       const outcome = await this.#follow(handle, signal, onProgress);
+      if (handle.job !== undefined) throwIfCrashing(outcome);
       const logFile = jobFile(stateDir, id, 'log');
       const stderrTail = existsSync(logFile) ? readFileSync(logFile, 'utf8') : '';
       const isOld = handle.job?.completedAt !== null;
@@ -166,6 +170,7 @@ export class StepJobs {
     return this.#client;
   }
 
+  /** The handle has no `job` if the step is that of an earlier job or attempt. */
   async #enqueue(id: string, order: LocalRunOrder, signal: AbortSignal): Promise<JobHandle> {
     const { stateDir, context } = this.job;
     const client = await this.#broker();
@@ -173,7 +178,7 @@ export class StepJobs {
     appendFileSync(this.#list, `${id}\n`, { mode: 0o600 });
     renewLocalOrder(stateDir, context.jobId);
     writeLocalOrder(stateDir, id, order);
-    const args = { title: `a step of job ${context.jobId.slice(0, 8)}` };
+    const args = { title: `a step of job ${context.jobId.slice(0, 8)}`, attempt: context.attempt ?? 1 };
     for (;;) {
       try {
         return await client.enqueue({
@@ -220,6 +225,13 @@ export class StepJobs {
       steps.delete(handle.jobId);
     }
   }
+}
+
+/** A step that crashes its executor also ends its coordinator, so only the next coordinator can see this outcome. */
+function throwIfCrashing(outcome: JobOutcome): void {
+  if (outcome.state === 'completed' || outcome.error.type !== 'interrupted_too_often') return;
+  const message = 'the host or its executor crashed too often during one part, perhaps because memory ran out';
+  throw new TaskError(outcome.error.type, message, { final: true });
 }
 
 function isIntact(result: unknown): boolean {
