@@ -214,7 +214,10 @@ test('a program that a signal killed fails, and its unfinished last line is logg
   const lines = [];
   const log = { info: (line) => lines.push(line), warn() {} };
   const { error } = await run('printf last >&2; kill -KILL $$', { log });
-  expect(error).toMatchObject({ message: 'sh was killed by SIGKILL, perhaps because memory ran out: last', details: { signal: 'SIGKILL' } });
+  expect(error).toMatchObject({
+    message: 'sh was killed by SIGKILL, perhaps because memory ran out: last',
+    details: { signal: 'SIGKILL' },
+  });
   expect(lines).toEqual(['last']);
 });
 

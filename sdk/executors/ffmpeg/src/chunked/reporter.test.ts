@@ -36,3 +36,20 @@ it('each transfer of an encode, and each try of it, has its own percentage and t
   ]);
   reporter.end();
 });
+
+it('names a part that waits for memory, and says that the job waits only when no other part works', () => {
+  vi.useFakeTimers();
+  const progress = vi.fn();
+  const reporter = new Reporter({ progress } as unknown as LocalJob['context'], async function* () {});
+  reporter.coordinate(undefined);
+  reporter.showChunks({ share: 0.25, finished: 1, chunks: 4 });
+  reporter.steps.set('victim', { stage: 'waiting', detail: 'waiting for memory' });
+  const beside = (stage: string): unknown => {
+    reporter.steps.set('other', { stage });
+    vi.advanceTimersByTime(500);
+    return progress.mock.lastCall?.[0];
+  };
+  expect(beside('ffmpeg')).toMatchObject({ stage: 'ffmpeg', detail: '1 of 4 chunks, 1 waiting for memory' });
+  expect(beside('queued')).toMatchObject({ stage: 'waiting', detail: 'waiting for memory' });
+  reporter.end();
+});

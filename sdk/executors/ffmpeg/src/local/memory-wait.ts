@@ -6,7 +6,7 @@
  * and the host may work → it runs from its beginning → it leaves the line.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ProgressReport } from '@reelhost/sdk';
+import { type ProgressReport, TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import { CrowdedOut, type Place } from '../ops/crowd.js';
 import type { LocalJob } from './own-command.js';
@@ -49,7 +49,7 @@ export class MemoryWait {
     const { signal, progress } = context;
     progress(WAITING);
     for (let wasHeld = false; ; ) {
-      await wait(LOOK_EVERY_MS, undefined, { signal }).catch(() => Promise.reject(abortReason(signal)));
+      await wait(LOOK_EVERY_MS, undefined, { signal }).catch(() => Promise.reject(endOfWait(signal)));
       const held = services.hold.idleReport;
       if (held === undefined && place.isDue()) return progress({ stage: 'resumed' });
       if (held === undefined && wasHeld) progress({ stage: 'resumed' });
@@ -57,4 +57,11 @@ export class MemoryWait {
       wasHeld = held !== undefined;
     }
   }
+}
+
+/** The broker adds the same words to a timeout that it notices before the executor does. */
+function endOfWait(signal: AbortSignal): TaskError {
+  const reason = abortReason(signal);
+  if (reason.code !== 'timeout') return reason;
+  return new TaskError(reason.code, `${reason.message} while it was still ${WAITING.detail}`);
 }

@@ -13,16 +13,17 @@ it.each([
 ])('tells whether a program ended among others, if its neighbour %s', (_, gapMs, hadOthers) => {
   const [first, second] = [crowd.enter(), crowd.enter()];
   now += 5_000;
-  expect(first()).toBe(true);
-  now += gapMs;
-  expect(second()).toBe(hadOthers);
+  expect(first(5_000)).toBe(true);
+  // The processes of the second take a while to go.
+  now += gapMs + 2_000;
+  expect(second(5_000 + gapMs)).toBe(hadOthers);
 });
 
 it('does not take the probe before an encode for its neighbour', () => {
-  crowd.enter()();
+  crowd.enter()(0);
   const encode = crowd.enter();
   now += 10;
-  expect(encode()).toBe(false);
+  expect(encode(10)).toBe(false);
 });
 
 it('calls one waiting job at a time, and none in the gap between two programs', () => {

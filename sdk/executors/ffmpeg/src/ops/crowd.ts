@@ -26,7 +26,7 @@ export interface Place {
 
 /** Runs a program that counts in this crowd, if there is one. @throws CrowdedOut, and the errors of `runProgram` */
 export function runInCrowd(crowd: Crowd | undefined, run: OpRun, request: ProgramRequest): Promise<ProgramEnd> {
-  let end: (() => boolean) | undefined;
+  let end: ReturnType<Crowd['enter']> | undefined;
   let hadOthers = false;
   return runProgram(run, {
     ...request,
@@ -34,8 +34,8 @@ export function runInCrowd(crowd: Crowd | undefined, run: OpRun, request: Progra
       request.onStarted?.(tree);
       end = crowd?.enter();
     },
-    onEnded() {
-      hadOthers = end?.() === true;
+    onEnded({ durationMs }) {
+      hadOthers = end?.(durationMs) === true;
     },
   }).catch((error: unknown) => {
     throw hadOthers && wasKilledForRoom(error) ? new CrowdedOut(error) : error;
@@ -50,13 +50,18 @@ export class Crowd {
   /** @param now a monotonic clock, in ms */
   constructor(private readonly now: () => number) {}
 
-  /** Counts a program that has started. @returns a function for its end, which tells whether others ran beside it then */
-  enter(): () => boolean {
+  /**
+   * Counts a program that has started.
+   * @returns a function to call when its processes are gone, which may be seconds after its exit. It takes how long the
+   * program ran, and tells whether others ran beside it at its exit
+   */
+  enter(): (durationMs: number) => boolean {
     const startedAt = this.now();
     this.#running += 1;
-    return () => {
+    return (durationMs) => {
       this.#running -= 1;
-      const hadOthers = this.#running > 0 || (this.#lastEnd > startedAt && this.#hasJustEnded());
+      const lastMoment = startedAt + Math.max(0, durationMs - COUNTS_AFTER_END_MS);
+      const hadOthers = this.#running > 0 || this.#lastEnd > lastMoment;
       this.#lastEnd = this.now();
       return hadOthers;
     };
@@ -64,14 +69,14 @@ export class Crowd {
 
   lineUp(): Place {
     const place: Place = {
-      isDue: () => [...this.#line][0] === place && this.#running === 0 && !this.#hasJustEnded(),
+      isDue: () => [...this.#line][0] === place && this.#isEmpty(),
       leave: () => void this.#line.delete(place),
     };
     this.#line.add(place);
     return place;
   }
 
-  #hasJustEnded(): boolean {
-    return this.now() - this.#lastEnd < COUNTS_AFTER_END_MS;
+  #isEmpty(): boolean {
+    return this.#running === 0 && this.now() - this.#lastEnd >= COUNTS_AFTER_END_MS;
   }
 }

@@ -214,7 +214,14 @@ export async function execute(
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
   let end: ProgramEnd;
   try {
-    end = await runInCrowd(op.services.crowd, op, { ...wrapped, ...sinks, name, inner, timeoutSec, writes: name === 'ffmpeg' });
+    end = await runInCrowd(op.services.crowd, op, {
+      ...wrapped,
+      ...sinks,
+      name,
+      inner,
+      timeoutSec,
+      writes: name === 'ffmpeg',
+    });
   } catch (error) {
     if (!(error instanceof TaskError) || error.code !== `${name}_unavailable`) throw error;
     const fault = await findFault?.();

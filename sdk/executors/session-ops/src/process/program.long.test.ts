@@ -96,6 +96,22 @@ describe('a program of an op', () => {
     expect(commandLines().filter((line) => line.includes(token))).toEqual([]);
   });
 
+  it('is stopped as the largest when all programs together need too much, and its error says so', async () => {
+    const resources = new ResourceWatch({ memoryBytes: 256 * MIB, tasks: 1_000, allMemoryBytes: 256 * MIB });
+    const end = new AbortController();
+    const holding = (mib: number) => {
+      const script = `const held = Buffer.alloc(${mib} << 20, 1); setInterval(() => held, 1_000)`;
+      return outcomeOf(script, { resources, executorName: 'ffmpeg' }, { signal: end.signal });
+    };
+    const smaller = holding(80);
+    expect(await holding(190).finally(() => end.abort())).toMatchObject({
+      code: 'memory_limit',
+      details: { reason: 'shared_bound' },
+      message: expect.stringMatching(/together needed 0\.\d+ GiB.* 0\.25 GiB for all .*"--concurrency".*"ffmpeg"/),
+    });
+    expect(await smaller).toMatchObject({ code: 'cancelled' });
+  });
+
   const python = (code) =>
     `require('child_process').spawn('python3', ['-c', ${JSON.stringify(code)}]).on('exit', process.exit)`;
   const within = (mib) => new ResourceWatch({ memoryBytes: mib * MIB, tasks: 1_000, allMemoryBytes: mib * MIB });

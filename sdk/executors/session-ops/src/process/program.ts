@@ -51,8 +51,8 @@ export interface ProgramRequest extends Command {
   onStdout?(chunk: Buffer): void;
   onStderr?(chunk: Buffer): void;
   readonly onStarted?: ((tree: ProcessTree) => void) | undefined;
-  /** Called as soon as a program that has started is gone. */
-  onEnded?(): void;
+  /** Called as soon as the program is gone, with all its processes. */
+  onEnded?(end: ProgramEnd): void;
 }
 
 /** How a program ended by itself. */
@@ -109,7 +109,6 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
         yieldToOthers(pid, services.priority);
         ends.push(services.hold.attend(tree, run));
         request.onStarted?.(tree);
-        ends.push(() => request.onEnded?.());
         if (Number.isFinite(run.timeLimitMs)) ends.push(killWhenCancelled(run.signal, tree));
         const end = (error: TaskError): void => {
           breach ??= error;
@@ -127,6 +126,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   if (outcome.kind === 'not_started' && outcome.code === 'E2BIG')
     throw new TaskError('argv_not_allowed', `the arguments of ${name} are too long for this system; split the work`);
   if (outcome.kind === 'not_started') throw unavailable(name, outcome.code, outcome);
+  request.onEnded?.(outcome);
   const isSignalled = outcome.exitCode === HUNG_UP || endedByStopSignal(name, outcome);
   const isInterrupted = outcome.stopped === null && isSignalled && (await interruptIfStopping(run.signal));
   await run.waitForDisks?.();
