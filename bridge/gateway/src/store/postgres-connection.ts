@@ -29,11 +29,13 @@ function urlPerHost(url: string): string[] {
   return hosts === undefined ? [explicit] : hosts.split(',').map((host) => `${head}${host}${tail}`);
 }
 
-/** Connects without changing a setting. Of several hosts it takes the first that accepts writes. */
+/**
+ * Connects to the first host that accepts writes, without changing a setting. A single host is asked too, because its
+ * name may still lead to a demoted server, whose readers would miss the latest commits.
+ */
 export async function dial(url: string): Promise<PostgresConnection> {
-  const urls = urlPerHost(url);
   let failure: unknown;
-  for (const connectionString of urls) {
+  for (const connectionString of urlPerHost(url)) {
     const socket = new Socket();
     const client = new pg.Client({
       stream: () => socket,
@@ -49,8 +51,10 @@ export async function dial(url: string): Promise<PostgresConnection> {
     client.on('error', () => undefined);
     try {
       await client.connect();
-      if (urls.length === 1 || (await acceptsWrites(client))) return { client, socket };
+      if (await acceptsWrites(client)) return { client, socket };
       failure ??= new Error(`${client.host} is read-only`);
+      // A pooler would return the same server connection next time. It closes one that is left in a transaction.
+      await client.query('BEGIN').catch(() => undefined);
     } catch (cause) {
       // A server's refusal says more than another host's silence.
       if (!(failure instanceof pg.DatabaseError)) failure = cause;
