@@ -55,7 +55,7 @@ export interface Database {
    * @throws {DatabaseAway}
    */
   run(...statements: Statement[]): Promise<Row[][]>;
-  /** For a database that can be read while it is locked. Does not wait for the lock. @throws {DatabaseAway} */
+  /** For a database that may answer reads while it cannot commit. Called only during an outage. @throws {DatabaseAway} */
   checkWritable?(): Promise<void>;
   /** The clock of the database, if it is not that of this computer. */
   now(): Promise<number | undefined>;

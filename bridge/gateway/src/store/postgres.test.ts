@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { PostgresServer, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Database, DatabaseAway } from './database.js';
+import { migrate } from './migrations.js';
 import { openPostgres } from './postgres.js';
+import { SparedDatabase } from './spared.js';
 
 const scope = new Scope();
 const shared = new Scope();
@@ -98,9 +100,30 @@ its('leaves a server that only reads, because another one has taken its place', 
   const late = openPostgres(url);
   scope.defer('database', () => late.close());
   const sit = (): Promise<unknown> => late.run(['INSERT INTO seats VALUES (1, NULL)']);
+  await expect(late.run(['SELECT id FROM seats'])).rejects.toThrow('is read-only');
   await expect(sit()).rejects.toThrow(DatabaseAway);
   await allow('off');
   await until(() => sit().then(() => true));
+});
+
+its('replaces a connection that has become read-only', async () => {
+  await database.run(['SET default_transaction_read_only = on']);
+  await expect(take(1, 'a')).rejects.toThrow('25006');
+  expect(await take(1, 'a')).toEqual([[{ name: 'a' }], [{ mine: 1 }]]);
+});
+
+its('the probe commits a write to one row, and changes no value', async () => {
+  await migrate(database, 7);
+  const look = () =>
+    other.run(
+      ['SELECT * FROM schema_versions ORDER BY version'],
+      ['SELECT xmin FROM schema_versions ORDER BY version'],
+    );
+  const [values, writers] = await look();
+  for (let probes = 0; probes < 2; probes += 1) await new SparedDatabase(database).probe();
+  const [valuesNow, writersNow] = await look();
+  expect(valuesNow).toEqual(values);
+  expect(writersNow.filter((row, at) => row['xmin'] !== writers[at]['xmin'])).toHaveLength(1);
 });
 
 its('goes on after a newer gateway has added a column', async () => {

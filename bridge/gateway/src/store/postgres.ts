@@ -54,6 +54,11 @@ const BUILDS = /^(?:CREATE|ALTER) /;
 const BUILT_WITHIN_MS = 24 * 3600 * 1_000;
 /** For this transaction only. */
 const TAKE_TIME: Statement = ["SELECT set_config('statement_timeout', '0', TRUE)"];
+/**
+ * A server without its synchronous standby answers reads and holds every commit, even after the client has left. The
+ * row is always the same, so only the first probe stays there: later ones wait for its lock, and time out.
+ */
+const PROBE_WRITE: Statement = ['UPDATE schema_versions SET made_at = made_at WHERE version = 1'];
 const READS = /^\s*(?:SELECT|WITH RECURSIVE)\b(?!.*\bFOR UPDATE\b)/s;
 
 /** A transaction that waits for its turn. */
@@ -130,7 +135,10 @@ export function openPostgres(url: string, schema?: string): Database {
       // After a failover all connections are silent. Otherwise each would wait out its own time limit.
       const isSilent = (cause as Error).message === 'Query read timeout';
       if (isSilent || OUTDATED.test(codeOf(cause) ?? '')) breakConnections();
-      throw classify(cause);
+      const failure = classify(cause);
+      // Each waiting write would take another time limit, and the replies to heartbeats wait for those writes.
+      if (isSilent) for (const { reject } of waiting.splice(0)) reject(failure);
+      throw failure;
     }
   };
 
@@ -190,6 +198,7 @@ export function openPostgres(url: string, schema?: string): Database {
   return {
     dialect: DIALECT,
     run,
+    checkWritable: async () => void (await run(PROBE_WRITE)),
     now: async () => {
       const sent = performance.now();
       const [rows] = await run(['SELECT CAST(extract(epoch FROM clock_timestamp()) * 1000 AS BIGINT) AS now']);
