@@ -4,6 +4,7 @@
  */
 import {
   createECDH,
+  createHash,
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
@@ -52,6 +53,21 @@ function alternativeNames(hosts: readonly string[]): x509.Extension {
   return extension(x509.id_ce_subjectAltName, false, new x509.SubjectAlternativeName(names));
 }
 
+/** The first 160 bits of the key's SHA-256. Clients compare it with that of a saved CA, so it must not change. */
+function identifierOf(publicKey: KeyObject): Uint8Array {
+  const spki = publicKey.export({ format: 'der', type: 'spki' });
+  return Uint8Array.from(createHash('sha256').update(spki).digest().subarray(0, 20));
+}
+
+/** Strict clients such as Python 3.13 require both. The issuer's serial is left out, because it changes at each start. */
+function keyIdentifiers({ subjectKey, issuerKey }: Order): x509.Extension[] {
+  const keyIdentifier = new x509.KeyIdentifier(identifierOf(createPublicKey(issuerKey)));
+  return [
+    extension(x509.id_ce_subjectKeyIdentifier, false, new x509.SubjectKeyIdentifier(identifierOf(subjectKey))),
+    extension(x509.id_ce_authorityKeyIdentifier, false, new x509.AuthorityKeyIdentifier({ keyIdentifier })),
+  ];
+}
+
 type Order = {
   issuer: string;
   subject: string;
@@ -74,7 +90,7 @@ function certificate(order: Order): string {
     validity: new x509.Validity({ notBefore: time(order.fromMs), notAfter: time(order.untilMs) }),
     subject: nameOf(order.subject),
     subjectPublicKeyInfo: AsnConvert.parse(spki, x509.SubjectPublicKeyInfo),
-    extensions: new x509.Extensions(order.extensions),
+    extensions: new x509.Extensions([...order.extensions, ...keyIdentifiers(order)]),
   });
   const der = (value: object): Buffer => Buffer.from(AsnConvert.serialize(value));
   const signatureValue = Uint8Array.from(sign('sha256', der(tbsCertificate), order.issuerKey)).buffer;
@@ -107,6 +123,7 @@ export function createAuthority(
   const fromMs = Date.now() - DAY_MS;
   const untilMs = Date.now() + days * DAY_MS;
   const isAuthority = extension(x509.id_ce_basicConstraints, true, new x509.BasicConstraints({ cA: true }));
+  const usage = extension(x509.id_ce_keyUsage, true, new x509.KeyUsage(x509.KeyUsageFlags.keyCertSign));
   return {
     caPem: certificate({
       issuer: name,
@@ -115,7 +132,7 @@ export function createAuthority(
       issuerKey: key,
       fromMs,
       untilMs,
-      extensions: [isAuthority],
+      extensions: [isAuthority, usage],
     }),
     issue(hosts, validity = { fromMs, untilMs }) {
       const pair = generateKeyPairSync('ec', { namedCurve: 'P-256' });
