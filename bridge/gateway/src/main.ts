@@ -211,7 +211,7 @@ async function certificateOf(
   const authority = createAuthority('reelhost gateway', OWN_CERTIFICATE_DAYS, key);
   writeWhole(join(stateDir, AUTHORITY), authority.caPem);
   const own = authority.issue(hosts);
-  return { cert: own.cert + authority.caPem, key: own.key };
+  return { cert: own.cert + authority.caPem, key: own.key, ownCa: authority.caPem };
 }
 
 /** @throws an error that names the file */

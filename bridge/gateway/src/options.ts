@@ -21,8 +21,8 @@ export interface GatewayOptions {
   readonly ownerFolder?: string;
   /** Default 0: any free port. */
   readonly port?: number;
-  /** PEM texts. With them the gateway speaks wss and https. */
-  readonly tls?: { readonly cert: string; readonly key: string };
+  /** PEM texts. With them the gateway speaks wss and https. Calls to other gateways also trust `ownCa`. */
+  readonly tls?: { readonly cert: string; readonly key: string; readonly ownCa?: string };
   /** The bearer token of the engine's API. Without one it replies 503. */
   readonly internalToken?: string;
   /** Opens the page of the fleet. Without one the gateway has no page. */

@@ -4,8 +4,9 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { isSameSecret } from '../auth/same-secret.js';
-import { send } from '../outgoing.js';
+import { ReplicaAgent, send } from '../outgoing.js';
 import type { Store } from '../store/store.js';
 import { type HttpAnswer, json } from './http-answer.js';
 
@@ -20,10 +21,18 @@ export interface Peer {
 }
 
 export class Peers {
+  /** The instances whose failure is in the log, until they are reached again. */
+  readonly #unreachable = new Set<string>();
+  readonly #agent: ReplicaAgent | undefined;
+
   constructor(
     private readonly store: Pick<Store, 'instance' | 'tokenKey'>,
     private readonly internalToken: string | undefined,
-  ) {}
+    private readonly log?: EventLog,
+    ownCa?: string,
+  ) {
+    this.#agent = ownCa === undefined ? undefined : new ReplicaAgent(ownCa);
+  }
 
   /** Proves to the one who asks which gateway this is. */
   async answer({ url = '' }: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
@@ -37,14 +46,32 @@ export class Peers {
     path: string,
     init: RequestInit & { signal: AbortSignal },
   ): Promise<Response> {
+    try {
+      await this.#demandProof({ instance, address }, init.signal);
+      this.#unreachable.delete(instance);
+    } catch (error) {
+      if (!init.signal.aborted) this.#logOnce({ instance, address }, error as Error);
+      throw error;
+    }
+    const headers = { ...init.headers, authorization: `Bearer ${this.internalToken ?? ''}` };
+    return await send(`${address}/internal/v1${path}`, { ...init, headers, redirect: 'error' }, this.#agent);
+  }
+
+  async #demandProof({ instance, address }: Peer, signal: AbortSignal): Promise<void> {
     const question = randomBytes(16).toString('base64url');
-    const { signal } = init;
-    const said = await send(`${address}${PROOF_PATH}?${question}`, { method: 'HEAD', redirect: 'error', signal });
+    const init: RequestInit = { method: 'HEAD', redirect: 'error', signal };
+    const said = await send(`${address}${PROOF_PATH}?${question}`, init, this.#agent);
     if (!isSameSecret(said.headers.get(PROOF_HEADER) ?? '', this.#proof(instance, question))) {
       throw new Error(`${address} is not the gateway ${instance}`);
     }
-    const headers = { ...init.headers, authorization: `Bearer ${this.internalToken ?? ''}` };
-    return await send(`${address}/internal/v1${path}`, { ...init, headers, redirect: 'error' });
+  }
+
+  #logOnce(peer: Peer, error: Error): void {
+    if (this.#unreachable.has(peer.instance)) return;
+    this.#unreachable.add(peer.instance);
+    // The message of `fetch` itself is only "fetch failed".
+    const { message } = error.cause instanceof Error ? error.cause : error;
+    this.log?.('warn', 'replica.unreachable', { ...peer, reason: message });
   }
 
   /** The first word keeps it from being the signature of a job token, which the same key makes. */

@@ -10,7 +10,7 @@ import { Agent, request } from 'node:https';
 import type { Socket } from 'node:net';
 import { pipeline, Readable } from 'node:stream';
 import tls from 'node:tls';
-import { readCaFile } from './extra-ca.js';
+import { readCaFile, trusting as trustingAlso } from './extra-ca.js';
 import { DIAL_OPTIONS } from './network-limits.js';
 import { ProxyRoutes } from './proxy-routes.js';
 
@@ -70,9 +70,7 @@ export function withCaFile<T>(path: string | undefined, work: () => Promise<T>):
 }
 
 function agentsFor(ca: string): Agents {
-  // Since Node 22.15. Unlike the bundled list, it includes NODE_EXTRA_CA_CERTS and --use-system-ca.
-  const trusted = (tls as { getCACertificates?: () => string[] }).getCACertificates?.() ?? tls.rootCertificates;
-  const secureContext = tls.createSecureContext({ ca: [...trusted, ca] });
+  const secureContext = tls.createSecureContext(trustingAlso(ca));
   return { direct: new Agent({ keepAlive: true, secureContext }), proxies: new ProxyRoutes(secureContext) };
 }
 
@@ -85,9 +83,9 @@ export function send(url: string, { timeoutMs, ...init }: RoutedInit, userAgent:
   return proxies.send(new URL(url), userAgent, (agent) => sendThrough(agent ?? direct));
 }
 
-/** `fetch` that always settles, for a server that is never behind a proxy. */
-export function sendDirectly(url: string, init: RequestInit, userAgent: string): Promise<Response> {
-  return sendBy(undefined, url, init, userAgent);
+/** `fetch` that always settles, for a server that is never behind a proxy. `agent` applies only to HTTPS. */
+export function sendDirectly(url: string, init: RequestInit, userAgent: string, agent?: Agent): Promise<Response> {
+  return sendBy(url.startsWith('https:') ? agent : undefined, url, init, userAgent);
 }
 
 function sendBy(agent: Agent | undefined, url: string, init: RequestInit, userAgent: string): Promise<Response> {
@@ -137,13 +135,13 @@ function dial(agent: Agent | undefined, url: string, { method, headers, body, si
     call.on('error', reject).on('timeout', () => call.destroy(new Error('it does not answer')));
     if (body instanceof ReadableStream) pipeline(Readable.from(body), call, () => undefined);
     else call.end(body);
-  }).then((answer) => responseOf(url, answer));
+  }).then((answer) => responseOf(url, method, answer));
 }
 
-function responseOf(url: string, answer: IncomingMessage): Response {
+function responseOf(url: string, method: string | undefined, answer: IncomingMessage): Response {
   const { statusCode: status = 500 } = answer;
   const headers = Object.entries(answer.headers).map(([name, value]): [string, string] => [name, String(value)]);
-  const isEmpty = [204, 205, 304].includes(status);
+  const isEmpty = method === 'HEAD' || [204, 205, 304].includes(status);
   if (isEmpty) answer.resume();
   const response = new Response(isEmpty ? null : ReadableStream.from<Uint8Array>(answer), { status, headers });
   return Object.defineProperty(response, 'url', { value: url });
