@@ -163,7 +163,6 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
     const waitedMs = Date.now() - askedAt;
     if (waitedMs >= NOTE_AFTER_MS && awaitsBroker(host.stateDir, waitedMs)) {
       noteBrokerWait(AWAY, attempt.note);
-      // If that `up` ends, the next host gets the whole time for its start.
       lateAt = Math.min(Date.now() + START_WITHIN_MS, askedAt + MAX_DISK_WAIT_MS);
     }
     const isLate = Date.now() > lateAt;
@@ -176,9 +175,13 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
         throw new CommandError(ExitCode.notRunning, `no host is running at ${host.publicSocket}`);
       case 'start failed':
         throw await notStarted(host.stateDir);
-      case 'start host':
+      case 'start host': {
+        const isFirst = attempt.started === undefined;
         await startHost(attempt);
+        // The disk, or the handshake with a host that has ended since, may have used up the time.
+        if (isFirst) lateAt = Date.now() + START_WITHIN_MS;
         break;
+      }
       case 'forget own host':
         // If the other command's host dies too, a later turn starts ours.
         attempt.ownHost = 'none';
