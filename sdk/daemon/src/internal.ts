@@ -37,6 +37,7 @@ export * from './fs/disk-errors.js';
 export { answersSoon, waitForDisks } from './fs/disk-wait.js';
 export { appendDurably, makeFolder } from './fs/durable-names.js';
 export { isSetAside, replaceFile } from './fs/file-replacement.js';
+export { isPlaylist } from './fs/playlist-file.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { haveSameBytes } from './fs/same-bytes.js';
 export { claimPrivateFolder, hasRoom, lastingSocketFolder, scratchFolder } from './fs/temporary-folder.js';

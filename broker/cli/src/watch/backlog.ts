@@ -16,7 +16,7 @@ import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, triesBefore, WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
 import { OutNames, stemOf } from './out-names.js';
-import { outputsOf, resultMarks } from './result-marks.js';
+import { marksAfter, outputsOf, resultMarks } from './result-marks.js';
 import { cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
 import { stateFilesOf } from './watch-state.js';
@@ -201,27 +201,10 @@ export class Backlog {
     const { name, birth, inode } = film;
     const identity = this.#identities.of(film);
     const known = this.#memory.of(name);
-    const {
-      attempt = 0,
-      firstAttempt,
-      supersededUpTo,
-      diskErrors,
-      wasDone,
-      displaces,
-    } = known?.identity === identity ? known : {};
-    return {
-      name,
-      identity,
-      birth,
-      inode,
-      attempt,
-      firstAttempt,
-      supersededUpTo,
-      diskErrors,
-      wasDone,
-      displaces,
-      results: known?.results ?? [],
-    };
+    const ofVersion: Partial<Memo> = known?.identity === identity ? known : {};
+    const { attempt = 0, firstAttempt, supersededUpTo, diskErrors, wasDone, displaces } = ofVersion;
+    const history = { attempt, firstAttempt, supersededUpTo, diskErrors, wasDone, displaces };
+    return { name, identity, birth, inode, ...history, results: known?.results ?? [], inherited: known?.inherited };
   }
 
   /** An earlier job of the file runs again. The next watch must take its outcome, and not retry it once more. */
@@ -268,8 +251,9 @@ export class Backlog {
     if (outcome.state === 'completed') {
       const result = fieldsOf(outcome.result);
       const outputs = outputsOf(result);
-      const results = resultMarks(this.#stateDir, job, result, memo.results);
-      this.#store({ ...memo, state: 'done', results });
+      const own = resultMarks(this.#stateDir, job, result, memo.results);
+      const marks = marksAfter(memo, own, result, this.oldResults.needBackup(memo.name, memo.displaces));
+      this.#store({ ...memo, ...marks, state: 'done' });
       this.tally.done += 1;
       const durationMs = numberOf(result['durationMs']) ?? 0;
       return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });

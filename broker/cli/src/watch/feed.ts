@@ -39,6 +39,8 @@ export interface Arrival {
   readonly results: readonly string[];
   /** They are those of another file that had its name. */
   readonly needsBackup: boolean;
+  /** Those of the marks for which that holds in any case. */
+  readonly inherited?: readonly string[] | undefined;
 }
 
 export interface Feed {
@@ -80,9 +82,9 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     overwrites: false,
     mayEdit: async () => false,
     open: () => openHost({ ...flags, isWatch: true }, remark),
-    async submit(client, { id, film: { path, mark, name }, out, outName, results, needsBackup }) {
+    async submit(client, { id, film: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
-      const found = { path, mark, results, needsBackup, outFolder: out };
+      const found = { path, mark, results, needsBackup, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
       return submit(client, command, id, await jobOptions(client, { ...flags, name: nameIfSupported(client, name) }));
     },

@@ -35,6 +35,8 @@ export interface Memo {
   readonly displaces?: boolean | undefined;
   /** Marks of its results. */
   readonly results: readonly string[];
+  /** Those of them that belong to segments of an earlier file of this name, see result-marks.ts. Since 0.13.0. */
+  readonly inherited?: readonly string[] | undefined;
   /** Set if the file changed during this job of a task. Since 0.8.0. */
   readonly edit?: Edit | undefined;
   /** How many of its encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */

@@ -1,7 +1,12 @@
 /** Decides which outputs of an encode the next one may replace. It never marks a result that its owner has edited. */
-import { isDiskError, readOutputMarks } from '@reelhost/daemon/internal';
+import { readdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { isBackup, isDiskError, isPlaylist, readOutputMarks } from '@reelhost/daemon/internal';
 import { fileMark } from '@reelhost/daemon/local-run';
 import { fieldsOf, listOf, numberOf, textOf } from '../client/json-fields.js';
+import type { Memo } from './memory.js';
+
+type Marks = Pick<Memo, 'results' | 'inherited'>;
 
 export function outputsOf(result: unknown): { readonly path: string; readonly bytes: number }[] {
   return listOf(fieldsOf(result)['outputs']).map((output) => {
@@ -22,6 +27,46 @@ export function resultMarks(stateDir: string, job: string, result: unknown, know
     if (mark === undefined) return [];
     return ours.has(mark) || (noted === undefined && mark.startsWith(`${bytes}:`)) ? mark : [];
   });
+}
+
+/**
+ * The marks of a name after its job has succeeded. A shorter version of a playlist leaves segments behind, which a longer
+ * one must replace, so their marks stay for as long as the files do.
+ * @param wasOfAnother the earlier results belong to another file, so what remains of them is still owed a backup
+ */
+export function marksAfter(earlier: Marks, own: readonly string[], result: unknown, wasOfAnother: boolean): Marks {
+  const paths = outputsOf(result).map(({ path }) => path);
+  const left = earlier.results.length > 0 && hasPlaylist(paths) ? marksBeside(paths, earlier.results) : [];
+  const results = [...new Set([...own, ...left])];
+  const owed = new Set([...(earlier.inherited ?? []), ...(wasOfAnother ? left : [])]);
+  const inherited = results.filter((mark) => owed.has(mark));
+  return { results, inherited: inherited.length > 0 ? inherited : undefined };
+}
+
+function hasPlaylist(paths: readonly string[]): boolean {
+  const isReadablePlaylist = (path: string): boolean => {
+    try {
+      return isPlaylist(path);
+    } catch {
+      // Its owner may have moved it away already.
+      return false;
+    }
+  };
+  return paths.length > 1 && paths.some(isReadablePlaylist);
+}
+
+/** Those of `marks` that other files in the folders of the outputs have. A backup does not count, though it keeps its mark. */
+function marksBeside(outputs: readonly string[], marks: readonly string[]): readonly string[] {
+  const own = new Set(outputs);
+  try {
+    const folders = [...new Set(outputs.map(dirname))];
+    const paths = folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)));
+    const present = new Set(paths.filter((path) => !own.has(path) && !isBackup(path)).map(fileMark));
+    return marks.filter((mark) => present.has(mark));
+  } catch {
+    // A mark without a file does no harm until the next job drops it.
+    return marks;
+  }
 }
 
 /** A result that the disk does not show now stays unmarked, so no later job replaces it. */

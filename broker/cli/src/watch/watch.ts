@@ -181,7 +181,8 @@ class Watcher {
       }
       const needsBackup = this.#backlog.oldResults.needBackup(name, memo.displaces);
       if (needsBackup && memo.wasDone !== false) memo = { ...memo, wasDone: await wasDone(client, id) };
-      const arrival = { id, film, out, outName, results: memo.results, needsBackup };
+      const inherited = options.backup === false ? undefined : memo.inherited;
+      const arrival = { id, film, out, outName, results: memo.results, needsBackup, inherited };
       if (needsBackup && feed.overwrites && retried === undefined) {
         if (!(await this.#backUp(client, memo, arrival))) return;
         memo = { ...memo, displaces: undefined };

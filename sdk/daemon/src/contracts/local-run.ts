@@ -115,6 +115,8 @@ export interface FoundFile {
   readonly results: readonly string[];
   /** Those results are of another file that had this name, so what the job replaces is kept as a backup. */
   readonly needsBackup?: boolean;
+  /** Those of `results` that get a backup in any case: the segments that such a file has left. Since 0.13.0. */
+  readonly inherited?: readonly string[] | undefined;
   /** The watch's output folder; absolute. The job never creates it, and fails as `output_folder` while it is missing. */
   readonly outFolder?: string | undefined;
 }
@@ -199,6 +201,8 @@ export interface FinishedFile {
   /** Its name when `to` is taken. */
   readonly instead: string;
   readonly replaces: boolean;
+  /** A watch's playlist names it, so `to` must end up with its bytes. Since 0.13.0. */
+  readonly isSegment?: boolean;
   /** Device and inode: the same under every name. A reboot may change the device. */
   readonly id: string;
   readonly bytes: number;

@@ -14,8 +14,10 @@ import { replaceFile, throwIfDiskError, tryBackupName } from '@reelhost/daemon/i
 import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { fitStem } from '@reelhost/media/internal';
+import { TaskError } from '@reelhost/sdk';
 import { copyContent } from './file-copy.js';
 import { applyPermissions, type Creator, copyAttributes, createAs, permissionsOfNew } from './permissions.js';
+import { needsFreeName, refuseTakenSegment } from './segments.js';
 
 const FLUSHES_AT_ONCE = 16;
 
@@ -99,12 +101,25 @@ export async function flushAll(finished: readonly FinishedFile[]): Promise<void>
     await Promise.all(finished.slice(at, at + FLUSHES_AT_ONCE).map(({ beside }) => flushFile(beside)));
 }
 
-/** Gives the final names and makes them durable. */
+/** Gives the final names and makes them durable. @throws TaskError output_exists */
 export async function giveNames(finished: readonly FinishedFile[]): Promise<{ path: string; bytes: number }[]> {
   const outputs: { path: string; bytes: number }[] = [];
-  for (const file of finished) outputs.push({ path: await giveName(file), bytes: file.bytes });
+  const segments = await nameNewSegments(finished);
+  for (const file of finished) outputs.push({ path: segments.get(file) ?? (await giveName(file)), bytes: file.bytes });
   for (const folder of new Set(outputs.map(({ path }) => dirname(path)))) await flushFolder(folder);
   return outputs;
+}
+
+/** They go first, so a job that loses a name to another job fails before it replaces a file or shows its playlist. */
+async function nameNewSegments(finished: readonly FinishedFile[]): Promise<ReadonlyMap<FinishedFile, string>> {
+  const paths = new Map<FinishedFile, string>();
+  try {
+    for (const file of finished.filter(needsFreeName)) paths.set(file, await giveName(file));
+    return paths;
+  } catch (error) {
+    if (error instanceof TaskError) for (const { beside } of finished) await rm(beside, { force: true });
+    throw error;
+  }
 }
 
 /** Gives the final name. When it was taken meanwhile, the file gets another one. @returns the final path */
@@ -124,6 +139,7 @@ async function giveName(file: FinishedFile): Promise<string> {
     await rm(beside, { force: true });
     return to;
   }
+  await refuseTakenSegment(file);
   await rename(beside, instead);
   return instead;
 }

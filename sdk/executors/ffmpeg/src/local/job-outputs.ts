@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { keepBackups, keptResultsText, pathExists } from '@reelhost/daemon/internal';
-import { type FinishedFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/local-run';
+import { type FinishedFile, type FoundFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/local-run';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { JsonObject } from '@reelhost/sdk';
 import { behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
@@ -11,6 +11,7 @@ import { realPath } from './local-names.js';
 import { requireOutFolder } from './out-folder.js';
 import type { LocalJob, PreparedCommand } from './own-command.js';
 import { guardedOutputs, refuseReplacedInputs } from './refusals.js';
+import { findSegments, refuseTakenSegment } from './segments.js';
 import { madeFiles } from './work-folder.js';
 
 /** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
@@ -36,24 +37,26 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
   // Only now are the names of segments and pictures known.
   const targets = made.map((name) => realPath(renamed.names, name));
   refuseReplacedInputs(targets, verdict, renamed.names);
+  const segments = found && (await findSegments(run.sessionDir, made));
+  const replaceable = found && new Set(found.results);
   const finished: FinishedFile[] = [];
   try {
     for (const [at, name] of made.entries()) {
       const to = realPath(renamed.names, name);
-      const replaces = isForced || (found?.results.includes(fileMark(to) ?? '') ?? !guarded.includes(to));
+      const replaces = isForced || (replaceable?.has(fileMark(to) ?? '') ?? !guarded.includes(to));
       const mark = `${jobId.slice(0, 8)}${at === 0 ? '' : `-${at}`}`;
       const terms = { replaces, creator: order, mark, madeIn: dirname(run.sessionDir), notice };
       // Only a link that the user named is followed: others may write in the output folder of a watch.
       const target = found === undefined && guarded.includes(to) ? behindLinks(to) : to;
       requireOutFolder(order);
       const from = join(run.sessionDir, name);
-      finished.push(await bringBeside(from, target, terms).catch((error) => throwWriteError(error, target)));
+      const file = await bringBeside(from, target, terms).catch((error) => throwWriteError(error, target));
+      finished.push(segments?.has(name) === true ? { ...file, isSegment: true } : file);
     }
+    for (const file of finished) await refuseTakenSegment(file);
     await flushAll(finished);
-    if (found?.needsBackup === true) {
-      const old = finished.filter(({ replaces, to }) => replaces && pathExists(to)).map(({ to }) => to);
-      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old)));
-    }
+    const old = found === undefined ? [] : resultsOfOtherFiles(found, finished);
+    if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old)));
     const whole = { ...report, notices };
     if (finished.length > 0) {
       writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
@@ -66,6 +69,14 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
   } finally {
     for (const { beside } of finished) await rm(beside, { force: true });
   }
+}
+
+/** The paths that the job replaces, and that hold results of an earlier file of its name. */
+function resultsOfOtherFiles(found: FoundFile, finished: readonly FinishedFile[]): string[] {
+  const replaced = finished.filter(({ replaces }) => replaces).map(({ to }) => to);
+  if (found.needsBackup === true) return replaced.filter((path) => pathExists(path));
+  const inherited = new Set(found.inherited);
+  return inherited.size === 0 ? [] : replaced.filter((path) => inherited.has(fileMark(path) ?? ''));
 }
 
 /** The fields of a job's result that name its outputs. */

@@ -1,0 +1,16 @@
+/** Recognises a playlist that ffmpeg has written. Its content decides, because with `-f` it can have any name. */
+import { closeSync, constants, openSync, readSync } from 'node:fs';
+
+const HEAD_BYTES = 128;
+const PLAYLIST = /^(?:#EXTM3U|ffconcat |<\?xml[^>]*>\s*<MPD\s)/;
+
+/** True for HLS, DASH and a concat list. @throws the error of the file system */
+export function isPlaylist(path: string): boolean {
+  const file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    const head = Buffer.alloc(HEAD_BYTES);
+    return PLAYLIST.test(head.toString('latin1', 0, readSync(file, head)));
+  } finally {
+    closeSync(file);
+  }
+}

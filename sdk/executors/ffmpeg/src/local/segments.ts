@@ -1,0 +1,64 @@
+/**
+ * Finds the outputs that a playlist names. Such a segment cannot move to a longer name, because the playlist would then
+ * play the file that has the usual one. A variant playlist counts as a segment of its master playlist.
+ */
+import { readFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { haveSameBytes, isPlaylist, pathExists } from '@reelhost/daemon/internal';
+import type { FinishedFile } from '@reelhost/daemon/local-run';
+import { TaskError } from '@reelhost/sdk';
+
+/** A DASH player fills these fields with numbers. */
+const DASH_FIELD = /\$(?:RepresentationID|Number|Bandwidth|Time)(?:%0\d+d)?\$/g;
+
+/** @param made the names of all outputs within `folder` */
+export async function findSegments(folder: string, made: readonly string[]): Promise<ReadonlySet<string>> {
+  const segments = new Set<string>();
+  for (const playlist of made.length > 1 ? made : []) {
+    // A long image sequence must not block the executor.
+    await nextTurn();
+    if (!isPlaylist(join(folder, playlist))) continue;
+    const isNamed = namesIn(await readFile(join(folder, playlist), 'utf8'));
+    for (const name of made) if (name !== playlist && !segments.has(name) && isNamed(name)) segments.add(name);
+  }
+  return segments;
+}
+
+/** Only the end of an entry is compared, because `-hls_base_url` can put any text before the name. */
+function namesIn(playlist: string): (name: string) => boolean {
+  const entries = unquoted(playlist).split(/[\n/]/);
+  const templates = new Set(entries.filter((entry) => entry.search(DASH_FIELD) >= 0).map(withoutNumbers));
+  const endsByLength = new Map<number, ReadonlySet<string>>();
+  return (path) => {
+    const name = unquoted(basename(path)).split('\n').at(-1) ?? '';
+    const ends = endsByLength.get(name.length) ?? new Set(entries.map((entry) => entry.slice(-name.length)));
+    endsByLength.set(name.length, ends);
+    return ends.has(name) || templates.has(withoutNumbers(name));
+  };
+}
+
+/** Ends a line at each delimiter of an attribute or element, and drops the escapes of XML and of concat lists. */
+function unquoted(text: string): string {
+  return text.replace(/["<>]|&(?:quot|lt|gt);/g, '\n').replace(/&(?:amp|apos);|[&'\\]/g, '');
+}
+
+function withoutNumbers(name: string): string {
+  return name.replace(DASH_FIELD, '0').replaceAll('$', '').replace(/\d+/g, '0');
+}
+
+/** Whether the file is a segment that may not replace what has its name. */
+export function needsFreeName({ isSegment, replaces }: FinishedFile): boolean {
+  return isSegment === true && !replaces;
+}
+
+/** @throws TaskError output_exists if the file's playlist would play other bytes in its place */
+export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
+  if (!needsFreeName(file) || !pathExists(file.to) || (await haveSameBytes(file.beside, file.to))) return;
+  // It must not advise -y, which would overwrite another video's segments.
+  const advice =
+    "use a folder for each video, as in {out}/index.m3u8 or {out}/index.mpd, or remove this video's files from the " +
+    'output folder and touch the video to try it again';
+  const problem = `${file.to} exists already with other content, which the new playlist would play`;
+  throw new TaskError('output_exists', `${problem}; ${advice}`);
+}
