@@ -198,13 +198,14 @@ export class Backlog {
   }
 
   attemptAt(film: Film): Attempt {
-    const { name, birth, inode } = film;
+    const { name, birth, inode, mark } = film;
     const identity = this.#identities.of(film);
     const known = this.#memory.of(name);
     const ofVersion: Partial<Memo> = known?.identity === identity ? known : {};
     const { attempt = 0, firstAttempt, supersededUpTo, diskErrors, wasDone, displaces } = ofVersion;
     const history = { attempt, firstAttempt, supersededUpTo, diskErrors, wasDone, displaces };
-    return { name, identity, birth, inode, ...history, results: known?.results ?? [], inherited: known?.inherited };
+    const marks = { results: known?.results ?? [], inherited: known?.inherited };
+    return { name, identity, birth, inode, mark, begunAt: Date.now(), ...history, ...marks };
   }
 
   /** An earlier job of the file runs again. The next watch must take its outcome, and not retry it once more. */

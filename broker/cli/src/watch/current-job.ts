@@ -27,9 +27,10 @@ interface KeptJob {
   readonly createdAt: number;
 }
 
+const NS_PER_MS = 1e6;
 const ENDED = new Set(['completed', 'discarded', 'cancelled']);
 
-/** The job's record could not be written, so the job must not be submitted yet. */
+/** The job's record could not be read or written, so the job must not be submitted yet. */
 export class UnrecordedJobError extends CommandError {}
 
 export class CurrentJobs {
@@ -43,14 +44,17 @@ export class CurrentJobs {
   /**
    * It stores nothing, so after any interruption the next call finds the same jobs.
    * @returns the attempt to begin, or the job of the file's earlier version, which must end first
+   * @throws UnrecordedJobError
    */
   async takeOver(client: BrokerClient, next: Attempt): Promise<Attempt | { readonly waitFor: JobHandle }> {
-    const last = this.memory.of(next.name);
-    if (!knowsResults(this.setup) || last === undefined) return next;
+    const known = this.memory.of(next.name);
+    if (!knowsResults(this.setup) || known === undefined) return next;
+    const last = this.#withRetries(known);
+    const { inherited } = last;
     // The executor's note outlasts `reelhost clean`, which may have removed a job that succeeded unseen.
     const unseen = last.state === 'done' ? [] : jobsOf(last);
     const results = new Set([...last.results, ...unseen.flatMap((id) => readOutputMarks(this.stateDir, id) ?? [])]);
-    if (last.identity === next.identity) return { ...next, results: [...results] };
+    if (last.identity === next.identity) return { ...next, results: [...results], inherited };
     let { supersededUpTo = 0 } = last;
     for (const id of jobsOf(last)) {
       const job = await findJob(client, id);
@@ -60,10 +64,11 @@ export class CurrentJobs {
       if (last.state !== 'done') for (const mark of await this.#missedMarks(client, id, kept)) results.add(mark);
     }
     // A card that returns unchanged keeps its old job.
-    const attempt = this.oldResults.mayHaveGone(last) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
+    const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
     const isBackupOwed = last.displaces === true && last.state !== 'done';
-    const displaces = isBackupOwed || (attempt > 0 && !isSameFile(last, next)) ? true : undefined;
-    return { ...next, results: [...results], supersededUpTo, attempt, firstAttempt: attempt, displaces };
+    const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
+    const displaces = isBackupOwed || isMovedBack ? true : undefined;
+    return { ...next, results: [...results], inherited, supersededUpTo, attempt, firstAttempt: attempt, displaces };
   }
 
   /** Call it before the job is submitted. @throws UnrecordedJobError */
@@ -81,10 +86,26 @@ export class CurrentJobs {
       // A faster watch of the folder may have recorded the success, which this line would take back.
       if (typeof job === 'string' || job.state !== 'completed') this.memory.add({ ...next, ...kept, state: 'again' });
     } catch (cause) {
-      const message = `cannot write the watch's state in ${this.stateDir}: ${(cause as Error).message}; check that disk`;
-      throw new UnrecordedJobError(ExitCode.unhealthy, message, { cause });
+      throw this.#stateError('write', cause);
     }
     if (last !== undefined && !isSame) for (const id of jobsOf(last)) setAwaited(this.stateDir, id, false);
+  }
+
+  /** A second watch with `--retry` may have made further attempts, which only the stored record shows. */
+  #withRetries(known: Memo): Memo {
+    if (known.state === 'done') return known;
+    try {
+      const stored = this.memory.readStored(known.name) ?? known;
+      if (stored.identity === known.identity && stored.attempt > known.attempt) return stored;
+      return { ...known, results: [...known.results, ...stored.results], inherited: stored.inherited };
+    } catch (cause) {
+      throw this.#stateError('read', cause);
+    }
+  }
+
+  #stateError(access: 'read' | 'write', cause: unknown): UnrecordedJobError {
+    const problem = `cannot ${access} the watch's state in ${this.stateDir}: ${(cause as Error).message}`;
+    return new UnrecordedJobError(ExitCode.unhealthy, `${problem}; check that disk`, { cause });
   }
 
   /** An executor before 0.12.0 notes no marks, so they come from the job's result. */
@@ -113,6 +134,16 @@ export class CurrentJobs {
 /** Two files that were created within one tick of the clock differ only in their inodes. */
 function isSameFile(last: Attempt, next: Attempt): boolean {
   return last.birth === next.birth && (last.inode ?? next.inode) === next.inode;
+}
+
+/**
+ * A new copy of the last version can get the inode number of an earlier copy, and then looks like a file that was moved
+ * back. Such a file would be older than the last version's job. `begunAt` dates that job once the broker has removed it.
+ */
+function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): boolean {
+  const hasCreationTime = next.birth !== next.inode;
+  if (last.begunAt === undefined || last.mark !== next.mark || !hasCreationTime) return false;
+  return Number(next.birth) / NS_PER_MS > Math.max(supersededUpTo, last.begunAt);
 }
 
 /** The ids of all attempts at this version, because `reelhost retry` can queue any of them again. */

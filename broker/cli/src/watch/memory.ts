@@ -23,6 +23,10 @@ export interface Memo {
   readonly birth?: string;
   /** See `Film`. Since 0.12.0. */
   readonly inode?: string;
+  /** See `Film`. Since 0.13.0. */
+  readonly mark?: string;
+  /** When the watch began this attempt, in Unix milliseconds. Since 0.13.0. */
+  readonly begunAt?: number;
   /** `again`: this attempt has no outcome yet. Its job may exist, see current-job.ts. */
   readonly state: 'done' | 'failed' | 'again';
   /** How often it was tried before. It is a part of the job id. */
@@ -125,7 +129,8 @@ export class WatchMemory {
 
   /** The same from the file, to which another watch of the folder may have added. */
   readStored(name: string): Memo | undefined {
-    return parse(readLines(this.file).findLast((line) => parse(line)?.name === name) ?? '');
+    const quoted = JSON.stringify(name);
+    return parse(readLines(this.file).findLast((line) => line.includes(quoted) && parse(line)?.name === name) ?? '');
   }
 
   /** All names: first the files that are done, and the latest first. */
