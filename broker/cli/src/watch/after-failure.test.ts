@@ -11,6 +11,12 @@ it.each([
   ['a lost executor', { ...failure, type: 'executor_lost', retryable: true }, 1, 'hold'],
   ['a disk that stays full', full, 2, 'rest'],
   ['a disk that is full again after the rest', full, 3, 'hold'],
+  [
+    'an encode that the system has killed',
+    { ...failure, type: 'memory_limit', details: { reason: 'killed' } },
+    0,
+    'hold',
+  ],
   ['a person who cancels it', { ...full, isCancelled: true }, 0, 'failed'],
 ] as const)('%s', (_name, how, attempt, next) => {
   expect(afterFailure(how, attempt, false)).toBe(next);

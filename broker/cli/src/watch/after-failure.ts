@@ -1,15 +1,19 @@
 /** Decides what follows when the job of a film did not succeed. */
+import { fieldsOf } from '../client/json-fields.js';
 
 /** How the job has ended. */
 export interface Failure {
   /** The code of its error. */
   readonly type: string;
   readonly retryable: boolean;
+  readonly details?: unknown;
   readonly isCancelled: boolean;
   /** A folder of the watch was missing during the job. */
   readonly lostFolder?: boolean;
   /** How many disk errors count against the file, this one included. */
   readonly diskErrors?: number | undefined;
+  /** The same for shortages of memory. */
+  readonly shortages?: number | undefined;
 }
 
 /**
@@ -24,6 +28,8 @@ export const DISK_UNAVAILABLE = 'disk_unavailable';
 
 /** A disk error may be a share that reconnects, or a bad sector, which must not hold up all other files for ever. */
 const MAX_DISK_ERRORS = 3;
+/** Likewise, memory may be short for a moment, or always too short for this file. */
+const MAX_SHORTAGES = 3;
 /** After so many causes of another kind a film rests. */
 const MAX_ATTEMPTS = 3;
 /** Errors that say nothing about the film, besides all retryable ones. */
@@ -34,11 +40,21 @@ const NOT_THE_SENT_FILE = new Set(['disk_full', 'gateway_away', 'store_failed'])
 const BAD_TOKEN = new Set(['refused', 'token_missing']);
 const MOVED_ON = new Set(['input_changed', 'input_missing']);
 
+/**
+ * Whether an encode in one piece was killed although it kept within its own bound of memory. The failure of a chunked one
+ * is retryable, and an executor before 0.13.0 gives no reason.
+ */
+export function isShortage({ type, retryable, details }: Failure): boolean {
+  const { reason } = fieldsOf(details);
+  return type === 'memory_limit' && !retryable && (reason === 'killed' || reason === 'shared_bound');
+}
+
 /** @param attempt how often it was tried before @param mustEnd the watch ends when all films are done */
 export function afterFailure(failure: Failure, attempt: number, mustEnd: boolean): NextStep {
-  const { type, retryable, isCancelled, lostFolder = false, diskErrors = 0 } = failure;
+  const { type, retryable, isCancelled, lostFolder = false, diskErrors = 0, shortages = 0 } = failure;
   if (isCancelled) return 'failed';
   if (type === DISK_UNAVAILABLE) return diskErrors < MAX_DISK_ERRORS ? 'hold' : 'failed';
+  if (isShortage(failure)) return shortages < MAX_SHORTAGES ? 'hold' : 'failed';
   const isLast = !lostFolder && (attempt + 1) % MAX_ATTEMPTS === 0;
   if (isLast && mustEnd) return 'failed';
   if (MOVED_ON.has(type)) return 'look';

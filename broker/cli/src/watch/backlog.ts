@@ -166,9 +166,10 @@ export class Backlog {
     const isShare = isRemote(folder);
     this.#identities.noteListing(films, !isShare && !isFat(folder));
     this.oldResults.noteListing(films, running);
+    const advice = options.attached === true ? 'touch it to try again' : 'add --retry';
     const earlier = films
       .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
-      .map(({ name }) => ({ file: name, reason: 'it failed in an earlier run; add --retry' }));
+      .map(({ name }) => ({ file: name, reason: `it failed in an earlier run; ${advice}` }));
     for (const file of links) if (voice.isNews(file, 'link')) voice.tell({ event: 'link', file });
     for (const file of unnamed) if (voice.isNews(file, 'unnamed')) voice.tell({ event: 'unnamed', file });
     for (const { file, reason } of [...skipped, ...earlier]) {
@@ -202,8 +203,8 @@ export class Backlog {
     const identity = this.#identities.of(film);
     const known = this.#memory.of(name);
     const ofVersion: Partial<Memo> = known?.identity === identity ? known : {};
-    const { attempt = 0, firstAttempt, supersededUpTo, diskErrors, wasDone, displaces } = ofVersion;
-    const history = { attempt, firstAttempt, supersededUpTo, diskErrors, wasDone, displaces };
+    const { attempt = 0, firstAttempt, supersededUpTo, diskErrors, shortages, wasDone, displaces } = ofVersion;
+    const history = { attempt, firstAttempt, supersededUpTo, diskErrors, shortages, wasDone, displaces };
     const marks = { results: known?.results ?? [], inherited: known?.inherited };
     return { name, identity, birth, inode, mark, begunAt: Date.now(), ...history, ...marks };
   }
@@ -260,8 +261,8 @@ export class Backlog {
       return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
     }
     const isCancelled = outcome.state === 'cancelled';
-    const { next, diskErrors } = this.#encodes.afterFailure(memo, { ...outcome.error, isCancelled });
-    this.#fail({ ...memo, diskErrors }, job, next, isCancelled ? 'it was cancelled' : outcome.error.message);
+    const { next, counts } = this.#encodes.afterFailure(memo, { ...outcome.error, isCancelled });
+    this.#fail({ ...memo, ...counts }, job, next, isCancelled ? 'it was cancelled' : outcome.error.message);
   }
 
   #fail(memo: Attempt, job: string, next: NextStep, message: string): void {

@@ -1,4 +1,4 @@
-/** What a watch remembers of a file whose disk fails or comes late. Each `start` reads the stored state anew. */
+/** What a watch remembers of a file whose disk or memory fails it. Each `start` reads the stored state anew. */
 import { appendFileSync, mkdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -88,6 +88,34 @@ describe.each([{ once: false }, { once: true }])('a disk error with %o', (flags)
     backlog.record(attempt, 'job', UNREADABLE);
     renameSync(join(dir, 'away'), file());
     expect(await jobs(UNREADABLE)).toBe(3);
+  });
+});
+
+describe('an encode that runs out of memory', () => {
+  const outOfMemory = (reason, retryable = false) => ({
+    state: 'discarded',
+    error: { type: 'memory_limit', message: '', retryable, details: reason && { reason } },
+  });
+  const KILLED = outOfMemory('killed');
+
+  it.each([
+    ['fails at once above its own bound', {}, outOfMemory('own_bound'), 1],
+    ['fails at once if its executor gives no reason', {}, outOfMemory(undefined), 1],
+    ['is not repeated if it is a task', { task: 't' }, KILLED, 1],
+    ['is never given up if it is chunked', {}, outOfMemory('killed', true), 10],
+    ['is given up once a chunk has crashed the host too often', {}, failure('interrupted_too_often', false), 1],
+    ['gets three attempts after a kill', {}, KILLED, 3],
+    ['gets three with --once too', { once: true }, KILLED, 3],
+    ['gets three at the bound for all programs', {}, outOfMemory('shared_bound'), 3],
+  ])('%s', async (_, flags, outcome, attempts) => {
+    expect(await start(flags).jobs(outcome)).toBe(attempts);
+  });
+
+  it('has its kills counted across restarts, apart from disk errors, and anew after --retry', async () => {
+    await start().jobs(UNREADABLE, 2);
+    await start().jobs(KILLED, 1);
+    expect(await start().jobs(KILLED)).toBe(2);
+    expect(await start({ retry: true }).jobs(KILLED)).toBe(3);
   });
 });
 

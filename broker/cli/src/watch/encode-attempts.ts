@@ -1,13 +1,15 @@
 /**
- * Counts the encodes of a file that have failed with a disk error. One during which a folder was missing does not count.
- * Both facts are stored, because `--once` exits before such a job ends, and only the next run sees its failure.
+ * Counts the encodes of a file that have failed with a disk error, and those that met a shortage of memory. A disk error
+ * does not count if a folder was missing during the job. That fact is stored like the counts, because `--once` exits
+ * before such a job ends, and only the next run sees its failure.
  */
-import { afterFailure, DISK_UNAVAILABLE, type Failure, type NextStep } from './after-failure.js';
+import { afterFailure, DISK_UNAVAILABLE, type Failure, isShortage, type NextStep } from './after-failure.js';
 import { lookAt } from './folder.js';
 import { type Memo, triesBefore, type WatchMemory } from './memory.js';
 import type { Setup } from './setup.js';
 
 type Attempt = Omit<Memo, 'state'>;
+type Counts = Pick<Memo, 'diskErrors' | 'shortages'>;
 
 export class EncodeAttempts {
   constructor(
@@ -22,15 +24,17 @@ export class EncodeAttempts {
     }
   }
 
-  /** @returns what follows, and the count to store. A file that is given up starts from zero after `--retry` */
-  afterFailure(attempt: Attempt, failure: Failure): { next: NextStep; diskErrors: number | undefined } {
+  /** @returns what follows, and the counts to store. A file that is given up starts from zero after `--retry` */
+  afterFailure(attempt: Attempt, failure: Failure): { next: NextStep; counts: Counts } {
     const { folder, options } = this.setup;
     const isDiskError = failure.type === DISK_UNAVAILABLE;
     // A watched folder that is itself the mount point stays, and only its files go.
     const lostFolder = this.#lostFolder(attempt) || (isDiskError && lookAt(folder, attempt.name) === undefined);
     const diskErrors = isDiskError && !lostFolder ? (attempt.diskErrors ?? 0) + 1 : attempt.diskErrors;
-    const next = afterFailure({ ...failure, lostFolder, diskErrors }, triesBefore(attempt), options.once === true);
-    return { next, diskErrors: next === 'failed' ? undefined : diskErrors };
+    const shortages = isShortage(failure) ? (attempt.shortages ?? 0) + 1 : attempt.shortages;
+    const counts = { diskErrors, shortages };
+    const next = afterFailure({ ...failure, lostFolder, ...counts }, triesBefore(attempt), options.once === true);
+    return { next, counts: next === 'failed' ? { diskErrors: undefined, shortages: undefined } : counts };
   }
 
   #lostFolder({ name, identity }: Attempt): boolean {

@@ -45,6 +45,8 @@ export interface Memo {
   readonly edit?: Edit | undefined;
   /** How many of its encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
   readonly diskErrors?: number | undefined;
+  /** The same for shortages of memory. Since 0.13.0. */
+  readonly shortages?: number | undefined;
   /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
   readonly lostFolder?: boolean;
   /**

@@ -59,7 +59,7 @@ export class Voice {
       return printJson({ schema: 'reelhost.watch/1', at: new Date().toISOString(), ...event }, true);
     }
     this.#line?.clear();
-    const text = sentence(event);
+    const text = sentence(event, this.listener === 'up');
     if (this.listener === 'up' || event.event === 'watching' || event.event === 'ends') print(text);
     else print(`${new Date().toTimeString().slice(0, 5)}  ${text}`);
     if (!('notices' in event)) return;
@@ -86,7 +86,8 @@ export class Voice {
   }
 }
 
-function sentence(event: WatchEvent): string {
+/** @param isOfHost it is a `[[watch]]`, which has no `--retry` */
+function sentence(event: WatchEvent, isOfHost: boolean): string {
   switch (event.event) {
     case 'watching':
       return `watching ${event.folder}, ${event.command}${event.out === '' ? '' : `, results go to ${event.out}`}`;
@@ -125,7 +126,8 @@ function sentence(event: WatchEvent): string {
     case 'idle': {
       const skipped = event.skipped === 0 ? '' : `, ${event.skipped} skipped`;
       if (event.done + event.failed === 0) return `nothing new to encode${skipped}`;
-      return `${event.done} done${skipped}${event.failed === 0 ? '' : `, ${event.failed} failed (--retry tries again)`}`;
+      const advice = isOfHost ? 'touch a file to try it again' : '--retry tries again';
+      return `${event.done} done${skipped}${event.failed === 0 ? '' : `, ${event.failed} failed (${advice})`}`;
     }
     case 'ends':
       return event.running === 0 ? 'stopped watching' : 'stopped watching; running jobs continue: reelhost jobs';

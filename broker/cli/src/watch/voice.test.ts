@@ -1,0 +1,26 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, vi } from 'vitest';
+import { dir } from '../../tests/host.js';
+import * as terminal from '../terminal/terminal.js';
+import { Backlog } from './backlog.js';
+import { lookAt } from './folder.js';
+import { Voice } from './voice.js';
+
+it.each([
+  ['terminal', '--retry'],
+  ['up', 'touch'],
+])('a watch that reports to %s advises %s for a failed file', async (listener, advice) => {
+  const lines = [];
+  vi.spyOn(terminal, 'print').mockImplementation((line) => lines.push(line));
+  const folder = join(dir, 'in');
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'a.mov'), 'x');
+  const options = { attached: listener === 'up', stateDir: join(dir, 'state') };
+  const setup = { folder, out: join(dir, 'out'), feed: { key: 'audio' }, options, voice: new Voice(listener) };
+  const first = new Backlog(setup, () => undefined);
+  first.record(first.attemptAt(lookAt(folder, 'a.mov')), 'job', { state: 'cancelled', error: {} });
+  setup.voice.tell({ event: 'idle', ...first.tally });
+  await new Backlog(setup, () => undefined).next(new Set(), 0);
+  expect(lines.join().match(/--retry|touch/g)).toEqual([advice, advice]);
+});
