@@ -126,6 +126,14 @@ its('the probe commits a write to one row, and changes no value', async () => {
   expect(writersNow.filter((row, at) => row['xmin'] !== writers[at]['xmin'])).toHaveLength(1);
 });
 
+its('the probe succeeds for a role that may only read the table of versions', async () => {
+  await migrate(database, 7);
+  await database.run(['CREATE ROLE limited LOGIN'], ['GRANT SELECT ON schema_versions TO limited']);
+  const limited = openPostgres(url.replace('test@', 'limited@'));
+  scope.defer('database', () => limited.close());
+  await expect(new SparedDatabase(limited).probe()).resolves.toBeUndefined();
+});
+
 its('goes on after a newer gateway has added a column', async () => {
   const look = (): Promise<unknown> => database.run(['SELECT * FROM seats']);
   await Promise.all(numbers.slice(0, 3).map(look));

@@ -59,6 +59,7 @@ const TAKE_TIME: Statement = ["SELECT set_config('statement_timeout', '0', TRUE)
  * row is always the same, so only the first probe stays there: later ones wait for its lock, and time out.
  */
 const PROBE_WRITE: Statement = ['UPDATE schema_versions SET made_at = made_at WHERE version = 1'];
+const NOT_PERMITTED = '42501';
 const READS = /^\s*(?:SELECT|WITH RECURSIVE)\b(?!.*\bFOR UPDATE\b)/s;
 
 /** A transaction that waits for its turn. */
@@ -198,7 +199,12 @@ export function openPostgres(url: string, schema?: string): Database {
   return {
     dialect: DIALECT,
     run,
-    checkWritable: async () => void (await run(PROBE_WRITE)),
+    checkWritable: async () => {
+      await run(PROBE_WRITE).catch((cause: unknown) => {
+        // A role may lack this right, which no other statement needs. Its outage must end all the same.
+        if (codeOf(cause) !== NOT_PERMITTED) throw cause;
+      });
+    },
     now: async () => {
       const sent = performance.now();
       const [rows] = await run(['SELECT CAST(extract(epoch FROM clock_timestamp()) * 1000 AS BIGINT) AS now']);
