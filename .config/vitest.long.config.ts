@@ -5,17 +5,18 @@ import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
 /** Files that take 40 seconds or more in CI. They start first, so that none is left to run alone at the end. */
 const SLOW = `
-  bencher/commands benchmark-endings benchmark-jobs chunk-recipe chunks chunks-resume clock-changes command-line compile
-  crash-matrix death-stages demo deploy-compose disk-faults disks drained-script engine-encode engine-fleet engine-restart
-  engine-restarts engine-round escape executor-limits file-systems fleet-day fleet-guide fleet-inputs fleet-placement
-  fleet-results fleet-round fleet-tasks fleet/senders git-install gpu-desktops grammar home-network host-deaths
-  host-faults host-guides hosted-sdks hung-share inputs job-outcomes join joining kept-files linuxes local-guides logout
-  macos-programs macos-readme many-cpus mistakes nested-work only-desktop/standby outputs own-executor own-executors
-  owner-pause packed-install pairing parity pause-now paused-workflow pid-namespaces power-cuts preset-results presets
-  programs python race random-host/random-host random-pauses random-watch real-ffmpeg real-media reelbolt-media/corpus
-  reelbolt/source-cache remotion remotion-own-project render-farm replica-deaths residents runner sandbox-corpus
-  script-steps session-move shared-socket-owner slow-line slow-start slow-upload soak soak-sizes step-replay
-  step-small-disk submit-step task-sandbox tasks tasks/guide upgrade waiting workflow workspace-session wrappers`
+  bencher/commands benchmark-endings benchmark-jobs chunk-recipe chunks chunks-crashes chunks-resume clock-changes
+  command-line compile crash-matrix death-stages demo deploy-compose disk-faults disks drained-script engine-encode
+  engine-fleet engine-restart engine-restarts engine-round escape executor-limits file-systems fleet-day fleet-guide
+  fleet-inputs fleet-placement fleet-results fleet-round fleet-tasks fleet/senders git-install gpu-desktops grammar
+  home-network host-deaths host-faults host-guides hosted-sdks hung-share inputs job-outcomes join joining kept-files
+  linuxes local-guides logout macos-programs macos-readme many-cpus memory-bounds memory-wait-control mistakes
+  nested-work only-desktop/standby outputs own-executor own-executors owner-pause packed-install pairing parity
+  pause-now paused-workflow pid-namespaces power-cuts preset-results presets programs python race
+  random-host/random-host random-pauses random-watch real-ffmpeg real-media reelbolt-media/corpus reelbolt/source-cache
+  remotion remotion-own-project render-farm replica-deaths residents runner sandbox-corpus script-steps session-move
+  shared-socket-owner slow-disk slow-line slow-start slow-upload soak soak-sizes step-replay step-small-disk
+  submit-step switchover task-sandbox tasks tasks/guide upgrade waiting workflow workspace-session wrappers`
   .trim()
   .split(/\s+/);
 
