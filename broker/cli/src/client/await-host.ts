@@ -9,10 +9,11 @@ import { enclosingJob } from './enclosing-job.js';
 import { type AskOptions, askAcrossRestarts, isUpRunning } from './next-broker.js';
 import { serviceStart } from './own-service.js';
 import { parentShell } from './parent-shell.js';
-import { asTimedOut, connectPatiently } from './slow-broker.js';
+import { connectPatiently } from './slow-broker.js';
 
 /** How long a host that is just starting may take to listen. */
 const HOST_WITHIN_MS = 10_000;
+const LEAST_LIMITS = { connectTimeoutMs: HOST_WITHIN_MS, requestTimeoutMs: 30_000 };
 const DIAL_EVERY_MS = 100;
 
 /** @throws CommandError */
@@ -34,14 +35,13 @@ export async function awaitHost(
   const tryConnect = async (host: RunningHost): Promise<BrokerClient | undefined> => {
     for (; ; await wait(DIAL_EVERY_MS)) {
       try {
-        return await connectPatiently(host, command, settings, { waitLimit });
+        return await connectPatiently(host, command, settings, { waitLimit, least: LEAST_LIMITS });
       } catch (cause) {
         const isAbsent = codeOf(cause) === 'not_running';
         const isLate = performance.now() >= appearsBy;
         if (isAbsent && (isLate || isUpRunning(host.stateDir))) return undefined;
         // During a login, the folder of a socket can be root's for a moment.
-        if (isLate || !(isAbsent || codeOf(cause) === 'socket_forbidden'))
-          throw asCommandError(asTimedOut(cause, waitLimit));
+        if (isLate || !(isAbsent || codeOf(cause) === 'socket_forbidden')) throw asCommandError(cause);
       }
     }
   };

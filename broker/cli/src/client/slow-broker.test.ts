@@ -49,13 +49,14 @@ it.each([
   ['rerun', 600, 600, () => withBroker({ ...host, submits: true }, ask)],
   ['jobs', 60, 60, () => withBroker(host, ask)],
   ['doctor', 4, 10, () => withBroker({ ...host, isBrief: true }, ask)],
-  ['wait --timeout 5s', 5, 5, () => withBroker(timed(5_000), ask)],
-  ['follow --timeout 5s', 5, 5, () => awaitHost(timed(5_000), 'follow').then(ask)],
-  ['wait --timeout 1ms', 4, 4, () => withBroker(timed(1), ask)],
+  ['wait --timeout 5s', 5, 10, () => withBroker(timed(5_000), ask)],
+  ['follow --timeout 5s', 10, 30, () => awaitHost(timed(5_000), 'follow').then(ask)],
+  ['wait --timeout 40s', 40, 40, () => withBroker(timed(40_000), ask)],
+  ['wait --timeout 1ms', 4, 10, () => withBroker(timed(1), ask)],
 ])('%s allows %i s for the handshake and %i s for a reply', async (_command, handshakeSec, replySec, run) => {
   const ungreeted = run();
   await (await broker.peer(0)).take('hello');
-  expect((await failure(ungreeted)).seconds).toBe(handshakeSec);
+  expect(await failure(ungreeted)).toMatchObject({ seconds: handshakeSec, error: { code: 4 } });
   const unanswered = run();
   const peer = await broker.peer(1);
   await peer.greet({ extension: true });
