@@ -69,7 +69,7 @@ export interface HostChoice extends PathOptions {
   readonly follow?: boolean | undefined;
   /** The command queues a list of jobs, which a pause or a plain stop holds even if a job waits for them. */
   readonly isBatch?: boolean;
-  /** Ends the wait for a broker that does not listen. */
+  /** Ends the wait for a broker that does not listen, and shortens that for a reply. */
   readonly signal?: AbortSignal;
 }
 
@@ -325,7 +325,8 @@ async function tryConnect({ host, options, note }: Attempt): Promise<Connection 
       ...(withinJob !== undefined && { withinJob, passiveWait: !isOwnWorkOfJob(options) }),
       onEvent: (event) => event === 'client.disconnected' && lose(),
     };
-    const client = await connectPatiently(host, options.isWatch === true ? 'watch' : 'run', settings, { note });
+    const command = options.isWatch === true ? 'watch' : 'run';
+    const client = await connectPatiently(host, command, settings, { note, signal: options.signal });
     return { client, lost };
   } catch (error) {
     if (codeOf(error) === 'not_running') return undefined;

@@ -4,6 +4,7 @@ import { ScriptedBroker } from '@reelhost/conformance';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { watchSilence } from '../up/silence-watch.js';
+import { feedOf } from '../watch/feed.js';
 import { awaitHost } from './await-host.js';
 import { withBroker } from './broker-access.js';
 import { openHost } from './local-host.js';
@@ -79,6 +80,19 @@ it.each([
   while (client.isConnected) await new Promise(setImmediate);
   const message = expect.stringMatching(`may exist.*reelhost jobs ${options.id}`);
   expect(await failure(sent)).toMatchObject({ seconds, error: { message } });
+});
+
+it.each([{ preset: 'web-1080p' }, { task: 't' }])('a stopping watch with %o allows a reply 30 s', async (flags) => {
+  const stopping = new AbortController();
+  const opening = feedOf([], { ...host, ...flags, out: 'out', attached: true, needsFfmpeg: false }).open(
+    stopping.signal,
+  );
+  const unanswered = opening.then(ask);
+  const peer = await broker.peer(0);
+  await peer.greet({ extension: true });
+  await peer.take('inspect');
+  stopping.abort();
+  expect((await failure(unanswered)).seconds).toBe(30);
 });
 
 it('a submit waits ten minutes only for a broker that up still starts', () => {

@@ -9,8 +9,8 @@ import type { HostPaths } from '../config/paths.js';
 import { connect } from './connection.js';
 import { isUpRunning, NOTE_AFTER_MS, noteBrokerWait, type WaitLimit } from './next-broker.js';
 
-/** How long a request waits without a host, which may just be starting again. */
-const NO_HOST_WITHIN_MS = 30_000;
+/** How long a request waits if its command is stopping, or without a host, which may just be starting again. */
+const SHORT_WAIT_MS = 30_000;
 const LOOK_EVERY_MS = 1_000;
 const LATE = "the host's broker is slow to answer, perhaps because of a busy disk";
 
@@ -20,6 +20,8 @@ export interface BrokerWait {
   readonly waitLimit?: WaitLimit | undefined;
   /** What even the shortest `waitLimit` leaves, so that a command can learn that a job has ended already. */
   readonly least?: Pick<ClientOptions, 'connectTimeoutMs' | 'requestTimeoutMs'>;
+  /** Is aborted when the command stops. */
+  readonly signal?: AbortSignal | undefined;
   /** Default: a line on standard error. */
   readonly note?: ((text: string) => void) | undefined;
 }
@@ -29,7 +31,7 @@ export function connectPatiently(
   { socket, stateDir }: Pick<HostPaths, 'socket' | 'stateDir'>,
   command: string,
   options: ClientOptions,
-  { withinMs = MAX_DISK_WAIT_MS, waitLimit, least, note }: BrokerWait,
+  { withinMs = MAX_DISK_WAIT_MS, waitLimit, least, signal, note }: BrokerWait,
 ): Promise<BrokerClient> {
   const limitMs = (waitedMs: number, leastMs = 0): number =>
     Math.min(withinMs, Math.max(leastMs, waitedMs + Math.ceil(waitLimit?.leftMs() ?? withinMs)));
@@ -42,7 +44,7 @@ export function connectPatiently(
     requestTimeoutMs: LOOK_EVERY_MS,
     keepsWaiting: (waitedMs, isConnected) => {
       if (waitedMs >= limitMs(waitedMs, least?.requestTimeoutMs)) return false;
-      if (!isConnected && !isUpRunning(stateDir)) return waitedMs < NO_HOST_WITHIN_MS;
+      if (signal?.aborted || (!isConnected && !isUpRunning(stateDir))) return waitedMs < SHORT_WAIT_MS;
       if (waitedMs >= NOTE_AFTER_MS) tell();
       return true;
     },

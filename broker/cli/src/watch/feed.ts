@@ -50,7 +50,7 @@ export interface Feed {
   /** Its jobs would replace the result of another file with the same `{out}`. */
   readonly overwrites: boolean;
   /** Connects to a host that can do the work. @throws CommandError */
-  open(): Promise<BrokerClient>;
+  open(signal: AbortSignal): Promise<BrokerClient>;
   submit(client: BrokerClient, arrival: Arrival): Promise<JobHandle>;
   /** Whether a job can change its own file. True when in doubt. */
   mayEdit(client: BrokerClient): Promise<boolean>;
@@ -81,7 +81,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     key: flags.preset ?? template,
     overwrites: false,
     mayEdit: async () => false,
-    open: () => openHost({ ...flags, isWatch: true }, remark),
+    open: (signal) => openHost({ ...flags, signal, isWatch: true }, remark),
     async submit(client, { id, film: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
       const found = { path, mark, results, needsBackup, inherited, outFolder: out };
@@ -122,8 +122,8 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
     key: ['--task', task, JSON.stringify(args.value())],
     overwrites: hasOut,
     mayEdit: (client) => mayEdit(client, task, fieldsOf(args.value())['out']),
-    async open() {
-      const client = await openTaskHost({ ...flags, isWatch: true });
+    async open(signal) {
+      const client = await openTaskHost({ ...flags, signal, isWatch: true });
       if (!isFirst) return client;
       try {
         const facts = await lookUpTask(client, task);

@@ -69,6 +69,7 @@ class Watcher {
   #watch: ReturnType<typeof untilLost> | undefined;
   #heldUntil = 0;
   #isStopped = false;
+  readonly #stopping = new AbortController();
   #isOpening = false;
   /** Set if this watch runs within a job that keeps a file's job from starting. That one stays queued. */
   #endless: CommandError | undefined;
@@ -87,6 +88,7 @@ class Watcher {
     // Everything is on the disk, so nobody has to wait for a host that is not ready.
     if (this.#isOpening) process.exit(ExitCode.done);
     this.#isStopped = true;
+    this.#stopping.abort();
     this.#wake();
   }
 
@@ -101,7 +103,7 @@ class Watcher {
     const needsMount = options.once === true && mountPoints().includes(folder);
     await this.#backlog.oldResults.removeAbandonedCopies();
     // Says at once when this computer has no ffmpeg. `up` tries again by itself.
-    if (options.attached !== true) await this.#host();
+    if (options.attached !== true && !this.#isStopped) await this.#host();
     let wasBusy = false;
     while (!this.#isStopped) {
       // The look is valid for these jobs, although one may end during it.
@@ -205,6 +207,7 @@ class Watcher {
       const followed = this.#follow(client, job, memo, continued !== undefined).finally(() => this.#open.delete(memo));
       this.#occupy(name, followed);
     } catch (error) {
+      if (error === this.#stopping.signal.reason) return;
       if (!(error instanceof CommandError || error instanceof BrokerError)) throw error;
       if (error instanceof BrokerError && error.code === 'job_expired') {
         const message = 'its job was removed before this watch saw the result';
@@ -313,7 +316,7 @@ class Watcher {
     if (this.#client?.isConnected === false) await this.#leaveHost();
     if (this.#client === undefined) {
       this.#isOpening = true;
-      const client = await this.setup.feed.open().finally(() => {
+      const client = await this.setup.feed.open(this.#stopping.signal).finally(() => {
         this.#isOpening = false;
       });
       this.#client = client;
