@@ -133,7 +133,7 @@ export async function askToStop(
 /** Makes a host reload if its file has changed. @throws CommandError badConfig if the file is wrong */
 export async function reloadIfChanged(stateDir: string, up: UpStatus): Promise<void> {
   if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !hasChanged(up.source)) return;
-  await askUp(stateDir, up, { type: 'reload' });
+  await askUpPatiently(stateDir, up, { type: 'reload' });
 }
 
 /** Answers requests one at a time, for as long as the process lives. */

@@ -1,6 +1,9 @@
 /** How long commands and `up` wait for a broker that is late. The socket is real, and the clock is not. */
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { ScriptedBroker } from '@reelhost/conformance';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { watchSilence } from '../up/silence-watch.js';
@@ -9,7 +12,8 @@ import { awaitHost } from './await-host.js';
 import { withBroker } from './broker-access.js';
 import { openHost } from './local-host.js';
 import { awaitsBroker, WaitLimit } from './next-broker.js';
-import { writeUpStatus } from './status-file.js';
+import { reloadIfChanged } from './requests.js';
+import { readUpStatus, writeUpStatus } from './status-file.js';
 import { enqueueJob } from './unconfirmed-job.js';
 
 const scope = new Scope();
@@ -93,6 +97,25 @@ it.each([{ preset: 'web-1080p' }, { task: 't' }])('a stopping watch with %o allo
   await peer.take('inspect');
   stopping.abort();
   expect((await failure(unanswered)).seconds).toBe(30);
+});
+
+it('a submit allows a host ten minutes to apply an edited configuration', async () => {
+  const ignore = (): void => undefined;
+  process.on('SIGUSR2', ignore);
+  scope.defer('signal', () => void process.off('SIGUSR2', ignore));
+  mkdirSync(join(host.stateDir, HOST_FILES.upRequests));
+  const file = join(host.stateDir, 'c.toml');
+  writeFileSync(file, '# edited');
+  upWith([]);
+  const failed = vi.fn();
+  const reloaded = reloadIfChanged(host.stateDir, { ...readUpStatus(host.stateDir), source: { file } }).catch(failed);
+  vi.advanceTimersByTime(599_000);
+  // It polls by the real clock.
+  await wait(300);
+  expect(failed).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(1_000);
+  await reloaded;
+  expect(failed).toHaveBeenCalledWith(expect.objectContaining({ code: 4 }));
 });
 
 it('a submit waits ten minutes only for a broker that up still starts', () => {
