@@ -67,7 +67,7 @@ export function untilEnd(
   timeoutMs?: number,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    work.then(resolve, reject);
+    work.then(resolve, reject).then(() => signal?.removeEventListener('abort', resolve));
     if (signal?.aborted) resolve(undefined);
     signal?.addEventListener('abort', resolve);
     if (timeoutMs !== undefined) setTimeout(resolve, Math.min(timeoutMs, MAX_TIMER_MS)).unref();

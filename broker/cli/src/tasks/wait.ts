@@ -15,7 +15,7 @@ import {
 } from '../client/job-filter.js';
 import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { interruptSignal } from '../client/job-wait.js';
+import { interruptSignal, untilEnd } from '../client/job-wait.js';
 import { type AskOptions, WaitLimit } from '../client/next-broker.js';
 import { readStepWarnings } from '../client/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
@@ -29,6 +29,8 @@ import { OutcomeSpool } from './outcome-spool.js';
 
 /** A failure so shortly before the wait probably belongs to the same batch. */
 const JUST_FAILED_MS = 60_000;
+/** How long a slow broker may keep the command after Ctrl-C or SIGTERM. */
+const INTERRUPTED_WITHIN_MS = 10_000;
 const FINISHED = ['done', 'failed', 'cancelled'] as const;
 
 /** The options of `wait`. */
@@ -80,7 +82,10 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
   if (awaited.ids.length === 0) remark('no job to wait for');
   if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
   const interrupt = interruptSignal();
-  const watch = isOpen && awaited.ends === undefined ? await watchFailures(filter, startedAt, options) : undefined;
+  const watch =
+    isOpen && awaited.ends === undefined
+      ? await interruptibly(watchFailures(filter, startedAt, options), interrupt)
+      : undefined;
   let code: number = ExitCode.done;
   try {
     while (awaited.ids.length > 0) {
@@ -90,9 +95,10 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
       if (!isOpen || awaited.ends !== undefined) break;
       const recent = { ...filter, since: startedAt };
       // A retried job keeps the time of its submission, so only its state finds it.
-      awaited = await look(recent, ...(skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : []));
+      const retried = skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : [];
+      awaited = await interruptibly(look(recent, ...retried), interrupt);
     }
-    return watch === undefined ? code : reportRemoved(await watch.read(), seen, code);
+    return watch === undefined ? code : reportRemoved(await interruptibly(watch.read(), interrupt), seen, code);
   } finally {
     await watch?.close();
   }
@@ -141,7 +147,7 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, manner: Follow
     for (const warning of warnings) remark(warning);
     return code;
   }
-  const client = await awaitHost(options, 'wait');
+  const client = await interruptibly(awaitHost(options, 'wait'), manner.interrupt);
   try {
     const spool = new OutcomeSpool(client);
     const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)) }));
@@ -151,4 +157,12 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, manner: Follow
   } finally {
     await client.close();
   }
+}
+
+/** A handshake cannot be aborted, and may take minutes. This command only reads, so it can exit in the middle of one. */
+async function interruptibly<T>(request: Promise<T>, interrupt: AbortSignal | undefined): Promise<T> {
+  const answered = request.then(() => true);
+  await untilEnd(answered, interrupt);
+  if ((await untilEnd(answered, undefined, INTERRUPTED_WITHIN_MS)) !== true) process.exit(INTERRUPTED);
+  return request;
 }
