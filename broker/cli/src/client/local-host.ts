@@ -197,13 +197,18 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
   const { stateDir } = attempt.host;
   const connectedAt = Date.now();
   const appearsBy = connectedAt + APPEAR_WITHIN_MS;
+  const latestAt = connectedAt + MAX_DISK_WAIT_MS;
+  let lateAt = connectedAt + START_WITHIN_MS;
   // Later starts do not prolong the wait, or an executor that keeps dying in its probes would make it endless.
-  const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < connectedAt + START_WITHIN_MS;
+  const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < lateAt;
   while (needsExecutorNow(attempt)) {
     // Read first, so that another turn follows a slow retry that has ended a fault.
-    const isLate = Date.now() - connectedAt > START_WITHIN_MS;
+    const turnAt = Date.now();
+    const isLate = turnAt > lateAt;
     const state = await Promise.race([canRun(client), lost]);
     if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(stateDir, 'standby')))) break;
+    // A slow disk can hold up both requests, and the executor starts only after them.
+    lateAt = Math.min(lateAt + Date.now() - turnAt, latestAt);
     if (state === 'lost') return void (await client.close());
     const fault = await Promise.race([confirmFfmpegFault(client, stateDir, attempt.askedAt, PROBING_WITHIN_MS), lost]);
     if (fault === 'lost') continue;
