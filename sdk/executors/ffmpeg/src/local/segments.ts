@@ -2,15 +2,19 @@
  * Finds the outputs that a playlist names. Such a segment cannot move to a longer name, because the playlist would then
  * play the file that has the usual one. A variant playlist counts as a segment of its master playlist.
  */
-import { readFile } from 'node:fs/promises';
+import { lstat, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { haveSameBytes, isPlaylist, pathExists } from '@reelhost/daemon/internal';
+import { haveSameBytes, isPlaylist, pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
 import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { TaskError } from '@reelhost/sdk';
 
 /** A DASH player fills these fields with numbers. */
 const DASH_FIELD = /\$(?:RepresentationID|Number|Bandwidth|Time)(?:%0\d+d)?\$/g;
+/** The header of fragmented MP4, such as `init.mp4`, has about 1 KiB for each track. */
+const MAX_HEADER_BYTES = 65_536;
+/** The length and type of the MP4 box that states a track's bit rate, and its three numbers. */
+const BIT_RATE_BOX = new RegExp(`${String.fromCharCode(0, 0, 0, 20)}btrt.{12}`, 'gs');
 
 /** @param made the names of all outputs within `folder` */
 export async function findSegments(folder: string, made: readonly string[]): Promise<ReadonlySet<string>> {
@@ -54,11 +58,24 @@ export function needsFreeName({ isSegment, replaces }: FinishedFile): boolean {
 
 /** @throws TaskError output_exists if the file's playlist would play other bytes in its place */
 export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
-  if (!needsFreeName(file) || !pathExists(file.to) || (await haveSameBytes(file.beside, file.to))) return;
+  if (!needsFreeName(file) || !pathExists(file.to) || (await playsAlike(file))) return;
   // It must not advise -y, which would overwrite another video's segments.
   const advice =
     "use a folder for each video, as in {out}/index.m3u8 or {out}/index.mpd, or remove this video's files from the " +
     'output folder and touch the video to try it again';
   const problem = `${file.to} exists already with other content, which the new playlist would play`;
   throw new TaskError('output_exists', `${problem}; ${advice}`);
+}
+
+/** With `-c copy`, the headers of one camera's clips differ only in their stated bit rates, which no decoder needs. */
+async function playsAlike({ beside, to, bytes }: FinishedFile): Promise<boolean> {
+  if (await haveSameBytes(beside, to)) return true;
+  const taken = await lstat(to);
+  if (bytes > MAX_HEADER_BYTES || !taken.isFile() || taken.size !== bytes) return false;
+  const theirs = await withoutBitRates(to).catch(throwIfDiskError);
+  return theirs === (await withoutBitRates(beside));
+}
+
+async function withoutBitRates(path: string): Promise<string> {
+  return (await readFile(path, 'latin1')).replace(BIT_RATE_BOX, '');
 }
