@@ -104,6 +104,16 @@ for (const build of ['system-ffmpeg', 'current-ffmpeg'] as const)
     });
 
     it.each([
+      ['fsync', 'disk_full', /no space is left on the disk of \S+disk$/],
+      ['mkdir', 'output_folder', /\(EDQUOT\)/],
+    ])('reports a quota at %s as %s', async (call, type, message) => {
+      expect(await host.run(PRESET, { call, lasting: true, error: 'EDQUOT' })).toMatchObject({
+        error: { type, message: expect.stringMatching(message) },
+      });
+      expect(host.isReplaced).toBe(false);
+    });
+
+    it.each([
       ['segment', 'write', 'ENOSPC', 'disk_full'],
       ['segment', 'write', 'EIO', 'disk_unavailable'],
       ['hls', 'create', 'EIO', 'ffmpeg_failed'],

@@ -8,7 +8,7 @@
  * A task without `{out}` has no results that the watch knows, so only its unchanged file leads to its job. The same
  * holds for a job that a release before 0.12.0 has left without a record.
  */
-import { readOutputMarks } from '@reelhost/daemon/internal';
+import { fileErrorMessage, readOutputMarks } from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { isAwaited, setAwaited } from '../client/awaited-jobs.js';
 import { codeOf, inspect } from '../client/connection.js';
@@ -104,7 +104,7 @@ export class CurrentJobs {
   }
 
   #stateError(access: 'read' | 'write', cause: unknown): UnrecordedJobError {
-    const problem = `cannot ${access} the watch's state in ${this.stateDir}: ${(cause as Error).message}`;
+    const problem = `cannot ${access} the watch's state in ${this.stateDir}: ${fileErrorMessage(cause)}`;
     return new UnrecordedJobError(ExitCode.unhealthy, `${problem}; check that disk`, { cause });
   }
 

@@ -1,7 +1,7 @@
 /** What a watch makes of a file: an ffmpeg job, or a job of any task. */
 
 import { basename, dirname, join } from 'node:path';
-import { makeFolder, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { fileErrorMessage, makeFolder, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { inspect } from '../client/connection.js';
@@ -169,6 +169,6 @@ function makeOutFolder(path: string): void {
   try {
     makeFolder(path);
   } catch (cause) {
-    throw new CommandError(ExitCode.unhealthy, (cause as Error).message, { cause });
+    throw new CommandError(ExitCode.unhealthy, fileErrorMessage(cause), { cause });
   }
 }

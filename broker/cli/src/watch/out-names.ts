@@ -6,7 +6,7 @@
  */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { extname, join } from 'node:path';
-import { appendDurably } from '@reelhost/daemon/internal';
+import { appendDurably, fileErrorMessage } from '@reelhost/daemon/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** `file` is the absolute path of a source, and `out` is relative to the output folder. */
@@ -67,7 +67,7 @@ export class OutNames {
     try {
       appendDurably(this.claims, claims.map((claim) => `\n${JSON.stringify(claim)}`).join(''));
     } catch (cause) {
-      throw new CommandError(ExitCode.unhealthy, `cannot write ${this.claims}: ${(cause as Error).message}`, { cause });
+      throw new CommandError(ExitCode.unhealthy, `cannot write ${this.claims}: ${fileErrorMessage(cause)}`, { cause });
     }
   }
 

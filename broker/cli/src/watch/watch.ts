@@ -9,7 +9,7 @@
  * left alone until it changes, or until `--retry`. When the cause is another one (a full disk, no ffmpeg), all wait. A
  * folder whose disk was taken away is waited for.
  */
-import { isDiskError } from '@reelhost/daemon/internal';
+import { fileErrorMessage, isDiskError } from '@reelhost/daemon/internal';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
@@ -248,7 +248,7 @@ class Watcher {
       return this.#checkFolders() === undefined;
     } catch (cause) {
       if (this.#checkFolders() !== undefined) return false;
-      const problem = `the result of an earlier file of this name cannot be kept as a backup: ${(cause as Error).message}`;
+      const problem = `the result of an earlier file of this name cannot be kept as a backup: ${fileErrorMessage(cause)}`;
       const advice = isDiskError(cause)
         ? 'check the disk or share'
         : 'move that result away, or turn backups off with --no-backup or backup = false';

@@ -54,15 +54,17 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
       finished.push(segments?.has(name) === true ? { ...file, isSegment: true } : file);
     }
     for (const file of finished) await refuseTakenSegment(file);
-    await flushAll(finished);
+    // NFS can report a full disk or a quota as late as the flush, and a new name needs room too.
+    const ifFull = (error: NodeJS.ErrnoException): never => throwWriteError(error, targets[0] ?? run.sessionDir);
+    await flushAll(finished).catch(ifFull);
     const old = found === undefined ? [] : resultsOfOtherFiles(found, finished);
-    if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old)));
+    if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old).catch(ifFull)));
     const whole = { ...report, notices };
     if (finished.length > 0) {
       writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
       noteFinished(stateDir, jobId, finished);
     }
-    const outputs = await giveNames(finished);
+    const outputs = await giveNames(finished).catch(ifFull);
     for (const [at, { to, instead }] of finished.entries())
       if (outputs[at]?.path === instead) notice('name_taken', `${to} is taken; the output is ${instead}`);
     return { ...whole, ...listed(outputs) };

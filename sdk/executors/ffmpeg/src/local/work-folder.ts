@@ -4,7 +4,7 @@ import { lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'no
 import { basename, dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { walkTree } from '@reelhost/daemon/folder-tree';
-import { pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
+import { fullDiskCode, pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { DEFAULT_FILES } from '../core/argv/filter-review.js';
@@ -43,7 +43,7 @@ export function prepareFolder(
     }
   } catch (error) {
     throwIfDiskError(error);
-    const { code } = error as NodeJS.ErrnoException;
+    const code = fullDiskCode(error) ?? (error as NodeJS.ErrnoException).code;
     throw new TaskError('output_folder', `cannot write in ${dirname(folder)} (${code})`, { cause: error });
   }
   const read = new Set([...inputsOf(verdict, names, stateDir), ...passLogs('2', verdict, names)]);

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fullDiskCode } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { scriptOption } from '../core/argv/graph-options.js';
@@ -42,7 +43,8 @@ export async function withRebuiltArgv<T>(
   }
 }
 
-function unwritable({ code }: NodeJS.ErrnoException): never {
+function unwritable(error: NodeJS.ErrnoException): never {
+  const code = fullDiskCode(error) ?? error.code;
   throw new TaskError('disk_full', `cannot write the filtergraph to the host's temporary folder (${code})`, {
     retryable: true,
   });
