@@ -62,7 +62,7 @@ export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
   // It must not advise -y, which would overwrite another video's segments.
   const advice =
     "use a folder for each video, as in {out}/index.m3u8 or {out}/index.mpd, or remove this video's files from the " +
-    'output folder and touch the video to try it again';
+    'output folder and touch the video to try it again; if two videos differ only in their extension, rename one instead';
   const problem = `${file.to} exists already with other content, which the new playlist would play`;
   throw new TaskError('output_exists', `${problem}; ${advice}`);
 }
