@@ -16,6 +16,8 @@ const scope = new Scope();
 afterAll(() => scope.close());
 const PRELOADED = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
 const FFMPEG = PRELOADED.REELHOST_FFMPEG;
+/** In the ledger, the step that encodes in one piece after the chunks were given up. */
+export const WHOLE = -1;
 export const PATIENT = { timeoutMs: 120_000 };
 /** For a condition that starts a command each time that it is checked. */
 export const SELDOM = { ...PATIENT, everyMs: 750 };
@@ -54,6 +56,10 @@ for last; do :; done
 case "$*" in *'-f concat'*) if [ -e '${this.path('short-audio')}' ]; then
   for word; do shift; [ "$word" = "$last" ] && set -- "$@" -bsf:a 'noise=drop=gt(n\\,20)'; set -- "$@" "$word"; done
 fi ;; esac
+case "\${last##*/}" in *whole.*)
+  echo "${WHOLE} $$" >> '${this.path('ledger')}'
+  while [ -e '${this.path('hold-whole')}' ]; do sleep 0.1; done ;;
+esac
 case "\${last##*/}" in *chunk-*) ;; *) exec '${FFMPEG}' "$@" ;; esac
 n=\${last##*chunk-}; n=\${n%%-*}
 echo "$n $$" >> '${this.path('ledger')}'

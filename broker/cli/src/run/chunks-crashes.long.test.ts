@@ -1,8 +1,8 @@
 /** Kills the whole host during a chunked encode, as systemd-oomd does. */
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { ChunkHost, SELDOM } from '../../tests/chunk-host.js';
+import { ChunkHost, SELDOM, WHOLE } from '../../tests/chunk-host.js';
 
 const host = new ChunkHost('[[executor]]\nname = "ffmpeg"\nstop_sec = 1\n');
 const NONE = 99;
@@ -88,5 +88,30 @@ describe.runIf(requires('system-ffmpeg'))('a chunked encode', () => {
     host.holdFrom(NONE);
     expect(await host.reelhost(`wait ${id}`)).toMatchObject({ code: 0 });
     expect(await host.differences('in.mp4', 'out/c.mp4')).toEqual([]);
+  });
+
+  it('also counts the crashes after it has fallen back to one piece', async () => {
+    host.holdFrom(NONE);
+    for (const name of ['lossy', 'hold-whole']) writeFileSync(host.path(name), '');
+    const crashInOnePiece = async (start: number): Promise<void> => {
+      await host.untilStarted(WHOLE, start);
+      await untilShown('% in one piece');
+      await host.crash();
+      // The repeated command would queue a new job if this one had already failed.
+      await host.reelhost('submit -- true');
+    };
+    const id = await submit('d.mp4');
+    for (const start of [1, 2, 3]) await crashInOnePiece(start);
+    rmSync(host.path('hold-whole'));
+    expect(await host.errorOf(id)).toMatchObject({ type: 'interrupted_too_often', retryable: false });
+
+    writeFileSync(host.path('hold-whole'), '');
+    await host.reelhost(`retry ${id}`);
+    await crashInOnePiece(4);
+    for (const name of ['lossy', 'hold-whole']) rmSync(host.path(name));
+    const reason = expect.stringMatching(/in one piece: chunk \d has 3 frames/);
+    expect(await host.reelhost(`wait --json ${id}`)).toMatchObject({ code: 0, out: reason });
+    expect(await host.differences('in.mp4', 'out/d.mp4')).toEqual([]);
+    expect(host.hidden()).toEqual([]);
   });
 });

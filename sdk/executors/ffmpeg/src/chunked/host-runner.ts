@@ -1,6 +1,6 @@
 /** The runner of `@reelhost/chunked` for this host. Each step is a local job. The output ends in the job's work folder. */
 
-import { statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import {
@@ -28,6 +28,7 @@ import { expectSuccess, type PipelineRunner } from '@reelhost/chunked/pipeline';
 import type { Plan } from '@reelhost/media';
 import type { JsonObject } from '@reelhost/sdk';
 import { hostRoom } from '@reelhost/session-ops/session/disk-usage';
+import { Spool } from '../local/command-log.js';
 import { allowsDamage } from '../local/disk-failures.js';
 import type { PreparedCommand } from '../local/own-command.js';
 import { type OnePass, type PresetChunks, type PresetEnd, reportOf } from '../local/preset-run.js';
@@ -71,6 +72,7 @@ class HostRunner implements EncodeRunner<PresetEnd> {
   readonly #startedAt = performance.now();
   readonly #output: string;
   #opened: Workplace | undefined;
+  #resumesOnePiece = false;
 
   constructor(
     private readonly coordinator: Coordinator,
@@ -86,8 +88,19 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     return this.#opened;
   }
 
+  /**
+   * Holds the reason why this attempt has given up its chunks. The next coordinator must follow the same step in one
+   * piece, because a new step would count its crashes anew.
+   */
+  get #fallbackFile(): string {
+    const { jobId, attempt } = this.coordinator.job.context;
+    return join(this.#place.folder, `one-piece-${digest([jobId, attempt])}`);
+  }
+
   async open(): ReturnType<EncodeRunner<PresetEnd>['open']> {
     const workDir = this.#place.folder;
+    this.#resumesOnePiece = existsSync(this.#fallbackFile);
+    if (this.#resumesOnePiece) throw new NotChunkable(readFileSync(this.#fallbackFile, 'utf8'));
     this.coordinator.job.context.progress({ stage: 'planning chunks' });
     const alsoReads = this.command.shown.map(({ path }) => path).filter((path) => statSync(path).isFile());
     const { cache } = this.command.run;
@@ -144,9 +157,14 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     const { coordinator, onePass } = this;
     if (fallback === undefined) return await onePass.run();
     coordinator.inOnePiece(fallback.reason);
-    await coordinator.discard();
-    this.#opened = undefined;
-    if (coordinator.modes.hasSlot || fallback.recipe === undefined) return await onePass.run();
+    if (!this.#resumesOnePiece || fallback.recipe === undefined) {
+      await coordinator.discard();
+      this.#opened = undefined;
+      if (coordinator.modes.hasSlot || fallback.recipe === undefined) return await onePass.run();
+      const record = new Spool(this.#fallbackFile);
+      record.write(Buffer.from(fallback.reason));
+      await record.flush();
+    }
     const output = join(this.#place.folder, `whole${extname(this.#output)}`);
     const end = await this.#inOneStep(fallback.recipe, output);
     return await onePass.judge({ ...(await this.#handOver(end, output)), log: end.stderrTail });
