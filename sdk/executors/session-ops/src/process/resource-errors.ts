@@ -22,7 +22,7 @@ export function breachError(name: string, breach: ResourceBreach, executor: stri
     return memoryError('shared_bound', `${problem}; to run fewer at once, set ${setting('--concurrency', 'N')}`);
   }
   const remedy = `to raise it, set ${setting('--op-memory-bytes', 'BYTES')}`;
-  return memoryError('own_bound', `${name} needed ${sizes} for one program; ${remedy}`);
+  return memoryError('own_bound', `${name} needed at least ${sizes} for one program; ${remedy}`);
 }
 
 /** The error of a program that has died of a SIGKILL which its executor did not send. */
