@@ -122,7 +122,7 @@ exec '${FFMPEG}' "$@"
 
   /** Waits for the job's end. */
   async errorOf(id: string): Promise<{ message: string }> {
-    return JSON.parse((await this.reelhost(`wait --json ${id}`)).out).error;
+    return JSON.parse((await this.reelhost(`wait --json --timeout 2m ${id}`)).out).error;
   }
 
   /** Kills the supervisor and all its descendants before any of them can react. */

@@ -37,7 +37,7 @@ export async function untilWaiting(id: string): Promise<void> {
 
 export async function finish(...ids: string[]): Promise<void> {
   host.holdFrom(NONE);
-  expect(await host.reelhost('wait', ...ids)).toMatchObject({ code: 0 });
+  expect(await host.reelhost('wait --timeout 2m', ...ids)).toMatchObject({ code: 0 });
 }
 
 /** Each test of the calling suite begins with an empty ledger that holds every encode. */

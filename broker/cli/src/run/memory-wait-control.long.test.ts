@@ -79,7 +79,7 @@ describe.runIf(requires('system-ffmpeg'))('a killed encode', () => {
     await started(10);
     const id = await victim(11);
     host.holdFrom(20);
-    expect(await host.reelhost(`wait ${id}`)).toMatchObject({ code: 0 });
+    expect(await host.reelhost(`wait --timeout 2m ${id}`)).toMatchObject({ code: 0 });
 
     const other = await started(20);
     await Promise.all([kill(50), kill(51)]);
