@@ -6,6 +6,7 @@ import { ScriptedBroker } from '@reelhost/conformance';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { waitForJobs } from '../tasks/wait.js';
 import { watchSilence } from '../up/silence-watch.js';
 import { feedOf } from '../watch/feed.js';
 import { awaitHost } from './await-host.js';
@@ -97,6 +98,24 @@ it.each([{ preset: 'web-1080p' }, { task: 't' }])('a stopping watch with %o allo
   await peer.take('inspect');
   stopping.abort();
   expect((await failure(unanswered)).seconds).toBe(30);
+});
+
+it('Ctrl-C ends a wait after 10 s if the broker does not greet it', async () => {
+  const exit = vi.spyOn(process, 'exit').mockImplementation((code) => {
+    throw new Error(`exit ${code}`);
+  });
+  const once = vi.spyOn(process, 'once').mockReturnThis();
+  for (const spy of [exit, once]) scope.defer('spy', () => spy.mockRestore());
+  const waiting = waitForJobs(['abcd'], host);
+  const peer = await broker.peer(0);
+  await peer.greet({ extension: true });
+  const data = [{ id: 'abcd', task: 't', queue: 'default', state: 'executing' }];
+  peer.reply(await peer.take('inspect'), 'inspected', { data });
+  await (await broker.peer(1)).take('hello');
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(exit).not.toHaveBeenCalled();
+  new Map(once.mock.calls).get('SIGINT')();
+  expect(await failure(waiting)).toMatchObject({ seconds: 10, error: { message: 'exit 130' } });
 });
 
 it('a submit allows a host ten minutes to apply an edited configuration', async () => {
