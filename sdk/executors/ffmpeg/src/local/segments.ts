@@ -15,6 +15,8 @@ const DASH_FIELD = /\$(?:RepresentationID|Number|Bandwidth|Time)(?:%0\d+d)?\$/g;
 const MAX_HEADER_BYTES = 65_536;
 /** The length and type of the MP4 box that states a track's bit rate, and its three numbers. */
 const BIT_RATE_BOX = new RegExp(`${String.fromCharCode(0, 0, 0, 20)}btrt.{12}`, 'gs');
+/** AAC repeats those numbers in its `esds` box, after two descriptor headers whose lengths ffmpeg pads to four bytes. */
+const DESCRIPTOR_BIT_RATES = /(?<=esds.{5}\x80{3}.{5}\x80{3}.{3}).{11}/gs;
 
 /** @param made the names of all outputs within `folder` */
 export async function findSegments(folder: string, made: readonly string[]): Promise<ReadonlySet<string>> {
@@ -77,5 +79,5 @@ async function playsAlike({ beside, to, bytes }: FinishedFile): Promise<boolean>
 }
 
 async function withoutBitRates(path: string): Promise<string> {
-  return (await readFile(path, 'latin1')).replace(BIT_RATE_BOX, '');
+  return (await readFile(path, 'latin1')).replace(BIT_RATE_BOX, '').replace(DESCRIPTOR_BIT_RATES, '');
 }
