@@ -64,7 +64,7 @@ describe.runIf(requires('system-ffmpeg') && requiresThat('memory-groups', groupP
     const { out: id } = await host.reelhost(`run --detach ${holding(2_000, 'd.mp4')}`);
     const error = await host.errorOf(id);
     expect(error).toMatchObject({ type: 'memory_limit', retryable: false, details: { reason: 'own_bound' } });
-    expect(error.message).toMatch(/needed at least 1[.\d]* GiB of memory, but the limit is 1 GiB for one program/);
+    expect(error.message).toMatch(/needed over 1[.\d]* GiB of memory, but the limit is 1 GiB for one program/);
     expect(await host.reelhost(`cancel ${other}`)).toMatchObject({ code: 0 });
     const [, args = '', table, name] = /(args = \[.*?\]).*(\[\[\w+\]\]) with (.*)/.exec(error.message) ?? [];
     writeFileSync(host.path('config.toml'), [table, name, args.replace('BYTES', '1600000000')].join('\n'));

@@ -32,7 +32,8 @@ describe.runIf(requires('system-ffmpeg'))('a killed encode', () => {
     await kill(11, 2);
     expect(await host.errorOf(first)).toMatchObject(KILLED);
     host.holdFrom(NONE);
-    expect(await second).toMatchObject({ code: 0, err: expect.stringMatching(/waiting for memory.*starts over/s) });
+    expect(await second).toMatchObject({ code: 0, err: expect.stringMatching(/waiting for memory.*start over/s) });
+    expect((await host.reelhost('wait --since 1h --json')).out).toContain('started_over');
     expect(await host.differences('in.mp4', 'out/chunk-12-.mp4')).toEqual([]);
     expect(host.hidden()).toEqual([]);
   });

@@ -83,7 +83,7 @@ export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, sum
     // At a low log level the errors are all that was shown, and need no pointer.
     const notices = noticesOf(result)
       .filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none')
-      .filter(({ code }) => code !== 'one_piece' || !isLogShown);
+      .filter(({ code }) => (code !== 'one_piece' && code !== 'started_over') || !isLogShown);
     if (tellPresetResult({ ...result, notices })) return;
     if (summary !== 'none') (summary === 'stdout' ? print : remark)(summaryOf(result));
     return;

@@ -28,7 +28,7 @@ const CHUNK = /(?:^|\/)chunk-[\w-]{1,64}\.\w{3}$/;
 const OUTPUT = /^output-\d+-[0-9a-f]{16}(?:\.[^.]*)?$/;
 const KILLED = ['memory_limit', 'killed'];
 const MAX_TRIES = 3;
-const STARTS_OVER = 'note: the encode was killed, most likely because memory ran out, and starts over\n';
+const STARTS_OVER = 'the encode was killed, most likely because memory ran out, so it had to start over';
 
 /** A coordinator's folder, and how it orders a command that writes there. */
 export interface Workplace {
@@ -112,9 +112,7 @@ export class Coordinator {
 
   /** Says why there are no chunks. */
   inOnePiece(why: string): void {
-    const message = `encoding in one piece: ${why}`;
-    this.notices.push({ code: 'one_piece', message });
-    this.log.write(Buffer.from(`note: ${message}\n`));
+    this.#note('one_piece', `encoding in one piece: ${why}`);
   }
 
   withNotices(report: JsonObject): JsonObject {
@@ -145,7 +143,12 @@ export class Coordinator {
   #startOver(): void {
     this.notices.length = 0;
     // The log of a step is read as ffmpeg's own.
-    if (this.job.order.step === undefined) this.log.write(Buffer.from(STARTS_OVER));
+    if (this.job.order.step === undefined) this.#note('started_over', STARTS_OVER);
+  }
+
+  #note(code: string, message: string): void {
+    this.notices.push({ code, message });
+    this.log.write(Buffer.from(`note: ${message}\n`));
   }
 
   /** @returns the error for the job */

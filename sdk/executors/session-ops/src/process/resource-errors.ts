@@ -18,11 +18,11 @@ export function breachError(name: string, breach: ResourceBreach, executor: stri
   }
   const sizes = describeExcess(used, allowed);
   if (isShared === true) {
-    const problem = `${name} was the largest of the programs that together needed ${sizes} for all programs`;
+    const problem = `${name} was the largest of the programs that together needed over ${sizes} for all programs`;
     return memoryError('shared_bound', `${problem}; to run fewer at once, set ${setting('--concurrency', 'N')}`);
   }
   const remedy = `to raise it, set ${setting('--op-memory-bytes', 'BYTES')}`;
-  return memoryError('own_bound', `${name} needed at least ${sizes} for one program; ${remedy}`);
+  return memoryError('own_bound', `${name} needed over ${sizes} for one program; ${remedy}`);
 }
 
 /** The error of a program that has died of a SIGKILL which its executor did not send. */
