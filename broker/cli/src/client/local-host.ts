@@ -162,7 +162,8 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
     if (connection !== undefined) return connection;
     const waitedMs = Date.now() - askedAt;
     if (waitedMs >= NOTE_AFTER_MS && awaitsBroker(host.stateDir, waitedMs)) {
-      noteBrokerWait(AWAY, attempt.note);
+      // A command that has started the host has already said so.
+      if (attempt.started === undefined) noteBrokerWait(AWAY, attempt.note);
       lateAt = Math.min(Date.now() + START_WITHIN_MS, askedAt + MAX_DISK_WAIT_MS);
     }
     const isLate = Date.now() > lateAt;
