@@ -14,7 +14,7 @@ const DASH_FIELD = /\$(?:RepresentationID|Number|Bandwidth|Time)(?:%0\d+d)?\$/g;
 /** The header of fragmented MP4, such as `init.mp4`, has about 1 KiB for each track. */
 const MAX_HEADER_BYTES = 65_536;
 /** The length and type of the MP4 box that states a track's bit rate, and its three numbers. */
-const BIT_RATE_BOX = new RegExp(`${String.fromCharCode(0, 0, 0, 20)}btrt.{12}`, 'gs');
+const BIT_RATE_BOX = /\0{3}.btrt.{12}/gs;
 /** AAC repeats those numbers in its `esds` box, after two descriptor headers whose lengths ffmpeg pads to four bytes. */
 const DESCRIPTOR_BIT_RATES = /(?<=esds.{5}\x80{3}.{5}\x80{3}.{3}).{11}/gs;
 
