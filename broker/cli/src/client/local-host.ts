@@ -15,31 +15,21 @@ import { COMMAND_FILE } from '../command-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { type HostPaths, type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { type FfmpegAbsence, type OwnHost, withoutBroker, withoutFfmpeg } from '../core/host-reach.js';
-import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
-import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from './broker-status.js';
+import { readBrokerStatus } from './broker-status.js';
 import { codeOf, inspect } from './connection.js';
 import { enclosingJob } from './enclosing-job.js';
-import { confirmFfmpegFault, type FfmpegFault, wakeFfmpeg } from './ffmpeg-fault.js';
+import { confirmFfmpegFault, wakeFfmpeg } from './ffmpeg-fault.js';
 import { isFfmpeg, isProbing, PROBING_TEXT, PROBING_WITHIN_MS, pollDelayMs } from './ffmpeg-probing.js';
-import { HostLog, readHostLog } from './host-log.js';
+import { HostLog } from './host-log.js';
+import { notStarted, whyNoFfmpeg } from './host-start-error.js';
 import { inheritanceWarning } from './inherited-limits.js';
-import { textOf } from './json-fields.js';
-import { LEVELS, readLine } from './log-line.js';
 import { AWAY, awaitsBroker, brokerAway, isUpRunning, NOTE_AFTER_MS, noteBrokerWait } from './next-broker.js';
 import { outsideJob } from './outside-job.js';
 import { reloadIfChanged } from './requests.js';
-import { readSchedules } from './schedule-list.js';
 import { connectPatiently } from './slow-broker.js';
-import {
-  isUpAlive,
-  isUpStopping,
-  otherMachineHint,
-  readUpStatus,
-  type UpPartStatus,
-  type UpStatus,
-} from './status-file.js';
+import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus, type UpStatus } from './status-file.js';
 import { describeGate } from './work-gate.js';
 
 const START_WITHIN_MS = 60_000;
@@ -52,9 +42,6 @@ const LOOK_EVERY_MS = 50;
 const START_AGAIN_MS = 500;
 /** A broker that is away for longer does not come back by itself. */
 const LOST_MS = 5_000;
-const IDLE_LOOK_MS = 30_000;
-/** How long it waits for work before it ends. */
-const IDLE_MS = 10 * 60_000;
 
 /** What {@link openHost} needs to know. */
 export interface HostChoice extends PathOptions {
@@ -297,21 +284,6 @@ export async function endLocalHost(stateDir: string): Promise<void> {
   while (processMark(host.pid) === host.mark && Date.now() < until) await wait(LOOK_EVERY_MS);
 }
 
-/** Calls `onIdle` when there was no unfinished job and no schedule for a while. Returns a function that ends the watch. */
-export function watchIdle(socket: string, onIdle: () => void): () => void {
-  let busyAt = Date.now();
-  const look = async (): Promise<void> => {
-    const { stats } = await readBrokerStatus(socket);
-    const live = ['scheduled', 'available', 'executing', 'retryable'];
-    const isIdle = stats !== null && live.every((state) => !stats.journal.jobs[state]);
-    const schedules = isIdle ? await askBroker(socket, ANSWER_WITHIN_MS, readSchedules).catch(() => null) : null;
-    if (schedules?.length !== 0) busyAt = Date.now();
-    else if (Date.now() - busyAt > IDLE_MS) onIdle();
-  };
-  const timer = setInterval(() => void look(), IDLE_LOOK_MS);
-  return () => clearInterval(timer);
-}
-
 interface Connection {
   readonly client: BrokerClient;
   /** Settles when the connection breaks for the first time. */
@@ -388,34 +360,4 @@ async function startHost(attempt: Attempt): Promise<void> {
   // systemd is asked while the host starts, so the command takes no longer.
   const warning = import('./caller-unit.js').then((unit) => unit.earlyEndWarning('caller', stateDir));
   attempt.started = { pid: child.pid, warning };
-}
-
-async function whyNoFfmpeg(
-  stateDir: string,
-  fault: FfmpegFault | undefined,
-  executor: UpPartStatus | undefined,
-): Promise<CommandError> {
-  if (fault !== undefined)
-    return new CommandError(ExitCode.unhealthy, `${fault.message}\n${fault.fix ?? 'see "reelhost doctor"'}`);
-  if (executor !== undefined) return notStarted(stateDir, executor.lastError);
-  const message = 'the running host has no ffmpeg executor; add [[executor]] name = "ffmpeg" to its configuration';
-  return new CommandError(ExitCode.unhealthy, message);
-}
-
-/** Without a known reason it is in the log of the host: the last error of a part, or what `up` said at its end. */
-async function notStarted(stateDir: string, known: string | null = null): Promise<CommandError> {
-  let reason = known;
-  if (known === null)
-    for await (const line of readHostLog(stateDir)) reason = reasonAfter(reason, readLine(line ?? ''));
-  return new CommandError(
-    ExitCode.unhealthy,
-    `the host cannot start: ${reason ?? 'see "reelhost logs"'}\n"reelhost doctor" suggests a fix${otherMachineHint(stateDir)}`,
-  );
-}
-
-function reasonAfter(known: string | null, { event, level, reason }: LoggedEvent): string | null {
-  if (event === 'up.starts') return null;
-  // `up` knows the exit code only, and the part has said more.
-  if (event === 'up.part_given_up') return known ?? textOf(reason);
-  return (level >= LEVELS.error ? textOf(reason) : null) ?? known;
 }

@@ -1,0 +1,39 @@
+/** The error for a host that did not start, or that cannot run ffmpeg. */
+import type { LoggedEvent } from '../core/narration.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import type { FfmpegFault } from './ffmpeg-fault.js';
+import { readHostLog } from './host-log.js';
+import { textOf } from './json-fields.js';
+import { LEVELS, readLine } from './log-line.js';
+import { otherMachineHint, type UpPartStatus } from './status-file.js';
+
+/** Explains why the running host takes no encode, and what to do about it. */
+export async function whyNoFfmpeg(
+  stateDir: string,
+  fault: FfmpegFault | undefined,
+  executor: UpPartStatus | undefined,
+): Promise<CommandError> {
+  if (fault !== undefined)
+    return new CommandError(ExitCode.unhealthy, `${fault.message}\n${fault.fix ?? 'see "reelhost doctor"'}`);
+  if (executor !== undefined) return notStarted(stateDir, executor.lastError);
+  const message = 'the running host has no ffmpeg executor; add [[executor]] name = "ffmpeg" to its configuration';
+  return new CommandError(ExitCode.unhealthy, message);
+}
+
+/** Without a known reason it is in the log of the host: the last error of a part, or what `up` said at its end. */
+export async function notStarted(stateDir: string, known: string | null = null): Promise<CommandError> {
+  let reason = known;
+  if (known === null)
+    for await (const line of readHostLog(stateDir)) reason = reasonAfter(reason, readLine(line ?? ''));
+  return new CommandError(
+    ExitCode.unhealthy,
+    `the host cannot start: ${reason ?? 'see "reelhost logs"'}\n"reelhost doctor" suggests a fix${otherMachineHint(stateDir)}`,
+  );
+}
+
+function reasonAfter(known: string | null, { event, level, reason }: LoggedEvent): string | null {
+  if (event === 'up.starts') return null;
+  // `up` knows the exit code only, and the part has said more.
+  if (event === 'up.part_given_up') return known ?? textOf(reason);
+  return (level >= LEVELS.error ? textOf(reason) : null) ?? known;
+}
