@@ -9,7 +9,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 /** WSL's wall clock wavers by a few seconds. */
 const JUMP_MS = 5_000;
 
-interface SleepRecord {
+export interface SleepRecord {
   readonly schema: 'reelhost.bridge-sleep/1';
   readonly boot: string;
   /** The wall clock minus the uptime, when it was last seen to jump. */

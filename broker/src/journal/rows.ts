@@ -18,7 +18,7 @@ import {
 } from '../core/index.js';
 
 /** `jobs.terms`, which is null for most jobs. */
-type StoredTerms = Pick<
+export type StoredTerms = Pick<
   JobDefinition,
   'priority' | 'after' | 'runIf' | 'needs' | 'cwd' | 'umask' | 'availabilityKey' | 'hasTaskRetries'
 > &
@@ -226,11 +226,12 @@ export function sessionOf(row: unknown): Session {
   return Object.assign(new Session(id, task, labels, openedAt), state, { stopped: Boolean(state.stopped) });
 }
 
+/** `schedules.definition`. Journals up to 0.2.0 have only the definition in this column. */
+export type StoredSchedule = ScheduleDefinition & Partial<Pick<Schedule, 'revision' | 'earlierJobIds' | 'interimAt'>>;
+
 export function scheduleOf(row: unknown): Schedule {
   const { id, definition, ...state } = renamed(row) as Schedule & { readonly definition: string };
-  // Journals up to 0.2.0 have only the definition in this column.
-  const stored = JSON.parse(definition) as ScheduleDefinition &
-    Partial<Pick<Schedule, 'revision' | 'earlierJobIds' | 'interimAt'>>;
+  const stored = JSON.parse(definition) as StoredSchedule;
   const { revision = 1, earlierJobIds = [], interimAt = null, ...declared } = stored;
   return Object.assign(new Schedule(id, declared), state, { revision, earlierJobIds, interimAt });
 }

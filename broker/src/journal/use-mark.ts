@@ -31,7 +31,7 @@ interface LogPosition {
   readonly frames: number;
 }
 
-interface Mark extends LogPosition {
+export interface Mark extends LogPosition {
   readonly instance: string;
   readonly generation: number;
 }

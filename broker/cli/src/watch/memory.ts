@@ -80,6 +80,9 @@ interface Movement {
   readonly back?: readonly string[];
 }
 
+/** The fields of all three kinds of line in the file: a memo, a movement and the header. */
+export type StoredLine = Memo & Movement & { readonly version?: number };
+
 /** The memory of one watched folder with one command. */
 export class WatchMemory {
   readonly #memos = new Map<string, Memo>();
@@ -195,7 +198,7 @@ function readLines(file: string): string[] {
   return existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
 }
 
-function parse(line: string): (Memo & Movement & { readonly version?: number }) | undefined {
+function parse(line: string): StoredLine | undefined {
   try {
     return line === '' ? undefined : (JSON.parse(line) as Memo);
   } catch {

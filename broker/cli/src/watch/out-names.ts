@@ -10,7 +10,7 @@ import { appendDurably, fileErrorMessage } from '@reelhost/daemon/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 /** `file` is the absolute path of a source, and `out` is relative to the output folder. */
-interface Claim {
+export interface Claim {
   readonly file: string;
   readonly out: string;
   /** Of the source that has made the claim, see `Film`. Since 0.9.0. */

@@ -119,7 +119,7 @@ export type State = HostState & {
 export type Turn = TurnOf<State>;
 
 /** A job's row of the journal: first its stage, then its terminal message. */
-type Row = Pick<Job, 'uuid' | 'measures' | 'timeoutSec' | 'stage'> | { readonly terminal: Terminal };
+export type Row = Pick<Job, 'uuid' | 'measures' | 'timeoutSec' | 'stage'> | { readonly terminal: Terminal };
 
 export function restore(settings: Settings, rows: readonly string[], paused: boolean, now: number): State {
   const outbox = new Map<string, Delivery>();
