@@ -204,6 +204,8 @@ export async function serveLocked(
     spaceWatch.run();
     if (!options.borrow) address.draft(place.path, loginSocket);
     journalGuard.noteUse();
+    // The sweep takes longer with each stored command, so it precedes the restore. The core has no schedules yet.
+    orders.sweep(opened.state.schedules);
     try {
       // The executors' time to return begins here, so the rest of the start must not wait for a flush.
       engine.restore(opened.state, options.borrow, now());
@@ -218,7 +220,6 @@ export async function serveLocked(
     const swept = directories.sweep((id) => unclosed.has(id), `${opened.generation}`);
     if (swept.directories > 0) log.info({ event: 'sessions.swept', directories: swept.directories });
     if (!options.borrow) output.open();
-    orders.sweep();
     await executorSockets.follow(policy);
     await server.listen();
     address.publish();

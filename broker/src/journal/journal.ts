@@ -33,7 +33,17 @@ import { Frontier } from './frontier.js';
 import { deleteJob, JobWriter } from './job-writer.js';
 import { FAILED_STEPS, listEnded, listJobs, listSessions, listSteps } from './listing.js';
 import { LogSync } from './log-sync.js';
-import { executionText, holdOf, type JobRow, jobOf, SELECT_JOBS, scheduleOf, sessionOf, stepRecordOf } from './rows.js';
+import {
+  executionText,
+  holdOf,
+  type JobRow,
+  jobOf,
+  SELECT_JOBS,
+  STATE_NUMBER,
+  scheduleOf,
+  sessionOf,
+  stepRecordOf,
+} from './rows.js';
 import { DamagedJournalError, migrate, TOMBSTONE } from './schema.js';
 import { type Sql, statementsOf } from './statements.js';
 
@@ -245,6 +255,22 @@ export class Journal implements Archive {
     const row = this.#jobRow(id);
     if (row === undefined) return null;
     return row.endState === TOMBSTONE ? 'expired' : jobOf(row);
+  }
+
+  /** The ids that have no job, or only a tombstone. */
+  missingAmong(ids: readonly string[]): Set<string> {
+    return this.#filterIds(ids, `jobs.seq IS NULL OR outcomes.state = ${TOMBSTONE}`);
+  }
+
+  /** The ids whose jobs have completed without a failure. */
+  succeededAmong(ids: readonly string[]): Set<string> {
+    return this.#filterIds(ids, `outcomes.state = ${STATE_NUMBER['completed']} AND outcomes.failure IS NULL`);
+  }
+
+  /** Looks all ids up in one query, which reads no other job. */
+  #filterIds(ids: readonly string[], condition: string): Set<string> {
+    const text = `SELECT value FROM json_each(?) LEFT JOIN jobs ON jobs.id = value LEFT JOIN outcomes USING (seq) WHERE ${condition}`;
+    return new Set(this.#sql(text).pluck().all(JSON.stringify(ids)) as string[]);
   }
 
   /** JSON null if retention has removed them. @throws DamagedJournalError if an unfinished job has none */

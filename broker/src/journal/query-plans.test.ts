@@ -43,6 +43,8 @@ function statements(): { readonly all: string[]; readonly plan: (sql: string) =>
     journal.commit(recordsOf([{ ...finishedJob(2, NOW), stored: true }]));
     journal.census.byState();
     journal.findJob(waiting.id);
+    journal.missingAmong([waiting.id]);
+    journal.succeededAmong([waiting.id]);
     journal.readArgs(inSession);
     journal.findSession('s');
     journal.listJobs({ limit: 10 });

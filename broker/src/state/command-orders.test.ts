@@ -5,7 +5,9 @@ import { createLog } from '@reelhost/daemon';
 import { claimJob, openClaims, orderFile, ordersFolder, readClaims } from '@reelhost/daemon/internal';
 import { Scope } from '@reelhost/fixtures/harness';
 import { ORDER_MARK, scheduleOrderArgs } from '@reelhost/protocol/internal';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { finishedJob, recordsOf } from '../../tests/journal-rows.js';
+import { Journal } from '../journal/journal.js';
 import { CommandOrders } from './command-orders.js';
 
 const ALL = ['command', 'env', 'stdin'];
@@ -19,8 +21,12 @@ async function folderWith(id, stored = null) {
   openClaims(dir);
   for (const kind of ALL) writeFileSync(orderFile(dir, id, kind), kind, { mode: 0o600 });
   const view = { jobs: new Map(), schedules: new Map() };
-  const orders = new CommandOrders(dir, { findJob: () => stored }, createLog('broker', 'silent'), () => view);
-  return { dir, view, orders, left: () => ALL.filter((kind) => existsSync(orderFile(dir, id, kind))) };
+  const journal = new Journal(':memory:', 'normal');
+  scope.defer('journal', () => journal.close());
+  if (stored === 'expired') journal.commit({ ...recordsOf([finishedJob(1, 9, { id })]), tombstones: [id] });
+  else if (stored !== null) journal.commit(recordsOf([finishedJob(1, 9, { id, ...stored })]));
+  const orders = new CommandOrders(dir, journal, createLog('broker', 'silent'), () => view);
+  return { dir, view, journal, orders, left: () => ALL.filter((kind) => existsSync(orderFile(dir, id, kind))) };
 }
 
 test.each([
@@ -28,11 +34,33 @@ test.each([
   ['has expired', 'expired', []],
   ['has succeeded', { state: 'completed', failure: null }, ['command']],
   ['has completed with a failure', { state: 'completed', failure: 'exit code 1' }, ALL],
+  ['waits in the journal', { state: 'available', completedAt: null }, ALL],
   ['was cancelled', { state: 'cancelled', failure: null }, ALL],
 ])('what a sweep leaves of a job that %s', async (_, stored, expected) => {
   const { orders, left } = await folderWith(JOB, stored);
   orders.sweep();
   expect(left()).toEqual(expected);
+});
+
+test('a sweep makes two queries, however many commands are stored', async () => {
+  const { dir, journal, orders, left } = await folderWith(JOB);
+  const jobs = Array.from({ length: 50 }, (_, at) => finishedJob(at + 1, 9));
+  journal.commit(recordsOf(jobs));
+  for (const { id } of jobs) for (const kind of ALL) writeFileSync(orderFile(dir, id, kind), '');
+  const statement = Object.getPrototypeOf(journal.database.prepare('SELECT 1'));
+  const spies = ['get', 'all', 'iterate'].map((method) => vi.spyOn(statement, method));
+  for (const spy of spies) scope.defer('spy', () => spy.mockRestore());
+  orders.sweep();
+  expect(spies.flatMap((spy) => spy.mock.calls)).toHaveLength(2);
+  expect(left()).toEqual([]);
+  expect(readdirSync(ordersFolder(dir)).sort()).toEqual(['claims', ...jobs.map(({ id }) => `${id}.command`)]);
+});
+
+test('a sweep that cannot read the journal keeps the orders, and does not throw', async () => {
+  const { journal, orders, left } = await folderWith(JOB);
+  journal.database.exec('DROP TABLE outcomes');
+  orders.sweep();
+  expect(left()).toEqual(ALL);
 });
 
 test('a sweep keeps the order of a job that is claimed, or not yet in the journal', async () => {

@@ -16,18 +16,24 @@ import {
 } from '@reelhost/daemon/internal';
 import { flushFolderSync } from '@reelhost/daemon/platform';
 import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
-import { type Archive, type Engine, hasFailed } from '../core/index.js';
+import type { Engine, Schedule } from '../core/index.js';
 import type { Chore } from '../guards/housekeeping.js';
+import type { Journal } from '../journal/journal.js';
 
 const PRIVATE_FILES: readonly OrderFile[] = ['env', 'stdin'];
 const LARGE_BYTES = 16 * 1_048_576;
+
+interface StoredFile {
+  readonly jobId: string;
+  readonly kind: OrderFile;
+}
 
 export class CommandOrders implements Chore {
   readonly everyMs = 1_000;
 
   constructor(
     private readonly stateDir: string,
-    private readonly journal: Pick<Archive, 'findJob'>,
+    private readonly journal: Pick<Journal, 'missingAmong' | 'succeededAmong'>,
     private readonly log: Logger,
     /** It is ahead of the journal. */
     private readonly view: () => Pick<Engine['view'], 'jobs' | 'schedules'>,
@@ -68,26 +74,25 @@ export class CommandOrders implements Chore {
     this.#attempt(() => this.forget(jobId));
   }
 
-  /** Compares all files with the journal. */
-  sweep(): void {
+  /** Compares all files with the journal. Before the core is restored, the caller must pass the stored schedules. */
+  sweep(schedules: Iterable<Pick<Schedule, 'cancelledAt' | 'definition'>> = this.view().schedules.values()): void {
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {
       // Listed first: a file is written after its claim, and a claim is released after its job is in the journal.
       const names = readdirSync(ordersFolder(this.stateDir));
       const claimed = new Set(readClaims(this.stateDir).flatMap((claim) => (claim.isAlive() ? claim.jobId : [])));
-      const { jobs, schedules } = this.view();
+      const { jobs } = this.view();
       const scheduled = new Set(
-        [...schedules.values()]
-          .filter((each) => each.cancelledAt === null)
-          .map((each) => scheduleOrderId(each.definition.args)),
+        [...schedules].filter((each) => each.cancelledAt === null).map((each) => scheduleOrderId(each.definition.args)),
       );
+      const unused: StoredFile[] = [];
       for (const name of names) {
         const [jobId = '', kind, temporary] = name.split('.');
         if (kind === undefined || claimed.has(jobId)) continue;
-        const isInUse = jobs.has(jobId) || scheduled.has(jobId);
-        if (temporary !== undefined || (!isInUse && this.#unneeded(jobId).includes(kind as OrderFile)))
-          removeFile(join(ordersFolder(this.stateDir), name));
+        if (temporary !== undefined) removeFile(join(ordersFolder(this.stateDir), name));
+        else if (isOrderFile(kind) && !jobs.has(jobId) && !scheduled.has(jobId)) unused.push({ jobId, kind });
       }
+      for (const { jobId, kind } of this.#unneeded(unused)) this.#remove(jobId, [kind]);
     });
   }
 
@@ -100,10 +105,11 @@ export class CommandOrders implements Chore {
     });
   }
 
-  #unneeded(jobId: string): readonly OrderFile[] {
-    const job = this.journal.findJob(jobId);
-    if (job === null || job === 'expired') return ORDER_FILES;
-    return job.state === 'completed' && !hasFailed(job) ? PRIVATE_FILES : [];
+  #unneeded(files: readonly StoredFile[]): StoredFile[] {
+    const isPrivate = ({ kind }: StoredFile): boolean => PRIVATE_FILES.includes(kind);
+    const missing = this.journal.missingAmong(files.map(({ jobId }) => jobId));
+    const succeeded = this.journal.succeededAmong(files.filter(isPrivate).map(({ jobId }) => jobId));
+    return files.filter((file) => missing.has(file.jobId) || (isPrivate(file) && succeeded.has(file.jobId)));
   }
 
   #remove(jobId: string, kinds: readonly OrderFile[]): void {
@@ -117,6 +123,10 @@ export class CommandOrders implements Chore {
       this.log.warn({ event, reason: (error as Error).message });
     }
   }
+}
+
+function isOrderFile(kind: string): kind is OrderFile {
+  return ORDER_FILES.includes(kind as OrderFile);
 }
 
 function linkOrCopy(from: string, to: string): void {
