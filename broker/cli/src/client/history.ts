@@ -344,10 +344,19 @@ export async function* newestJobs(
   missing: () => number,
   query: InspectQuery,
 ): AsyncGenerator<readonly JobView[]> {
+  for await (const page of newestUntitledJobs(client, missing, query)) yield withCommandTitles(client, page);
+}
+
+/** Like {@link newestJobs}, but without the titles of queued commands, each of which costs a file read. */
+export async function* newestUntitledJobs(
+  client: Broker,
+  missing: () => number,
+  query: InspectQuery,
+): AsyncGenerator<readonly JobView[]> {
   let each = 1;
   for (let cursor: string | null | undefined; cursor !== null; each *= PAGE_GROWTH) {
     const page = await inspect(client, 'jobs', { ...query, limit: Math.min(PAGE, missing() * each), cursor });
-    yield withCommandTitles(client, page.data);
+    yield page.data;
     cursor = page.nextCursor;
   }
 }

@@ -1,7 +1,7 @@
 /** What `jobs` says below its table: how many jobs there are, also beyond the rows that it shows. */
 import type { JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../client/connection.js';
-import { entryOf, type JobEntry, type JobState, keyOf, newestJobs, wholeOf } from '../client/history.js';
+import { entryOf, type JobEntry, type JobState, keyOf, newestUntitledJobs, wholeOf } from '../client/history.js';
 import { type JobFilter, LISTS } from '../client/job-filter.js';
 import type { IdFormat } from '../client/job-ids.js';
 import { taskKeys } from '../client/task-names.js';
@@ -18,7 +18,7 @@ export interface Totals {
   readonly cutStates: readonly JobState[];
 }
 
-/** Unlike `listJobs` it sends no request per session, so an entry may lack ops. */
+/** Unlike `listJobs` it sends no request per session and reads no stored command, so an entry may lack ops and a title. */
 export async function readTotals(client: Broker, filter: JobFilter, hostRuns: boolean): Promise<Totals> {
   const { states, since = 0 } = filter;
   const tasks = filter.tasks && (await taskKeys(client, filter.tasks, hostRuns));
@@ -27,7 +27,7 @@ export async function readTotals(client: Broker, filter: JobFilter, hostRuns: bo
   for (const [shown, lists] of Object.entries(LISTS)) {
     for (const state of lists) {
       let read = 0;
-      for await (const page of newestJobs(client, () => MOST_READ, { state, tasks, topLevel: true })) {
+      for await (const page of newestUntitledJobs(client, () => MOST_READ, { state, tasks, topLevel: true })) {
         if (read >= MOST_READ && page.length > 0) {
           cutStates.push(shown as JobState);
           break;
