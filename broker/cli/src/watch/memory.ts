@@ -3,12 +3,10 @@
  * the folder. Each current job and each outcome is one line at the end of a file; the last line of a film counts.
  */
 
-import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { appendDurably } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { writeWhole } from '@reelhost/daemon/whole-file';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { StateFile } from './state-file.js';
 
 /** A line of its own states it. A file without that line is version 1, and releases that wrote none pass over it. */
 const VERSION = 1;
@@ -85,6 +83,7 @@ export type StoredLine = Memo & Movement & { readonly version?: number };
 
 /** The memory of one watched folder with one command. */
 export class WatchMemory {
+  readonly #file: StateFile;
   readonly #memos = new Map<string, Memo>();
   readonly #added = new Set<string>();
   readonly #gone = new Set<string>();
@@ -92,12 +91,10 @@ export class WatchMemory {
   #hasLeftAlone = false;
 
   /** @param retries failed films count as not tried @throws CommandError for the state of a newer release */
-  constructor(
-    private readonly file: string,
-    retries: boolean,
-  ) {
+  constructor(file: string, retries: boolean) {
     makePrivateFolder(dirname(file));
-    const lines = readLines(file);
+    this.#file = new StateFile(file);
+    const lines = this.#file.readLines();
     for (const line of lines) {
       const memo = parse(line);
       if ((memo?.version ?? VERSION) > VERSION) {
@@ -108,13 +105,13 @@ export class WatchMemory {
       else this.#takeMovement(memo ?? {});
     }
     // Appended, because a rewrite could lose a line that another watch is adding.
-    if (!lines.includes(HEADER)) appendDurably(file, `${lines.length === 0 ? '' : '\n'}${HEADER}`);
+    if (!lines.includes(HEADER)) this.#file.append(`${lines.length === 0 ? '' : '\n'}${HEADER}`);
     const failed = retries ? [...this.#memos.values()].filter(({ state }) => state === 'failed') : [];
     for (const memo of failed) this.#memos.set(memo.name, { ...memo, state: 'again', attempt: memo.attempt + 1 });
     if (failed.length === 0 && lines.length <= 2 * this.#memos.size + 2) return;
     const gone: Movement[] = this.#gone.size === 0 ? [] : [{ gone: [...this.#gone] }];
     const text = [...this.#memos.values(), ...gone].map((line) => `${JSON.stringify(line)}\n`).join('');
-    writeWhole(file, `${HEADER}\n${text}`);
+    this.#file.replace(`${HEADER}\n${text}`);
   }
 
   /** Every successful job has changed its file, and one file has changed too often in a row for a person's saves. */
@@ -134,8 +131,9 @@ export class WatchMemory {
 
   /** The same from the file, to which another watch of the folder may have added. */
   readStored(name: string): Memo | undefined {
+    if (this.#file.hasOnlyOwnChanges()) return this.of(name);
     const quoted = JSON.stringify(name);
-    return parse(readLines(this.file).findLast((line) => line.includes(quoted) && parse(line)?.name === name) ?? '');
+    return parse(this.#file.readLines().findLast((line) => line.includes(quoted) && parse(line)?.name === name) ?? '');
   }
 
   /** All names: first the files that are done, and the latest first. */
@@ -172,12 +170,12 @@ export class WatchMemory {
       this.#added.add(memo.name);
     }
     // A kill may have cut the last line, so each one begins with a line break.
-    appendDurably(this.file, memos.map((memo) => `\n${JSON.stringify(memo)}`).join(''));
+    this.#file.append(memos.map((memo) => `\n${JSON.stringify(memo)}`).join(''));
   }
 
   move(movement: Movement): void {
     this.#takeMovement(movement);
-    appendDurably(this.file, `\n${JSON.stringify(movement)}`);
+    this.#file.append(`\n${JSON.stringify(movement)}`);
   }
 
   #takeMovement({ gone = [], back = [] }: Movement): void {
@@ -192,10 +190,6 @@ export class WatchMemory {
     this.#hasOwnEdit ||= memo.edit?.isOwn === true;
     this.#hasLeftAlone ||= memo.edit?.isUnusual ?? memo.state === 'done';
   }
-}
-
-function readLines(file: string): string[] {
-  return existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
 }
 
 function parse(line: string): StoredLine | undefined {

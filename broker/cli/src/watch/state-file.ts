@@ -1,0 +1,53 @@
+/**
+ * Reads and writes the file of a watch's records, and detects whether another process has written to it. Watches share the
+ * file without a lock, so another one may append to it or replace it between any two calls.
+ */
+import { existsSync, readFileSync, type Stats, statSync } from 'node:fs';
+import { appendDurably } from '@reelhost/daemon/internal';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+
+type Fingerprint = Pick<Stats, 'ino' | 'size' | 'mtimeMs'>;
+
+const MISSING: Fingerprint = { ino: 0, size: 0, mtimeMs: 0 };
+
+export class StateFile {
+  /** The file as this object has left it. Undefined once a write has failed, or has met another process's change. */
+  #expected: Fingerprint | undefined;
+
+  constructor(private readonly path: string) {
+    this.#expected = this.#fingerprint();
+  }
+
+  /** Whether the file holds exactly what it held at the construction, with this object's writes applied. */
+  hasOnlyOwnChanges(): boolean {
+    if (this.#expected === undefined) return false;
+    const { ino, size, mtimeMs } = this.#fingerprint();
+    return ino === this.#expected.ino && size === this.#expected.size && mtimeMs === this.#expected.mtimeMs;
+  }
+
+  readLines(): string[] {
+    return existsSync(this.path) ? readFileSync(this.path, 'utf8').split('\n') : [];
+  }
+
+  append(text: string): void {
+    const before = this.hasOnlyOwnChanges() ? this.#expected : undefined;
+    this.#expected = undefined;
+    appendDurably(this.path, text);
+    if (before === undefined) return;
+    // Another watch may have written while this one was flushing.
+    const after = this.#fingerprint();
+    const isSameFile = before === MISSING || after.ino === before.ino;
+    if (isSameFile && after.size === before.size + Buffer.byteLength(text)) this.#expected = after;
+  }
+
+  replace(text: string): void {
+    this.#expected = undefined;
+    writeWhole(this.path, text);
+    const after = this.#fingerprint();
+    if (after.size === Buffer.byteLength(text)) this.#expected = after;
+  }
+
+  #fingerprint(): Fingerprint {
+    return statSync(this.path, { throwIfNoEntry: false }) ?? MISSING;
+  }
+}
