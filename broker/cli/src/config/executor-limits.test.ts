@@ -11,6 +11,13 @@ test.each([
   [`${BUILT_IN}timeout_sec = 5`, /timeout_sec: needs command/],
   [`${BUILT_IN}max_memory_gib = 5`, /max_memory_gib: needs command/],
   [`${OWN}timeout_sec = 5\n[broker]\nenabled = false`, /must be true for an executor's timeout_sec/],
+  [`${BUILT_IN}concurrency = 0`, /executor\[0\]\.concurrency: .*1/],
+  [`${BUILT_IN}concurrency = 65`, /executor\[0\]\.concurrency: .*64/],
+  [`${BUILT_IN}concurrency = 1\nargs = ["--concurrency", "1"]`, /concurrency: is also given as --concurrency/],
+  [`${BUILT_IN}concurrency = 1\nargs = ["--concurrency=2"]`, /concurrency: is also given as --concurrency/],
+  [`${OWN}concurrency = 2`, /concurrency: .* sets its slots itself/],
+  [`${BUILT_IN}command = ["x"]\nconcurrency = 2`, /concurrency: .* sets its slots itself/],
+  ['[[executor]]\nname = "remotion"\nconcurrency = 2', /concurrency: applies only to .*"ffmpeg"/],
 ])('refuses %j', (text, message) => {
   expect(() => checkConfig(text, PLACES)).toThrow(message);
 });

@@ -33,6 +33,8 @@ const NO_SANDBOX =
 const MEMORY = 'must be a number of GiB above 0, such as 0.5';
 const STOP_SIGNAL = `must be one of "${TASK_STOP_SIGNALS.join('", "')}"`;
 const NO_STOP_SIGNAL = 'applies only to a [[task]]; an executor gets SIGTERM when its stop_sec begins';
+const OWN_CONCURRENCY =
+  'an executor with a command sets its slots itself, as in Executor(max_concurrency=4); remove this key, or use count for more processes';
 /** Why `stop_signal` cannot stand beside each of these keys. */
 const STOP_SIGNAL_CONFLICTS = [
   ['sandbox', 'a sandbox discards what an interrupted job has saved'],
@@ -92,6 +94,8 @@ export const Executor = z
     turn_sec: z.int().min(1).max(DAY_SEC).optional(),
     /** Who may encode on the GPU. For our ffmpeg executor only. */
     gpu: z.enum(['off', 'local', 'all']).optional(),
+    /** The number of ops that each process runs at once. For our ffmpeg executor only. */
+    concurrency: z.int().min(1).max(64).optional(),
     max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
     /** Whether only the owner can open its socket. Unset: only where the broker cannot look up users. */
     private_socket: z.boolean().optional(),
@@ -123,6 +127,14 @@ export const Executor = z
       refuse(context, ['resident'], 'needs command, because a built-in executor keeps nothing loaded between its jobs');
     else if (Object.keys(uses).length === 0)
       refuse(context, ['resident'], 'needs uses, such as ["gpu"], which names what the process holds while it runs');
+  })
+  .superRefine(({ name, command, args, concurrency }, context) => {
+    if (concurrency === undefined) return;
+    if (command !== undefined) refuse(context, ['concurrency'], OWN_CONCURRENCY);
+    else if (name !== 'ffmpeg')
+      refuse(context, ['concurrency'], 'applies only to the built-in executor "ffmpeg"; remove it');
+    else if (args.some((word) => /^--concurrency(?:=|$)/.test(word)))
+      refuse(context, ['concurrency'], 'is also given as --concurrency in args; remove one of the two');
   })
   .superRefine(({ name, command, gpu, cpu_priority }, context) => {
     if (gpu !== undefined && (command !== undefined || name !== 'ffmpeg')) {

@@ -271,8 +271,16 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
 }
 
 /** The arguments of a built-in executor that `doctor` needs too. */
-export function ownArgs({ name, args, gpu }: UpConfig['executor'][number], { bridge }: UpConfig): string[] {
-  return [...flag('--gpu', gpu), ...(name === 'remotion' ? flag('--platform-url', bridge?.platform_url) : []), ...args];
+export function ownArgs(
+  { name, args, gpu, concurrency }: UpConfig['executor'][number],
+  { bridge }: UpConfig,
+): string[] {
+  return [
+    ...flag('--gpu', gpu),
+    ...flag('--concurrency', concurrency),
+    ...(name === 'remotion' ? flag('--platform-url', bridge?.platform_url) : []),
+    ...args,
+  ];
 }
 
 function planTask(block: TaskConfig, host: Host): PartPlan {
