@@ -25,7 +25,15 @@ import { isFfmpeg, isProbing, PROBING_TEXT, PROBING_WITHIN_MS, pollDelayMs } fro
 import { HostLog } from './host-log.js';
 import { notStarted, whyNoFfmpeg } from './host-start-error.js';
 import { inheritanceWarning } from './inherited-limits.js';
-import { AWAY, awaitsBroker, brokerAway, isUpRunning, NOTE_AFTER_MS, noteBrokerWait } from './next-broker.js';
+import {
+  AWAY,
+  awaitsBroker,
+  brokerAway,
+  isUpRunning,
+  NOTE_AFTER_MS,
+  noteBrokerError,
+  noteBrokerWait,
+} from './next-broker.js';
 import { outsideJob } from './outside-job.js';
 import { reloadIfChanged } from './requests.js';
 import { connectPatiently } from './slow-broker.js';
@@ -149,6 +157,7 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
     if (connection !== undefined) return connection;
     const waitedMs = Date.now() - askedAt;
     if (waitedMs >= NOTE_AFTER_MS && awaitsBroker(host.stateDir, waitedMs)) {
+      noteBrokerError(host.stateDir, attempt.note);
       // A command that has started the host has already said so.
       if (attempt.started === undefined) noteBrokerWait(AWAY, attempt.note);
       lateAt = Math.min(Date.now() + START_WITHIN_MS, askedAt + MAX_DISK_WAIT_MS);

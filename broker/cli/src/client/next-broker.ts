@@ -6,6 +6,7 @@ import { withoutBroker } from '../core/host-reach.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { canRedraw, remark } from '../terminal/terminal.js';
+import { enclosingJob } from './enclosing-job.js';
 import { isUpAlive, readUpStatus } from './status-file.js';
 
 /** Twice the default of `max_pause_ms`. */
@@ -64,17 +65,37 @@ export async function askAcrossRestarts<T>(
     if (action === 'no host') return answer;
     if (action === 'broker away') throw brokerAway();
     if (options.waitLimit?.leftMs() === 0) throw options.waitLimit.timedOut(AWAY);
-    if (waitedMs >= TELL_AFTER_MS) noteBrokerWait(AWAY);
+    if (waitedMs >= TELL_AFTER_MS) {
+      noteBrokerError(host.stateDir);
+      noteBrokerWait(AWAY);
+    }
     await wait(LOOK_EVERY_MS);
   }
 }
 
 /** A command may use several connections, but it has only one standard error. */
 let hasNoted = false;
+let hasNotedError = false;
 
 /** Says why this command waits for its broker, unless it has said so before. */
 export function noteBrokerWait(why: string, note: (text: string) => void = remark): void {
-  if (hasNoted) return;
+  if (!hasNoted) printWait(why, note);
+}
+
+/** Prints the error with which the broker has exited, once. It may follow a note that could not name a cause yet. */
+export function noteBrokerError(stateDir: string, note: (text: string) => void = remark): void {
+  // What a job prints may go to a gateway.
+  if (hasNotedError || enclosingJob() !== undefined) return;
+  const up = readUpStatus(stateDir);
+  const broker = up?.parts.find(({ name }) => name === 'broker');
+  // While a new process starts, or after an orderly exit, the last error may be out of date.
+  if (up === null || broker?.phase !== 'waiting' || !broker.lastExit?.code || !broker.lastError) return;
+  if (!isUpAlive(up)) return;
+  hasNotedError = true;
+  printWait(`the broker cannot start: ${broker.lastError}`, note);
+}
+
+function printWait(why: string, note: (text: string) => void): void {
   hasNoted = true;
   // A progress line may be in the way.
   if (canRedraw(process.stderr)) process.stderr.write('\r\u001b[K');

@@ -7,7 +7,7 @@ import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
 import type { ReplyPatience } from '@reelhost/sdk/internal';
 import type { HostPaths } from '../config/paths.js';
 import { connect } from './connection.js';
-import { isUpRunning, NOTE_AFTER_MS, noteBrokerWait, type WaitLimit } from './next-broker.js';
+import { isUpRunning, NOTE_AFTER_MS, noteBrokerError, noteBrokerWait, type WaitLimit } from './next-broker.js';
 
 /** How long a request waits if its command is stopping, or without a host, which may just be starting again. */
 const SHORT_WAIT_MS = 30_000;
@@ -45,7 +45,9 @@ export function connectPatiently(
     keepsWaiting: (waitedMs, isConnected) => {
       if (waitedMs >= limitMs(waitedMs, least?.requestTimeoutMs)) return false;
       if (signal?.aborted || (!isConnected && !isUpRunning(stateDir))) return waitedMs < SHORT_WAIT_MS;
-      if (waitedMs >= NOTE_AFTER_MS) tell();
+      if (waitedMs < NOTE_AFTER_MS) return true;
+      if (!isConnected) noteBrokerError(stateDir, note);
+      tell();
       return true;
     },
   };
