@@ -1,6 +1,6 @@
 /** What the status file of `reelhost up` says is wrong, or not finished yet. */
 
-import { hasChanged } from '../config/config-source.js';
+import { type ConfigSource, hasChanged } from '../config/config-source.js';
 import { formatDuration } from '../terminal/amounts.js';
 import type { BrokerStatus } from './broker-status.js';
 import { enclosingJob } from './enclosing-job.js';
@@ -93,11 +93,14 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
       fix,
     });
   }
-  if (up.source !== undefined && up.stopping !== true && hasChanged(up.source)) {
-    const message = `${up.source.file} has changed since the host read it`;
-    warnings.push({ code: 'config_changed', message, fix: 'to apply it: reelhost reload' });
-  }
+  if (up.source !== undefined && up.stopping !== true && hasChanged(up.source)) warnings.push(configChanged(up.source));
   return warnings;
+}
+
+/** The warning for an edit that the host has not applied. */
+export function configChanged({ file }: ConfigSource): Trouble {
+  const message = `${file} has changed since the host read it`;
+  return { code: 'config_changed', message, fix: 'to apply it: reelhost reload' };
 }
 
 /** The executors that run, but that the broker does not know yet. */

@@ -52,6 +52,13 @@ export interface UpPartStatus {
   } | null;
 }
 
+/** The script of a running executor, as it was when the process started. */
+export interface LoadedScript {
+  readonly pid: number;
+  readonly file: string;
+  readonly fingerprint: string;
+}
+
 /** The content of the file. */
 export interface UpStatus {
   readonly schema: 'reelhost.up-status/1';
@@ -72,6 +79,8 @@ export interface UpStatus {
   readonly takesStop?: boolean;
   /** The components that it supervises. */
   readonly parts: readonly UpPartStatus[];
+  /** Missing up to 0.13.0. `status --json` leaves it out. */
+  readonly scripts?: readonly LoadedScript[];
 }
 
 /** The path of the file. */

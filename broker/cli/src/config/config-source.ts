@@ -15,11 +15,16 @@ export function digestOf(text: string): string {
 }
 
 /** Whether the file has been edited, created or removed. */
-export function hasChanged({ file, digest }: ConfigSource): boolean {
+export function hasChanged(source: ConfigSource): boolean {
+  return hasOtherText(source) ?? source.digest !== null;
+}
+
+/** Whether the file's text differs from what the host read. Undefined if it is missing, or is another user's. */
+export function hasOtherText({ file, digest }: ConfigSource): boolean | undefined {
   try {
     // Reading a pipe or a terminal would block.
     return statSync(file).isFile() && digestOf(readOwnedFile(file)) !== digest;
   } catch {
-    return digest !== null;
+    return undefined;
   }
 }

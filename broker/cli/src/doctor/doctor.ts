@@ -4,7 +4,6 @@
  * containers for a configured Remotion executor or Bencher runner.
  */
 
-import { existsSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
 import { logoutEnd } from '../client/caller-unit.js';
@@ -32,6 +31,7 @@ import { checkOffers } from './offer-checks.js';
 import { checkTaskSandboxes } from './sandbox-checks.js';
 import { checkSenders } from './sender-checks.js';
 import { checkSharedSocket } from './shared-socket-check.js';
+import { checkWork } from './work-checks.js';
 import { checkWsl, readWslFacts } from './wsl-checks.js';
 import { checkTimeZones } from './zone-checks.js';
 
@@ -77,7 +77,7 @@ export async function doctor(
     ...(await checkLogout(host, service)),
     ...checkHost(host),
     ...checkHostSandbox(host, executors),
-    ...checkWatches(config),
+    ...checkWork(config, host),
   ];
   const bad = results.filter(({ state }) => state === 'fail' || (options.strict === true && state === 'warn'));
   const start = serviceStart({ ...options, stateDir: actual.stateDir });
@@ -131,12 +131,6 @@ export function printResults(results: readonly CheckResult[], color: boolean | u
 function withOptionalFfmpeg(result: CheckResult, work: string): CheckResult {
   if (result.code !== 'ffmpeg' || result.state !== 'fail') return result;
   return skip('ffmpeg', `not needed for ${work}; ${result.message}`);
-}
-
-/** A watch waits for a folder that is not there. It may be on a disk that comes later, or mistyped. */
-function checkWatches(config: UpConfig | undefined): CheckResult[] {
-  const folders = (config?.watch ?? []).map(({ folder }) => folder).filter((folder) => !existsSync(folder));
-  return folders.map((folder) => warn('watch', `${folder} does not exist`, 'create it, or mount its disk'));
 }
 
 /** Judges the running host, or else one that would start from here. The service's own warning has the same remedy. */

@@ -6,12 +6,15 @@ import type { RuntimeView } from '@reelhost/protocol/internal';
 import { readRemoteJobs } from '../client/bridge-status.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/broker-status.js';
 import { inspect } from '../client/connection.js';
+import { editedScriptWarnings } from '../client/edited-scripts.js';
 import { isRegistering, reportedFaults } from '../client/ffmpeg-fault.js';
+import { ignoredTableWarnings } from '../client/ignored-tables.js';
 import { textOf } from '../client/json-fields.js';
 import { drainPriceLines, lostWorkspaceLines, runPriceLines } from '../client/owner-endings.js';
 import { awaitsFirstStart, isConnected } from '../client/part-troubles.js';
 import { type PatienceFlags, patienceOf } from '../client/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/requests.js';
+import { printSetupWarnings } from '../client/setup-warnings.js';
 import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../client/status-file.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -80,7 +83,16 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
       unsettled: left,
     });
   else print(...describe(changes, left));
+  if (request.type === 'reload') await warnOfIgnoredEdits(stateDir);
   return left.some(({ state }) => state === 'failed') ? ExitCode.unhealthy : ExitCode.done;
+}
+
+/** Names the edits that a reload does not apply. */
+async function warnOfIgnoredEdits(stateDir: string): Promise<void> {
+  const up = readUpStatus(stateDir);
+  if (up === null) return;
+  printSetupWarnings(await editedScriptWarnings(up, up.parts));
+  printSetupWarnings(await ignoredTableWarnings(up, stateDir));
 }
 
 function priceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {

@@ -13,10 +13,12 @@ import { type BrokerStatus, readBrokerStatus } from '../client/broker-status.js'
 import { restartAdvice } from '../client/ffmpeg-probing.js';
 import { outagesOf, outageWarning } from '../client/gateway-outages.js';
 import { versionWarnings } from '../client/host-version.js';
-import { isFields, numberOf, textOf } from '../client/json-fields.js';
+import { ignoredTableWarnings } from '../client/ignored-tables.js';
+import { fieldsOf, isFields, numberOf, textOf } from '../client/json-fields.js';
 import { locateHost } from '../client/locate-host.js';
 import { serviceStart } from '../client/own-service.js';
 import { expectedExecutors, upTroubles, upWarnings } from '../client/part-troubles.js';
+import { unlessInJob } from '../client/setup-warnings.js';
 import { readUpStatus, type UpStatus } from '../client/status-file.js';
 import type { Trouble } from '../client/trouble.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -55,7 +57,7 @@ export interface HostStatus extends Sharing {
   /** The bridge to Bencher. Its fields are null, false or empty if it has never run. */
   readonly bencher: BridgeStatus;
   readonly up:
-    | (UpStatus & {
+    | (Omit<UpStatus, 'scripts'> & {
         /** The process of `reelhost up` exists. Otherwise the other fields are its last report. */
         readonly alive: boolean;
       })
@@ -82,8 +84,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     readBridgeStatus(stateDir),
     readBridgeStatus(stateDir, Date.now(), 'bencher'),
   ]);
-  const written = readUpStatus(stateDir);
-  const up = written === null ? null : { ...written, alive: isProcessAlive(written.pid) };
+  const up = readUp(stateDir);
   const work = readGate(stateDir);
   const found = [
     ...brokerTroubles(broker, up, work),
@@ -104,6 +105,8 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...versionWarnings(broker.stats?.version, up),
     ...(up?.alive === true ? upWarnings(up, broker) : []),
     ...outagesOf(broker.activity?.running ?? []).map(outageWarning),
+    ...unlessInJob(up?.alive === true ? await ignoredTableWarnings(up, stateDir) : []),
+    ...unlessInJob(lostJournalWarnings(broker, stateDir)),
     ...journalWarnings(broker),
     ...unservedWarnings(broker, up),
     ...sandboxWarnings(broker),
@@ -131,6 +134,13 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     up,
     ...sharing,
   };
+}
+
+function readUp(stateDir: string): Up {
+  const written = readUpStatus(stateDir);
+  if (written === null) return null;
+  const { scripts: _, ...shown } = written;
+  return { ...shown, alive: isProcessAlive(written.pid) };
 }
 
 /** The advice for a part that does not run or answer. A running `up` restarts its parts itself. */
@@ -177,6 +187,17 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[]
     troubles.push({ code: 'no_executor', message: 'no executor is connected, so no work can be taken', fix });
   }
   return troubles;
+}
+
+/** The broker reports what it missed at its start until it starts again. */
+function lostJournalWarnings({ stats }: BrokerStatus, stateDir: string): Trouble[] {
+  const journal = fieldsOf(stats?.journal);
+  const setAside = textOf(journal['set_aside']);
+  const reason = setAside ? `it was damaged, and is kept as ${setAside}` : textOf(journal['lost']);
+  if (!reason) return [];
+  const restore = `stop the host and restore ${stateDir} from a backup, or the journal from its broker.sqlite.rescued-* if there is one`;
+  const fix = `submit the missing jobs again, or ${restore}; a restart of the broker clears this warning`;
+  return [{ code: 'journal_lost', message: `the journal may have lost jobs: ${reason}`, fix }];
 }
 
 function journalWarnings({ stats }: BrokerStatus): Trouble[] {

@@ -25,6 +25,7 @@ import { readBatchOperands, readOperands } from './operands.js';
 import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
 import { meansTask, withCommandHint } from './task-or-command.js';
+import { warnOfUnappliedEdits } from './unapplied-edits.js';
 
 export interface SubmissionFlags extends CommandFlags {
   readonly jsonl?: string;
@@ -93,6 +94,8 @@ export async function readSubmission(
   if (jobsFor === undefined) return undefined;
   const client = await openHost();
   const found = await lookUpTask(client, task, !isStep);
+  // This comes first, because an unapplied edit may be why the arguments do not fit.
+  await warnOfUnappliedEdits(found);
   const facts = found.isNamed
     ? found
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };

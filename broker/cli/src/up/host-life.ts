@@ -3,6 +3,7 @@
 import { serveRequests } from '../client/requests.js';
 import { removeUpStatus } from '../client/status-file.js';
 import type { UpConfig } from '../config/config.js';
+import { shellScriptWarnings } from '../config/shell-scripts.js';
 import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../core/supervision.js';
 import { ExitCode } from '../exit-codes.js';
 import { watchGuest } from '../guest/guest-watch.js';
@@ -68,6 +69,8 @@ export async function runHost(
     // A command reads the status as soon as it has its reply.
     serveRequests(stateDir, log, (request) => answerRequest(request, requested).finally(() => status.publish()));
     log('info', 'up.starts', { version, config: file, stateDir, socket: loginSocket ?? socket });
+    for (const { message, fix } of shellScriptWarnings(first.config.task))
+      log('warn', 'up.unsafe_script', { reason: `${message}; ${fix}` });
     watches.start();
     host.start(isLazy);
     status.publish();

@@ -1,6 +1,7 @@
 /** Keeps the status file of `up` current. */
 import { describePart, writeUpStatus } from '../client/status-file.js';
 import type { HostPieces } from './host-pieces.js';
+import { LoadedScripts } from './loaded-scripts.js';
 import { oncePerTurn } from './once-per-turn.js';
 
 export class HostStatus {
@@ -9,6 +10,7 @@ export class HostStatus {
   readonly #pieces: HostPieces;
   readonly #file: string;
   readonly #startedAt = Date.now();
+  readonly #scripts = new LoadedScripts(() => void this.publishSoon());
   #hasEnded = false;
 
   constructor(pieces: HostPieces) {
@@ -29,8 +31,17 @@ export class HostStatus {
       leavesAfter: host.leavesAfter(part.name),
     }));
     const stopping = host.isStopping;
+    const scripts = this.#scripts.update(supervisor.parts);
     try {
-      writeUpStatus(stateDir, { config: this.#file, source, bencher, startedAt: this.#startedAt, stopping, parts });
+      writeUpStatus(stateDir, {
+        config: this.#file,
+        source,
+        bencher,
+        startedAt: this.#startedAt,
+        stopping,
+        parts,
+        scripts,
+      });
     } catch (error) {
       // A full disk must not end the host.
       log('warn', 'up.status_unwritten', { reason: (error as Error).message });

@@ -7,11 +7,13 @@ import { programProblem, reclaimSocket } from '@reelhost/daemon/internal';
 import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readBrokerStatus } from '../client/broker-status.js';
 import { earlyEndWarning } from '../client/caller-unit.js';
+import { printSetupWarnings } from '../client/setup-warnings.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { hostPaths, resumesWithoutConfig } from '../config/paths.js';
+import { shellScriptWarnings } from '../config/shell-scripts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, remark } from '../terminal/terminal.js';
 import { runHost } from './host-life.js';
@@ -63,6 +65,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const [notifier] = config.notify?.command ?? [];
     const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
     if (problem !== null) remark(`warning: [notify] command: ${problem}`);
+    printSetupWarnings(shellScriptWarnings(config.task));
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }

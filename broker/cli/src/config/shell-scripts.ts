@@ -1,0 +1,40 @@
+/** Finds the tasks whose command puts a file's name into the script of `sh -c`, where the shell reads it as code. */
+import { basename } from 'node:path';
+import { parseArgument } from '@reelhost/daemon/command-task';
+import type { TaskConfig } from './work-tables.js';
+
+export const SHELL = /^(?:a|ba|da|k|mk|z)?sh$/;
+const OPTION_WITH_VALUE = /^(?:[-+][a-zA-Z]*[oO]|--rcfile|--init-file)$/;
+
+/** One warning for each such task. Other placeholders get none, because their values may be meant as code. */
+export function shellScriptWarnings(tasks: readonly TaskConfig[]): { message: string; fix: string }[] {
+  return tasks.flatMap(({ name, command, inputs = [] }) => {
+    const shellAt = command.findIndex((word) => SHELL.test(basename(word)));
+    if (shellAt < 0) return [];
+    const [shell, ...args] = command.slice(shellAt);
+    const placeholders = filePlaceholders(inlineScript(args), inputs);
+    if (placeholders.length === 0) return [];
+    const parameters = placeholders.map((_, at) => `"$${at + 1}"`).join(' ');
+    const values = placeholders.map((placeholder) => `"${placeholder}"`).join(', ');
+    return {
+      message: `task ${name} has ${placeholders.join(' and ')} inside the script of ${shell} -c, so the shell reads a file's name as code`,
+      fix: `pass each name as an argument: ["${shell}", "-c", '… ${parameters}', "sh", ${values}]`,
+    };
+  });
+}
+
+/** A shell's first operand if its options include `-c`, and otherwise an empty string. */
+function inlineScript(args: readonly string[]): string {
+  const operandAt = args.findIndex((word, at) => !/^[-+]/.test(word) && !OPTION_WITH_VALUE.test(args[at - 1] ?? ''));
+  const isInline = args.slice(0, operandAt).some((word) => /^-[a-zA-Z]*c/.test(word));
+  return isInline ? (args[operandAt] ?? '') : '';
+}
+
+function filePlaceholders(script: string, inputs: readonly string[]): string[] {
+  const placeholders = parseArgument(script).flatMap((part) => {
+    if (typeof part === 'string') return [];
+    if (part.isPath) return `{${part.name}:path}`;
+    return ['file', 'out', ...inputs].includes(part.name) ? `{${part.name}}` : [];
+  });
+  return [...new Set(placeholders)];
+}

@@ -1,0 +1,32 @@
+/** Checks for tasks and watches that are valid, but will not do what their owner expects. */
+import { existsSync } from 'node:fs';
+import { type CheckResult, warn } from '@reelhost/daemon/host-check';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
+import { unlessInJob } from '../client/setup-warnings.js';
+import type { UpConfig } from '../config/config.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import { shellScriptWarnings } from '../config/shell-scripts.js';
+import type { HostStatus } from '../status/host-status.js';
+
+export function checkWork(config: UpConfig | undefined, host: HostStatus): CheckResult[] {
+  if (config === undefined) return [];
+  const scripts = shellScriptWarnings(config.task).map(({ message, fix }) => warn('task', message, fix));
+  return [...checkWatchedFolders(config), ...unlessInJob([...checkWatchEncoder(config, host), ...scripts])];
+}
+
+/** A watch waits for a folder that is not there. It may be on a disk that comes later, or mistyped. */
+function checkWatchedFolders({ watch }: UpConfig): CheckResult[] {
+  const folders = watch.map(({ folder }) => folder).filter((folder) => !existsSync(folder));
+  return folders.map((folder) => warn('watch', `${folder} does not exist`, 'create it, or mount its disk'));
+}
+
+function checkWatchEncoder({ watch, executor }: UpConfig, { broker, up }: HostStatus): CheckResult[] {
+  // A host on demand always brings an ffmpeg executor, which ends when the permanent host for the watch takes over.
+  const isTemporary = (name: string | null): boolean => up?.config === LOCAL_HOST && name === 'ffmpeg';
+  const isConnected = broker.executors.some(({ name, tasks }) => LOCAL_RUN_TASK in tasks && !isTemporary(name));
+  if (isConnected || executor.some(({ name }) => name === 'ffmpeg')) return [];
+  const fix = 'add [[executor]] name = "ffmpeg" to the configuration, and run "reelhost reload" if the host is running';
+  return watch
+    .filter(({ task }) => task === undefined)
+    .map(({ folder }) => warn('watch', `no ffmpeg executor is configured, so every file in ${folder} waits`, fix));
+}
