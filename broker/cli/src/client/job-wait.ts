@@ -50,16 +50,6 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   }
 }
 
-/** Aborted by the first SIGINT or SIGTERM. A second one ends the process, and so does the first after `until`. */
-export function interruptSignal(until?: Promise<unknown>): AbortSignal {
-  const controller = new AbortController();
-  const abort = (): void => controller.abort();
-  const release = (): void => void process.off('SIGINT', abort).off('SIGTERM', abort);
-  process.once('SIGINT', abort).once('SIGTERM', abort);
-  until?.then(release, release);
-  return controller.signal;
-}
-
 /** Resolves with `work`, the signal or the timeout, whichever comes first. */
 export function untilEnd(
   work: Promise<unknown>,

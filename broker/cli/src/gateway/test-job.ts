@@ -1,7 +1,7 @@
 /** `reelhost gateway test`: a sample job that shows that a runner takes work, can encode, and can move files. */
 import { randomUUID } from 'node:crypto';
+import { interruptSignal } from '../client/interrupt-signal.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { interruptSignal } from '../client/job-wait.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
@@ -52,7 +52,7 @@ export async function testJob(options: GatewayPlace & { org?: string; json?: boo
   const cancel = (): Promise<unknown> => askGateway(options, 'DELETE', `/jobs/${id}`).catch(() => undefined);
   const encoded = encode(id, options);
   // The cancel also ends the request that waits.
-  const interrupt = interruptSignal(encoded);
+  const interrupt = interruptSignal({ until: encoded, abortsAtShutdown: true });
   interrupt.addEventListener('abort', cancel);
   try {
     const { runner, durationMs } = await encoded;

@@ -14,9 +14,10 @@ import { asCommandError } from '../client/broker-access.js';
 import { clearFleetOf } from '../client/cancelled-encode.js';
 import { requireStateDir } from '../client/connection.js';
 import { withJobHost } from '../client/enclosing-job.js';
+import { interruptSignal } from '../client/interrupt-signal.js';
 import { type JobFlags, jobOptions } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { awaitJobs, interruptSignal } from '../client/job-wait.js';
+import { awaitJobs } from '../client/job-wait.js';
 import { keepHost, openHost, untilLost } from '../client/local-host.js';
 import {
   asStepError,
@@ -167,7 +168,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     let ended: Ended | undefined;
     for (;;) {
       if (isNested) ended = { outcome: await endingWithSignal(client, id, job.outcome), isCancelled: false };
-      else ended = await follow(client, job, showsProgress ? line : undefined);
+      else ended = await follow(client, job, pipes, showsProgress ? line : undefined);
       if (ended !== undefined) break;
       line.clear();
       remark('lost the host; restarting it');
@@ -276,10 +277,16 @@ function isProgram(word: string): boolean {
 }
 
 /** @returns undefined when the host is lost */
-async function follow(client: BrokerClient, job: JobHandle, line?: ProgressLine): Promise<Ended | undefined> {
+async function follow(
+  client: BrokerClient,
+  job: JobHandle,
+  pipes: Pipes,
+  line?: ProgressLine,
+): Promise<Ended | undefined> {
   const { lost, end } = untilLost(client);
   const ended = Promise.race([job.outcome, lost]).finally(end);
-  const interrupt = interruptSignal(ended);
+  // A job with pipes cannot continue without this process, and ffmpeg would take a killed writer for the input's end.
+  const interrupt = interruptSignal({ until: ended, abortsAtShutdown: pipes.order !== undefined });
   line?.show(undefined, undefined);
   const show = ({ stage, percent, detail, ...fields }: ProgressReport): void =>
     line?.show(percent, detail, stage, fields);

@@ -3,8 +3,9 @@ import { createHash, type Hash } from 'node:crypto';
 import { constants } from 'node:os';
 import { isCommandTask } from '@reelhost/daemon/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@reelhost/sdk';
+import { interruptSignal } from '../client/interrupt-signal.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { awaitJobs, interruptSignal } from '../client/job-wait.js';
+import { awaitJobs } from '../client/job-wait.js';
 import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
 import {
   asStepError,
@@ -79,7 +80,7 @@ export async function awaitStep(
   const output = isCommand && !json ? new StepOutput(client, step, handle, isRecorded) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
   if (step.parent === undefined) {
-    const interrupt = interruptSignal(ended);
+    const interrupt = interruptSignal({ until: ended });
     await awaitJobs(client, {
       jobs: [handle],
       ended,

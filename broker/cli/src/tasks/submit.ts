@@ -4,9 +4,10 @@ import { isCommandTask } from '@reelhost/daemon/internal';
 import { wholeOfQueue } from '@reelhost/protocol';
 import { BrokerError, type JobHandle } from '@reelhost/sdk';
 import { asCommandError } from '../client/broker-access.js';
+import { interruptSignal } from '../client/interrupt-signal.js';
 import { jobName, jobOptions, nameIfSupported, submitter } from '../client/job-options.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { interruptSignal, untilEnd } from '../client/job-wait.js';
+import { untilEnd } from '../client/job-wait.js';
 import { stepOf } from '../client/step-request.js';
 import { enqueueJob, UnconfirmedJob } from '../client/unconfirmed-job.js';
 import type { PathOptions } from '../config/paths.js';
@@ -71,7 +72,8 @@ export function submitTask(
     }
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
       if (options.follow === true) requireOutput(client);
-      const interrupt = interruptSignal();
+      // Without a wait, an interrupt cancels nothing, and the command reports which lines it has submitted.
+      const interrupt = interruptSignal({ abortsAtShutdown: !wait && options.follow !== true });
       const nameOf = (input: Input): string | undefined =>
         request.name ?? nameIfSupported(client, jobName(defaultJobName(task, input, isSent === true)));
       const spool = new OutcomeSpool(client);

@@ -4,6 +4,7 @@ import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
 import { awaitHost } from '../client/await-host.js';
 import { asCommandError, withBroker } from '../client/broker-access.js';
 import { inBatches, type JobEntry, newestFirst } from '../client/history.js';
+import { interruptSignal } from '../client/interrupt-signal.js';
 import {
   actionFilter,
   type FilterFlags,
@@ -15,7 +16,7 @@ import {
 } from '../client/job-filter.js';
 import { findJobs, singleJobIds } from '../client/job-ids.js';
 import { INTERRUPTED } from '../client/job-progress.js';
-import { interruptSignal, untilEnd } from '../client/job-wait.js';
+import { untilEnd } from '../client/job-wait.js';
 import { type AskOptions, WaitLimit } from '../client/next-broker.js';
 import { readStepWarnings } from '../client/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';

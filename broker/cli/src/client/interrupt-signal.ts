@@ -1,0 +1,55 @@
+/**
+ * Decides which signals interrupt a command that waits for jobs. Most such commands then cancel their jobs, which a
+ * shutdown must not cause. So on SIGTERM the command first asks systemd, and dies of that signal during a shutdown.
+ */
+import { enclosingJob } from './enclosing-job.js';
+import { isSystemStopping } from './system-state.js';
+
+export interface InterruptOptions {
+  /** After this has settled, the first signal ends the process. */
+  readonly until?: Promise<unknown>;
+  /** Every SIGTERM aborts at once, without a query to systemd. */
+  readonly abortsAtShutdown?: boolean;
+}
+
+/** How long after systemd's answer a further signal counts as part of the first SIGTERM. */
+const SAME_SIGNAL_MS = 250;
+
+/** Aborted by the first SIGINT, or by the first SIGTERM outside a shutdown. A second one ends the process. */
+export function interruptSignal({ until, abortsAtShutdown = false }: InterruptOptions = {}): AbortSignal {
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  const onTerminate = (): void => {
+    // A command may begin a second wait before the repeated signal arrives.
+    if (process.listeners('SIGTERM').includes(ignoreRepeat)) return;
+    // A job's next attempt submits its work again, so jobs that were left queued would run twice.
+    if (!abortsAtShutdown && enclosingJob() === undefined) dieIfSystemStops();
+    process.off('SIGTERM', onTerminate);
+    abort();
+  };
+  const release = (): void => void process.off('SIGINT', abort).off('SIGTERM', onTerminate);
+  process.once('SIGINT', abort).on('SIGTERM', onTerminate);
+  until?.then(release, release);
+  return controller.signal;
+}
+
+/**
+ * If the process lives on, the signals that follow a SIGTERM must not end it before it has sent its cancels. `timeout`
+ * sends a second SIGTERM, which is ignored. A terminal that was stopped too sends SIGHUP, which is deferred.
+ */
+function dieIfSystemStops(): void {
+  let hasHungUp = false;
+  const deferHangUp = (): void => {
+    hasHungUp = true;
+  };
+  process.on('SIGTERM', ignoreRepeat).on('SIGHUP', deferHangUp);
+  if (isSystemStopping()) process.removeAllListeners('SIGTERM').kill(process.pid, 'SIGTERM');
+  setTimeout(() => {
+    process.off('SIGTERM', ignoreRepeat).off('SIGHUP', deferHangUp);
+    if (hasHungUp) process.kill(process.pid, 'SIGHUP');
+  }, SAME_SIGNAL_MS).unref();
+}
+
+function ignoreRepeat(): void {
+  // Any listener disables the signal's default action.
+}
