@@ -107,7 +107,7 @@ describe('a program of an op', () => {
     expect(await holding(190).finally(() => end.abort())).toMatchObject({
       code: 'memory_limit',
       details: { reason: 'shared_bound' },
-      message: expect.stringMatching(/together needed over 0\.\d+ GiB.* 0\.25 GiB for all .*"--concurrency".*"ffmpeg"/),
+      message: expect.stringMatching(/together needed over 0\.\d+ GiB.* 0\.25 GiB for all .*concurrency = N.*"ffmpeg"/),
     });
     expect(await smaller).toMatchObject({ code: 'cancelled' });
   });

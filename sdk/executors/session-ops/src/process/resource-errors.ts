@@ -10,8 +10,8 @@ type MemoryReason = 'own_bound' | 'shared_bound' | 'killed';
 export function breachError(name: string, breach: ResourceBreach, executor: string | undefined): TaskError {
   const { bound, used, allowed, isShared } = breach;
   const table = executor === undefined ? 'its [[executor]]' : `the [[executor]] with name = "${executor}"`;
-  const setting = (flag: string, value: string): string =>
-    `args = ["${flag}", "${value}"] in the host's configuration, under ${table}`;
+  const where = `in the host's configuration, under ${table}`;
+  const setting = (flag: string, value: string): string => `args = ["${flag}", "${value}"] ${where}`;
   if (bound === 'tasks') {
     const problem = `${name} had ${used} processes and threads, but the limit is ${allowed}`;
     return new TaskError('process_limit', `${problem}; use fewer threads, or set ${setting('--op-processes', 'N')}`);
@@ -19,7 +19,8 @@ export function breachError(name: string, breach: ResourceBreach, executor: stri
   const sizes = describeExcess(used, allowed);
   if (isShared === true) {
     const problem = `${name} was the largest of the programs that together needed over ${sizes} for all programs`;
-    return memoryError('shared_bound', `${problem}; to run fewer at once, set ${setting('--concurrency', 'N')}`);
+    const fewer = executor === 'ffmpeg' ? `concurrency = N ${where}` : setting('--concurrency', 'N');
+    return memoryError('shared_bound', `${problem}; to run fewer at once, set ${fewer}`);
   }
   const remedy = `to raise it, set ${setting('--op-memory-bytes', 'BYTES')}`;
   return memoryError('own_bound', `${name} needed over ${sizes} for one program; ${remedy}`);
