@@ -59,7 +59,7 @@ export { freeUnreplayable, isUnreplayable } from './output/unreplayable.js';
 export { readJobWarnings, WARNING_OPENINGS, writeJobWarnings } from './output/warnings.js';
 export { OutputWriter } from './output/writer.js';
 export { bootId, isEarlierBoot } from './platform/boot.js';
-export { isInDiskSleep, ownThreadId } from './platform/disk-sleep.js';
+export { isInAnySleep, isInDiskSleep, ownThreadId } from './platform/disk-sleep.js';
 export { diskSpace, diskSpaceSync, settleDisk } from './platform/disk-space.js';
 export { processesWithVariable } from './platform/environments.js';
 export { runScript } from './platform/fixed-script.js';

@@ -1,15 +1,25 @@
-/** Linux shows a thread that waits for a disk in state D. Other systems give no answer here. */
+/** Linux shows a thread that waits for a disk in state D, or behind FUSE in state S. Other systems give no answer here. */
 import { readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
 import { readProcFile } from './proc-file.js';
 
 /** `id` names a thread, or the main thread of a process. False if its state cannot be read. */
 export function isInDiskSleep(id: number): boolean {
+  return stateOf(id) === 'D';
+}
+
+/** An idle thread sleeps too, so this shows a wait for a disk only if the thread has nothing else to wait for. */
+export function isInAnySleep(id: number): boolean {
+  const state = stateOf(id);
+  return state === 'D' || state === 'S';
+}
+
+function stateOf(id: number): string | undefined {
   try {
     const stat = readProcFile(id, 'stat');
-    return stat[stat.lastIndexOf(')') + 2] === 'D';
+    return stat[stat.lastIndexOf(')') + 2];
   } catch {
-    return false;
+    return undefined;
   }
 }
 

@@ -8,7 +8,7 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { isInDiskSleep, MAX_DISK_WAIT_MS } from '@reelhost/daemon/internal';
+import { isInAnySleep, MAX_DISK_WAIT_MS } from '@reelhost/daemon/internal';
 import { builtFile } from '@reelhost/session-ops/built-file';
 import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
@@ -83,14 +83,14 @@ export async function judgeArgv(
 
 /**
  * Counts ticks instead of reading a clock. So a flush that blocks this event loop, while the answer may be waiting, costs
- * one tick. A tick at which the thread itself waits for a disk costs nothing.
+ * one tick. A tick at which the thread itself sleeps costs nothing: the validator is synchronous, so it waits for a disk.
  */
 function startDeadline({ systemId }: Thread, maxMs: number): { deadline: AbortSignal; timer: NodeJS.Timeout } {
   const controller = new AbortController();
   let usedMs = 0;
   let diskWaitMs = 0;
   const timer = setInterval(() => {
-    if (diskWaitMs < MAX_DISK_WAIT_MS && isInDiskSleep(Atomics.load(systemId, 0))) diskWaitMs += TICK_MS;
+    if (diskWaitMs < MAX_DISK_WAIT_MS && isInAnySleep(Atomics.load(systemId, 0))) diskWaitMs += TICK_MS;
     else usedMs += TICK_MS;
     if (usedMs >= maxMs) controller.abort();
   }, TICK_MS);
