@@ -19,7 +19,7 @@ const ENTRIES = {
   broker: ['main'],
   bridge: ['main'],
   'bridge/gateway': ['main'],
-  'sdk/executors/session-ops': ['process/guardian-main'],
+  'sdk/executors/session-ops': ['process/guardian-main', 'transfer/hash-worker'],
   'sdk/executors/ffmpeg': ['main', 'argv-thread'],
   'sdk/executors/command': ['main'],
   'broker/cli': ['main'],
@@ -100,7 +100,7 @@ async function bundleEntry(dist, entry) {
           entryFileNames: entry === 'main' ? 'bundle.cjs' : `bundle-${basename(entry)}.cjs`,
           chunkFileNames: 'bundle-[name].cjs',
           codeSplitting: entry === 'main' && { groups: GROUPS },
-          // require() spares a command the start of the ES module loader.
+          // require() spares a command the start of the ES module loader, and the executors' keepBundle relies on it.
           dynamicImportInCjs: false,
           comments: { annotation: false, jsdoc: false, legal: true },
         },

@@ -48,5 +48,7 @@ require.extensions['.cjs'] = (loaded, filename) => {
     updates.push({ script, path, bytes: script.cachedDataRejected ? 0 : (cachedData?.length ?? 0) });
   }
   const { exports } = loaded;
-  script.runInThisContext().call(exports, exports, Module.createRequire(filename), loaded, filename, dirname(filename));
+  // Node's own function also calls `loaded.require`, which an executor replaces.
+  const ownRequire = Object.assign((/** @type {string} */ id) => loaded.require(id), Module.createRequire(filename));
+  script.runInThisContext().call(exports, exports, ownRequire, loaded, filename, dirname(filename));
 };

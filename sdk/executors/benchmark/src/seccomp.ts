@@ -2,8 +2,10 @@
  * The seccomp profile of a benchmark: the engine's own, and on top of it only `personality(ADDR_NO_RANDOMIZE)` and the
  * owner's opt-ins. Iai and Gungraun switch ASLR off, which the default profiles of Docker and Podman refuse.
  */
+import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { FoundEngine } from '@reelhost/containers/find';
+import { keepSource } from '@reelhost/session-ops/internal';
 import type { Options } from './options.js';
 
 interface Rule {
@@ -18,7 +20,7 @@ interface Profile {
 
 const ADDR_NO_RANDOMIZE = 0x0040000;
 const ALLOW = 'SCMP_ACT_ALLOW';
-const DOCKER_DEFAULT = new URL('../seccomp/default.json', import.meta.url);
+const DOCKER_DEFAULT = keepSource(() => readFileSync(new URL('../seccomp/default.json', import.meta.url)));
 /** Calls that our copy allows, by the first major version of Docker whose releases all do. */
 const ALLOWED_SINCE = {
   25: 'cachestat fchmodat2 futex_requeue futex_wait futex_wake map_shadow_stack',
@@ -52,14 +54,14 @@ async function engineProfile(found: FoundEngine, signal: AbortSignal): Promise<P
   const path = found.container === 'podman' ? await podmanProfilePath(found, signal) : dockerProfilePath(found);
   if (path === undefined) {
     const later = Object.entries(ALLOWED_SINCE).filter(([major]) => Number.parseInt(found.version, 10) < Number(major));
-    const base = without(await read(DOCKER_DEFAULT), ['socket', ...later.flatMap(([, names]) => names.split(' '))]);
+    const base = without(parse(DOCKER_DEFAULT()), ['socket', ...later.flatMap(([, names]) => names.split(' '))]);
     return withRules(
       base,
       SOCKET_FAMILIES.map((family) => allowedWith('socket', family)),
     );
   }
   if (!path.startsWith('/') || found.containerMode === 'vm') throw new Error('it is not a file on this host');
-  return read(path);
+  return parse(await readFile(path, 'utf8'));
 }
 
 /** Undefined for the built-in profile. */
@@ -84,8 +86,8 @@ async function podmanProfilePath({ engine }: FoundEngine, signal: AbortSignal): 
   return (info as { host?: { security?: { seccompProfilePath?: string } } }).host?.security?.seccompProfilePath ?? '';
 }
 
-async function read(file: string | URL): Promise<Profile> {
-  return JSON.parse(await readFile(file, 'utf8')) as Profile;
+function parse(json: string): Profile {
+  return JSON.parse(json) as Profile;
 }
 
 function without(profile: Profile, calls: readonly string[]): Profile {

@@ -7,10 +7,11 @@
  * another session.
  */
 import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
+import { readFileSync } from 'node:fs';
+import type { Worker } from 'node:worker_threads';
 import { isInAnySleep, MAX_DISK_WAIT_MS } from '@reelhost/daemon/internal';
 import { builtFile } from '@reelhost/session-ops/built-file';
-import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
+import { ENGINE_PHRASES, keepSource, startKeptThread } from '@reelhost/session-ops/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ArgvAllowance, ArgvVerdict } from './core/argv/check.js';
 import type { LocalMode } from './core/argv/local-policy.js';
@@ -45,6 +46,7 @@ export type ArgvAnswer = Omit<ArgvAllowance, 'rebuild'> | Denial;
 /** An unused thread ends after this time, to free its heap. */
 const IDLE_THREAD_MS = 60_000;
 const TICK_MS = 100;
+const VALIDATOR = keepSource(() => readFileSync(builtFile('./bundle-argv-thread.cjs', import.meta.url)));
 
 /** The thread writes its id in the operating system to `systemId`. */
 type Thread = Worker & { readonly systemId: Int32Array };
@@ -110,7 +112,7 @@ function tooMuch(rule: string, bound: string): Denial {
 
 function startThread(): Thread {
   const systemId = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  const thread = new Worker(builtFile('./bundle-argv-thread.cjs', import.meta.url), {
+  const thread = startKeptThread(VALIDATOR, {
     env: {},
     workerData: systemId,
     resourceLimits: { maxOldGenerationSizeMb: MAX_JUDGE_MIB, maxYoungGenerationSizeMb: 16 },

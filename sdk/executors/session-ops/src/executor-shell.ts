@@ -3,6 +3,7 @@ import { createLog, exitOnCrash, type Logger, type LogLevel } from '@reelhost/da
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { usageText } from '@reelhost/daemon/internal';
 import { ExecutorUnusable } from './executor-unusable.js';
+import { keepBundle } from './kept-code.js';
 import { UsageError } from './options.js';
 
 interface ExecutorProgram<Invocation> {
@@ -30,6 +31,7 @@ export async function runExecutor<Invocation extends object>(program: ExecutorPr
   const log = createLog(program.name, program.logLevel(invocation));
   const endCrashWatch = exitOnCrash(program.name);
   try {
+    keepBundle(import.meta.url);
     await program.serve(invocation, log);
     return ExitCode.done;
   } catch (error) {

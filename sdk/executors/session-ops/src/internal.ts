@@ -1,6 +1,7 @@
 /** Shared with reelhost's own executors only. The compatibility promise excludes this entry. */
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
 export { runExecutor } from './executor-shell.js';
+export { type KeptSource, keepSource, startKeptThread } from './kept-code.js';
 export { wasKilledForRoom } from './process/resource-errors.js';
 export { ScriptPool } from './process/script-pool.js';
 export { familyOf, INSTALLERS, sandboxAdvice } from './sandbox/advice.js';

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { TaskError } from '@reelhost/sdk';
 import { builtFile } from '@reelhost/session-ops/built-file';
+import { keepSource } from '@reelhost/session-ops/internal';
 import { runContainer } from '../container-run.js';
 import { namesCgroup } from '../core/cgroup-refusal.js';
 import { DELEGATION_FIX } from '../core/enforcement.js';
@@ -16,6 +17,7 @@ import type { Removals } from '../removals.js';
 
 const PROBE_SEC = 30;
 const MAX_ANSWER_BYTES = 256 * 1024;
+const SCRIPT = keepSource(() => readFileSync(builtFile('./look-around.js', import.meta.url)));
 
 /** The containers that will be used. */
 export interface ProbePlan extends Omit<ContainerPlan, 'argv' | 'volume' | 'network'> {
@@ -73,7 +75,6 @@ async function lookAround<T>(
   signal: AbortSignal,
   use: (facts: ProbeFacts) => Promise<T>,
 ): Promise<T> {
-  const source = readFileSync(builtFile('./look-around.js', import.meta.url), 'utf8');
   const stop = new AbortController();
   let answer = '';
   let complaint = '';
@@ -82,7 +83,7 @@ async function lookAround<T>(
     onAnswer = () => resolve(undefined);
   });
   const ended = runContainer(box, plan, {
-    argv: ['node', '--input-type=module', '-e', source, ...args],
+    argv: ['node', '--input-type=module', '-e', SCRIPT(), ...args],
     timeoutSec: PROBE_SEC,
     signal: AbortSignal.any([signal, stop.signal]),
     onStdout: (chunk) => {

@@ -10,13 +10,16 @@
  * hashing fails with an error.
  */
 import { createHash, randomUUID } from 'node:crypto';
-import { Worker } from 'node:worker_threads';
+import { readFileSync } from 'node:fs';
+import type { Worker } from 'node:worker_threads';
 import { ownFile } from '../built-file.js';
+import { keepSource, startKeptThread } from '../kept-code.js';
 
 /** From this size on the worker thread hashes. */
 export const WORKER_FROM_BYTES = 8 << 20;
 /** More pieces than this are joined first: handing over a piece costs about as much as copying a few KiB. */
 const MAX_PIECES = 80;
+const THREAD = keepSource(() => readFileSync(new URL('../bundle-hash-worker.cjs', ownFile('transfer/hash-worker'))));
 
 /** Pieces are hashed in the order of the calls. */
 export interface ContentHash {
@@ -108,7 +111,7 @@ function handOver(pieces: readonly Buffer[]): { pieces: readonly Uint8Array[]; g
 }
 
 function startWorker(): Worker {
-  const thread = new Worker(ownFile('transfer/hash-worker'), {
+  const thread = startKeptThread(THREAD, {
     env: {},
     resourceLimits: { maxOldGenerationSizeMb: 32 },
   });

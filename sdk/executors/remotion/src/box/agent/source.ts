@@ -4,14 +4,19 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { builtFile } from '@reelhost/session-ops/built-file';
+import { type KeptSource, keepSource } from '@reelhost/session-ops/internal';
 
 const { resolve } = createRequire(import.meta.url);
 /** Without a listener, Node opens its debugger at this signal. */
 const NO_DEBUGGER = "process.on('SIGUSR1', () => {});";
+const SCRIPTS: Record<'agent' | 'deleted-files', KeptSource> = {
+  agent: keepSource(() => inlined(fileURLToPath(builtFile('./agent.js', import.meta.url)))),
+  'deleted-files': keepSource(() => inlined(fileURLToPath(builtFile('./deleted-files.js', import.meta.url)))),
+};
 
 /** The command that runs a module of this folder in a container. It needs only Node. */
-export function agentCommand(module: 'agent' | 'deleted-files'): string[] {
-  const source = inlined(fileURLToPath(builtFile(`./${module}.js`, import.meta.url)));
+export function agentCommand(module: keyof typeof SCRIPTS): string[] {
+  const source = SCRIPTS[module]();
   return ['node', '--max-old-space-size=64', '--input-type=module', '-e', NO_DEBUGGER + source];
 }
 

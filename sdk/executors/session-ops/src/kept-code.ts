@@ -1,0 +1,83 @@
+/**
+ * Lets a running executor outlast the installation of another release (docs/adr/0013). The executor reads at its start
+ * all installed code that it may need later, and compiles it only on use.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { compileFunction } from 'node:vm';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
+
+/** Returns the source as it was at the start. @throws the error of that read */
+export type KeptSource = () => string;
+
+/** The files that .config/bundle.mjs writes. */
+const BUNDLE_FILE = /^bundle(?:-.+)?\.cjs$/;
+const COMMON_JS_PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname'];
+
+/**
+ * Calls `read` at once. Use it at the top level of a module that the executor loads at its start.
+ * An error is thrown only on use, because a user's own bundle of this library lacks our files and may never need them.
+ */
+export function keepSource(read: () => Buffer | string): KeptSource {
+  try {
+    const source = read();
+    return () => source.toString();
+  } catch (error) {
+    return () => {
+      throw error;
+    };
+  }
+}
+
+/** `bundle` must be CommonJS that requires only Node's own modules. */
+export function startKeptThread(bundle: KeptSource, options: WorkerOptions): Worker {
+  // The thread inherits Node's flags, and has no `require` of its own under --input-type=module.
+  return new Worker(`(function (require) {${bundle()}\n})(process.getBuiltinModule);`, { ...options, eval: true });
+}
+
+/**
+ * Serves all later dynamic imports of a bundle from memory. The bundler has turned each of them into a `require` of a
+ * neighbouring file. Does nothing unless `url` names a loaded file of a bundle.
+ */
+export function keepBundle(url: string): void {
+  const ownPath = fileURLToPath(url);
+  const nodeRequire = createRequire(ownPath);
+  if (!BUNDLE_FILE.test(basename(ownPath)) || nodeRequire.cache[ownPath] === undefined) return;
+  const folder = dirname(ownPath);
+  const modules = new Map<string, { exports: unknown }>();
+  const sources = new Map<string, KeptSource>();
+
+  function requireKept(id: string): unknown {
+    const loaded = modules.get(id);
+    if (loaded !== undefined) return loaded.exports;
+    const source = sources.get(id);
+    if (source === undefined) return nodeRequire(id);
+    const filename = join(folder, id);
+    const run = compileFunction(source(), COMMON_JS_PARAMETERS, { filename });
+    const created = { exports: {} };
+    // As in Node, a cyclic import sees the unfinished module, and a failed import can be repeated.
+    modules.set(id, created);
+    try {
+      run.call(created.exports, created.exports, requireKept, created, filename, folder);
+    } catch (error) {
+      modules.delete(id);
+      throw error;
+    }
+    return created.exports;
+  }
+
+  for (const name of readdirSync(folder).filter((each) => BUNDLE_FILE.test(each))) {
+    const path = join(folder, name);
+    const loaded = nodeRequire.cache[path];
+    if (loaded === undefined) {
+      const source = keepSource(() => readFileSync(path));
+      sources.set(`./${name}`, source);
+    } else {
+      modules.set(`./${name}`, loaded);
+      // A module's `require` function calls this method.
+      loaded.require = requireKept;
+    }
+  }
+}
