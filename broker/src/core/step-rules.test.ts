@@ -27,3 +27,24 @@ it.each([
   h.finish(id, 'interrupted');
   expect(h.job(id).state).toBe(state);
 });
+
+it('a step keeps its stable id in the next attempt of its parent, and shares it with no other step', () => {
+  const h = new SharedHost({}, {});
+  h.executor('script', { max_concurrency: 2 }, { idempotent: true });
+  const worker = h.executor('work', { max_concurrency: 8 });
+  const step = (parent, step) => h.ask('enqueue', { task: 'work', args: {}, options: { parent, step } }).job_id;
+  const stableId = (id) =>
+    h.sent.get(worker).find(({ type, job_id }) => type === 'execute' && job_id === id).step_rules.stable_id;
+  const options = { retries: 1, timeout_ms: 80_000_000 };
+  const [script, other] = [h.submit('script', options), h.submit('script', options)];
+  const [first, ofOther] = [step(script, 'a'), step(other, 'a')];
+  expect(new Set([first, ofOther, step(other, 'b'), step(ofOther, 'a')].map(stableId)).size).toBe(4);
+  const before = stableId(first);
+  h.started();
+  for (const id of [script, first]) h.finish(id, 'failed', { error: { type: 'Error', message: 'no' } });
+  h.pass(80_000);
+  expect(h.started()).toContain(script);
+  const second = step(script, 'a');
+  expect(second).not.toBe(first);
+  expect(stableId(second)).toBe(before);
+});

@@ -254,6 +254,8 @@ export interface Execute extends Base<'execute'> {
     readonly max_output_bytes?: number | undefined;
     /** The op that the step runs within flushes the step's files in its session. */
     readonly session_flushed?: boolean | undefined;
+    /** The same for each run of a step, whereas its job id changes with each attempt of its parent. */
+    readonly stable_id?: string | undefined;
   };
   readonly session_id?: string;
 }

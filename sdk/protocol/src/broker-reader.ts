@@ -188,5 +188,6 @@ function readStepRules(rules: Readonly<Record<string, unknown>>): NonNullable<Ex
     ignore_pause: ignoresPause === true || undefined,
     cpu_priority: readCpuPriority(priority),
     ...(rules['session_flushed'] === true && { session_flushed: true }),
+    ...(typeof rules['stable_id'] === 'string' && { stable_id: rules['stable_id'] }),
   };
 }

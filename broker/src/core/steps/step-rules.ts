@@ -1,6 +1,7 @@
 /** What a step inherits from the jobs that it runs within. Its executor gets this with `execute`. */
 import type { Execute } from '@reelhost/protocol';
 import type { Job } from '../model/job.js';
+import { pathKey } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { ancestorsOf } from './lending.js';
 
@@ -20,5 +21,6 @@ export function stepRulesOf(core: Core, job: Job): Execute['step_rules'] {
     ignore_pause: rules.some((each) => each?.ignore_pause) || undefined,
     cpu_priority: rules.find((each) => each?.cpu_priority)?.cpu_priority,
     session_flushed: ancestors.some(({ terms }) => executors.get(terms.name ?? '')?.flushes_steps) || undefined,
+    stable_id: job.step === null ? undefined : pathKey([job.step.root, ...job.step.path]),
   };
 }
