@@ -47,6 +47,8 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
       ? `${part} failed and will not be restarted: ${reason}`
       : `${part} keeps failing: it ${reason}; the next try is in ${seconds(retryMs)} at the earliest`,
   'up.part_ended_by_force': ({ part, afterMs }) => `${part} did not stop within ${seconds(afterMs)} and was killed`,
+  'up.awaits_container': ({ part }) => `waiting for the container of ${part} to stop`,
+  'up.container_may_run': ({ part, reason }) => `${part} has ended, but ${reason}`,
   'up.stops': ({ why, jobs, limitMs, cutOff }) => {
     const because = /^SIG/.test(String(why)) ? '' : `, because ${why}`;
     if (hasAny(cutOff))

@@ -63,6 +63,7 @@ export class HostStop {
       return;
     }
     for (const end of this.#endWatches) end();
+    supervisor.noteHostStop();
     // It returns once all have stopped, so "stopping" is never logged after "stopped".
     void tellWaits(host.plan, { why, patience }, log, host.stop(patience)).then(this.#finish);
   }

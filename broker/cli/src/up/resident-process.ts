@@ -26,7 +26,7 @@ export function overdueText(limitMs: number): string {
 }
 
 /** Its programs inherit this, also those that leave its process group. */
-const MARK_VARIABLE = 'REELHOST_RESIDENT';
+export const MARK_VARIABLE = 'REELHOST_RESIDENT';
 const LOOK_EVERY_MS = 50;
 
 export class ResidentProcess {

@@ -23,6 +23,7 @@ import {
   type WorkAtExit,
 } from '../core/supervision.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';
+import { ExecutorContainer } from './executor-container.js';
 import { chooseSocket } from './executor-sockets.js';
 import { SHARED_PART, type UpOutput } from './log.js';
 import { ownNode } from './own-node.js';
@@ -56,6 +57,9 @@ interface Part {
   state: PartState;
   timer: NodeJS.Timeout | undefined;
   resident?: ResidentProcess;
+  container?: ExecutorContainer | undefined;
+  /** What the broker has decided while its start waited for an earlier container. */
+  pendingLoad?: LoadView | undefined;
   socket?: string | undefined;
   isHurried?: boolean;
   /** The process that serves it now, if it is a task. */
@@ -82,6 +86,7 @@ export class Supervisor {
   readonly #parts = new Map<string, Part>();
   readonly #around: SupervisorSurroundings;
   #shared: SharedProcess | undefined;
+  #isHostStopping = false;
 
   constructor(around: SupervisorSurroundings) {
     this.#around = around;
@@ -133,7 +138,14 @@ export class Supervisor {
     const part = this.#parts.get(name);
     if (part === undefined) return;
     this.#input(part, { type: 'stopRequested' });
+    if (this.#isHostStopping) detachIfLeaving(part);
     await part.stopped;
+  }
+
+  /** A host that stops keeps its time limits, so a part that leaves no longer waits for its container. */
+  noteHostStop(): void {
+    this.#isHostStopping = true;
+    for (const part of this.#parts.values()) detachIfLeaving(part);
   }
 
   /** Stops a running part until {@link wake} is called. `env`: further variables for its later processes. */
@@ -167,7 +179,8 @@ export class Supervisor {
   }
 
   /** Starts or ends the process of a resident executor, as the broker has decided. */
-  followLoad({ start_id: startId, state, units, limit_ms: limitMs }: LoadView): void {
+  followLoad(load: LoadView): void {
+    const { start_id: startId, state, units, limit_ms: limitMs } = load;
     const part = [...this.#parts.values()].find(({ resident }) => resident?.startId === startId);
     if (part?.resident === undefined) return;
     const { resident, plan } = part;
@@ -179,6 +192,8 @@ export class Supervisor {
       // The hold was never used.
       resident.giveUpHold();
       this.#changed();
+    } else if (part.state.phase === 'starting') {
+      part.pendingLoad = load;
     } else if (state === 'overdue') {
       resident.overdueMs = limitMs;
       this.#input(part, { type: 'fellSilent' });
@@ -214,7 +229,7 @@ export class Supervisor {
     const part = this.#parts.get(name);
     if (part === undefined || part.isHurried === true || part.isOverdue === true) return;
     part.isHurried = true;
-    if (part.state.phase !== 'stopping' || part.state.pid === null) return;
+    if (part.state.phase !== 'stopping' || part.state.pid === null || part.container?.hasClientExited) return;
     terminate(part, part.state.pid);
     this.#endLater(part, part.state.pid, HURRY_MS);
   }
@@ -233,6 +248,7 @@ export class Supervisor {
 
   #carryOut(part: Part, effects: readonly PartEffect[]): void {
     for (const effect of effects) {
+      if ('pid' in effect && part.container?.hasClientExited) continue;
       switch (effect.type) {
         case 'spawn':
           this.#spawn(part);
@@ -263,8 +279,22 @@ export class Supervisor {
   }
 
   #spawn(part: Part): void {
-    const { plan } = part;
-    const child = plan.isShared === true ? this.#share(part) : this.#spawnOwn(part);
+    const plan = part.resident?.fill(part.plan) ?? part.plan;
+    const isLeftAlone = part.container?.isLeftAlone === true;
+    const container = ExecutorContainer.of(plan, this.#around.stateDir, this.#around.log);
+    part.container = container;
+    part.pendingLoad = undefined;
+    if (container === undefined) return this.#launch(part, plan);
+    const labelled = { ...plan, args: container.run.argv };
+    if (isLeftAlone) return this.#launch(part, labelled);
+    void container.stopEarlier().then(() => {
+      if (part.state.phase === 'starting') this.#launch(part, labelled);
+      else this.#input(part, { type: 'spawnFailed', message: 'it was stopped before its start' });
+    });
+  }
+
+  #launch(part: Part, plan: PartPlan): void {
+    const child = plan.isShared === true ? this.#share(part) : this.#spawnOwn(part, plan);
     const { pid } = child;
     if (pid === undefined) {
       child.once('error', ({ message }) => this.#input(part, { type: 'spawnFailed', message }));
@@ -272,11 +302,13 @@ export class Supervisor {
     }
     this.#around.log('info', 'up.part_started', { part: plan.name, pid });
     // Its state is complete only after this turn.
-    queueMicrotask(() => this.#input(part, { type: 'started', pid }));
+    queueMicrotask(() => {
+      this.#input(part, { type: 'started', pid });
+      if (part.pendingLoad !== undefined) this.followLoad(part.pendingLoad);
+    });
   }
 
-  #spawnOwn(part: Part): ChildProcess {
-    const plan = part.resident?.fill(part.plan) ?? part.plan;
+  #spawnOwn(part: Part, plan: PartPlan): ChildProcess {
     // A built-in executor has absolute paths, and works in any folder.
     const isFolderGone = RETRY_FAULTS_VARIABLE in plan.env && !isFolder(plan.workingDir ?? '.');
     part.socket = chooseSocket(plan);
@@ -289,7 +321,13 @@ export class Supervisor {
     });
     part.input = child.stdin;
     lowerPriority(child, plan.cpuPriority);
-    this.#attend(child, plan.name, plan.executor !== undefined, (...end) => this.#ended([part], child.pid, ...end));
+    this.#attend(child, plan.name, plan.executor !== undefined, (exit, output) => {
+      const report = (): void => this.#ended([part], child.pid, exit, output);
+      if (part.container === undefined) return report();
+      clearTimeout(part.timer);
+      // The report frees the executor's resources.
+      void part.container.clientExited(exit.code, part.state.phase === 'stopping').then(report);
+    });
     return child;
   }
 
@@ -362,7 +400,7 @@ export class Supervisor {
     part.shared = undefined;
     const { lastLine, ...work } = await facts;
     if (part.resident !== undefined) {
-      await part.resident.endPrograms(pid);
+      await part.resident.endPrograms(part.container?.hasClientExited ? undefined : pid);
       part.resident.noteExit();
     }
     const isCrash = !wasAsked && !isRenewal(exit, work);
@@ -432,6 +470,11 @@ export class Supervisor {
 
 function viewOf({ plan, state, socket, resident }: Part): PartView {
   return { ...plan, state, socket, ...(resident && { ids: resident.idsIn(state) }) };
+}
+
+/** An unload still waits, because the jobs that a stop awaits may need its resources. */
+function detachIfLeaving({ state, container }: Part): void {
+  if (state.phase === 'stopping' && state.isIdle !== true) container?.detach();
 }
 
 function terminate({ plan, shared }: Part, pid: number): void {

@@ -1,4 +1,5 @@
 /** Serves tasks. Each has its own connection, environment and priority; they share the guard and the watch of the gate. */
+import { setMaxListeners } from 'node:events';
 import type { Logger } from '@reelhost/daemon';
 import { programProblem, runScript, TASK_STOP_SIGNALS } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
@@ -46,14 +47,16 @@ export class TaskProcess {
     const env = Object.fromEntries(
       Object.entries(variables).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
     );
+    const ended = new AbortController();
+    // Each job may listen.
+    setMaxListeners(0, ended.signal);
     // It is served all the same: the program may be installed later, or lie on a disk that is not mounted yet.
-    const check = new AbortController();
     // The script goes first, because a place may be on a hung mount.
     if (task.program !== '')
       runScript(
         'cd "$1" && PATH=$2 command -v -- "$3"',
         [task.workingDir ?? '/', env['PATH'] ?? '', task.program],
-        check.signal,
+        ended.signal,
       )
         .then(() => programProblem(task.program, env['PATH'], task.workingDir))
         .then((reason) => reason !== null && log.warn({ event: 'task.unrunnable', task: name, reason }))
@@ -69,6 +72,7 @@ export class TaskProcess {
       socket: options.socket,
       nextMarker: this.#nextMarker,
       stopSignal: signal && new StopSignal(signal),
+      ended: ended.signal,
       isShuttingDown: () => this.isShuttingDown,
     };
     const executor = createExecutor({
@@ -86,7 +90,7 @@ export class TaskProcess {
     const finished = executor.start().then(() => {
       if (executor.state === 'ready')
         log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
-      return executor.finished.finally(() => check.abort());
+      return executor.finished.finally(() => ended.abort());
     });
     const stop = (): void => {
       void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {});

@@ -1,0 +1,189 @@
+/**
+ * Stops the container of a user's `docker run` or `podman run`. The container belongs to the engine, so it survives
+ * when its client is killed. The command gets a label, by which the same client later finds the container and stops it.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { basename } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { setTimeout as wait } from 'node:timers/promises';
+
+/** A user's command. Its directory and environment select the engine. */
+export interface ClientCommand {
+  readonly program: string;
+  readonly argv: readonly string[];
+  /** Default: that of this process. */
+  readonly cwd: string | undefined;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** Whose container it is. `id` must be the same in every attempt of a job, and in every start of an executor. */
+export interface ContainerOwner {
+  readonly stateDir: string | undefined;
+  readonly kind: 'job' | 'executor';
+  readonly id: string;
+}
+
+/** A command whose `argv` includes the label. */
+export interface ContainerRun extends ClientCommand {
+  readonly label: string;
+}
+
+export interface ContainerStopOptions {
+  /** Ends the wait within {@link HANDOVER_MS}. The stop goes on, also after this process has exited. */
+  readonly detach: AbortSignal;
+  /** Called once, if a container takes a while to stop. */
+  readonly onWait: () => void;
+}
+
+const CLIENTS = ['docker', 'podman'];
+/** How long the engine may take to list containers. A stop has no limit, because `--stop-timeout` has none. */
+const ENGINE_TIMEOUT_MS = 15_000;
+const FIRST_CHECK_MS = 500;
+const CHECK_INTERVAL_MS = 3_000;
+const REMOVAL_POLL_MS = 100;
+/** Time for the request to reach the engine, because a service manager kills the client once the host has exited. */
+const HANDOVER_MS = 600;
+const NO_CONTAINER = 3;
+
+// The scripts get the directory, the client and the label as arguments. They enter the directory themselves, because
+// Node would block on a hung mount, and because the job may have removed it.
+const LIST_SCRIPT = `cd "$1" 2>/dev/null || cd /; exec "$2" ps --all --filter "label=$3" --format '{{.State}}'`;
+// `--all` includes a container that is still starting, and one that Podman is stopping already.
+// The client has passed SIGTERM on, and a second one could cut a save short. SIGCONT only starts the `--stop-timeout`.
+// Podman and Docker before version 23 have no `--signal`.
+const STOP_SCRIPT = `cd "$1" || cd /
+ids=$("$2" ps --all --quiet --filter "label=$3") || exit 1
+[ -n "$ids" ] || exit ${NO_CONTAINER}
+"$2" stop --signal CONT $ids || "$2" stop $ids || exit 1`;
+
+/** Adds the owner's label. Undefined unless `run` or `container run` directly follows `docker` or `podman`. */
+export function containerRunOf(command: ClientCommand, owner: ContainerOwner): ContainerRun | undefined {
+  const { program, argv, cwd, env } = command;
+  const at = argv[0] === 'container' ? 1 : 0;
+  if (!CLIENTS.includes(basename(program)) || argv[at] !== 'run') return undefined;
+  const digest = createHash('sha256').update(JSON.stringify([hostIdentity(owner.stateDir), owner.id]));
+  const label = `reelhost.started-by=${owner.kind}-${digest.digest('hex').slice(0, 32)}`;
+  return { program, argv: argv.toSpliced(at + 1, 0, '--label', label), cwd, env, label };
+}
+
+/** The path alone would not do: hosts on other machines, or in containers, can share both it and an engine. */
+function hostIdentity(stateDir: string | undefined): unknown[] {
+  const sources = [
+    hostname,
+    () => readFileSync('/etc/machine-id', 'utf8'),
+    () => stateDir && [realpathSync(stateDir), statSync(stateDir).ino],
+  ];
+  return sources.map((read) => {
+    try {
+      return read();
+    } catch {
+      return stateDir;
+    }
+  });
+}
+
+/**
+ * Stops the containers with this label, and waits for as long as the engine answers. Never rejects.
+ * @returns a warning, if a container may still run
+ */
+export async function stopContainer(run: ContainerRun, options: ContainerStopOptions): Promise<string | undefined> {
+  const detached = new AbortController();
+  let handover: NodeJS.Timeout | undefined;
+  const onDetach = (): void => {
+    handover = setTimeout(() => detached.abort(), HANDOVER_MS);
+  };
+  if (options.detach.aborted) onDetach();
+  else options.detach.addEventListener('abort', onDetach);
+  let script: ChildProcess | undefined;
+  try {
+    script = spawn('/bin/sh', scriptArgs(STOP_SCRIPT, run), { env: run.env, detached: true, stdio: 'ignore' });
+    const exitCode = await awaitScript(script, run, detached.signal, options.onWait);
+    if (exitCode !== NO_CONTAINER) await confirmStop(run, exitCode === 0, detached.signal);
+    return undefined;
+  } catch (error) {
+    if (detached.signal.aborted) return warningOf(run, 'the host is stopping, and does not wait for it');
+    // If the engine recovered later, the script would stop the container of the next attempt.
+    killScript(script);
+    return warningOf(run, (error as Error).message);
+  } finally {
+    script?.unref();
+    clearTimeout(handover);
+    options.detach.removeEventListener('abort', onDetach);
+  }
+}
+
+/** @returns its exit code @throws if the engine stops answering first */
+async function awaitScript(
+  script: ChildProcess,
+  run: ContainerRun,
+  detached: AbortSignal,
+  onWait: () => void,
+): Promise<number | null> {
+  const exited = new AbortController();
+  script.once('exit', () => exited.abort()).once('error', () => exited.abort());
+  const signal = AbortSignal.any([detached, exited.signal]);
+  try {
+    await wait(FIRST_CHECK_MS, undefined, { signal });
+    if ((await listStates(run, signal)).some(isRunning)) onWait();
+    for (;;) {
+      await wait(CHECK_INTERVAL_MS, undefined, { signal });
+      await listStates(run, signal);
+    }
+  } catch (error) {
+    if (!exited.signal.aborted) throw error;
+    return script.exitCode;
+  }
+}
+
+/** @throws if the stop has failed. `stop` also fails for a container that `--rm` has just removed, which is fine. */
+async function confirmStop(run: ContainerRun, hasSucceeded: boolean, signal: AbortSignal): Promise<void> {
+  let states = await listStates(run, signal);
+  if (!hasSucceeded && states.some(isRunning)) throw new Error(`${basename(run.program)} stop has failed`);
+  // Until `--rm` has finished, the next container cannot have the same `--name`.
+  const deadline = performance.now() + ENGINE_TIMEOUT_MS;
+  while (states.includes('removing') && performance.now() < deadline) {
+    await wait(REMOVAL_POLL_MS, undefined, { signal });
+    states = await listStates(run, signal);
+  }
+}
+
+/** Podman 4.3 prints "Up 5 seconds ago" where later versions and Docker print "running". */
+function isRunning(state: string): boolean {
+  return /^(?:running|up|paused|restarting|stopping)\b/.test(state);
+}
+
+async function listStates(run: ContainerRun, signal: AbortSignal): Promise<string[]> {
+  // In a session of its own, it gets neither the terminal's Ctrl-C nor the low CPU share of this process's session.
+  const script = spawn('/bin/sh', scriptArgs(LIST_SCRIPT, run), { env: run.env, detached: true });
+  const timeout = AbortSignal.timeout(ENGINE_TIMEOUT_MS);
+  const closed = once(script, 'close', { signal: AbortSignal.any([signal, timeout]) });
+  try {
+    const [[exitCode], stdout, stderr] = await Promise.all([closed, text(script.stdout), text(script.stderr)]);
+    if (exitCode === 0) return stdout.toLowerCase().split('\n');
+    throw new Error(stderr.trim().split('\n').at(-1) || `${basename(run.program)} ps has failed`);
+  } catch (error) {
+    killScript(script);
+    throw timeout.aborted ? new Error(`the engine has not answered for ${ENGINE_TIMEOUT_MS / 1_000} s`) : error;
+  }
+}
+
+function scriptArgs(script: string, { cwd = '.', program, label }: ContainerRun): string[] {
+  return ['-c', script, 'sh', cwd, program, label];
+}
+
+function killScript(script: ChildProcess | undefined): void {
+  if (script?.pid === undefined || (script.exitCode ?? script.signalCode) !== null) return;
+  try {
+    process.kill(-script.pid, 'SIGKILL');
+  } catch {
+    // It has just exited.
+  }
+}
+
+function warningOf({ program, label }: ContainerRun, reason: string): string {
+  return `its container may still run (${reason}); check with: ${basename(program)} ps --filter label=${label}`;
+}
