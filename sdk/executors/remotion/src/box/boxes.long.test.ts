@@ -1,9 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { builtFile } from '@reelhost/session-ops/built-file';
-import { beforeAll, describe, expect, it } from 'vitest';
+import Docker from 'dockerode';
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { BoxSession } from './box.js';
 import {
   type BoxKit,
   describeWithEngine,
@@ -14,6 +17,19 @@ import {
   thingsOf,
   whenGone,
 } from './box.test-kit.js';
+
+/** Kills the keeper of a session, as an engine does when it stops. */
+async function killKeeper(session: BoxSession): Promise<Docker.Container> {
+  const [id] = await thingsOf(session, 'workspace');
+  const keeper = testDocker().getContainer(id as string);
+  await keeper.kill();
+  return keeper;
+}
+
+async function emptyVolume(keeper: Docker.Container): Promise<void> {
+  const [{ Source }] = (await keeper.inspect()).Mounts;
+  for (const name of readdirSync(Source)) rmSync(join(Source, name), { recursive: true });
+}
 
 describeWithEngine('a box in a real container engine', () => {
   let kit: BoxKit;
@@ -82,13 +98,49 @@ describeWithEngine('a box in a real container engine', () => {
       await short.close();
     });
 
-    it('that was lost is never replaced by an empty one', async () => {
+    it('keeps its files when its containers are killed, and only the interrupted command fails', async () => {
       const session = kit.session();
       const workspace = await kit.open(session);
-      const [keeper] = await thingsOf(session, 'workspace');
-      await testDocker()
-        .getContainer(keeper as string)
-        .kill();
+      const onStdout = vi.fn();
+      const ended = sh(workspace, 'echo kept >> file; echo; sleep 600', { onStdout }).catch((error) => error);
+      await expect.poll(() => onStdout, { timeout: 60_000 }).toHaveBeenCalled();
+      await expect.poll(() => thingsOf(session, 'command'), { timeout: 60_000 }).toHaveLength(1);
+      const [command] = await thingsOf(session, 'command');
+      await killKeeper(session);
+      await testDocker().getContainer(command).kill();
+      expect(await ended).toMatchObject({ code: 'container_unavailable', retryable: true });
+      await killKeeper(session);
+      expect(await sh(workspace, 'cat file; exit 137')).toMatchObject({ exitCode: 137, stdout: 'kept\n' });
+    });
+
+    it('is not lost if its client has deleted every file', async () => {
+      const session = kit.session();
+      const workspace = await kit.open(session);
+      for (const { path } of await workspace.list('.', 1)) await workspace.remove(path);
+      await killKeeper(session);
+      expect(await workspace.list('.', 1)).toEqual([]);
+    });
+
+    it('is lost after a reboot, which may have truncated its files', async () => {
+      const create = Docker.prototype.createContainer;
+      const spy = vi.spyOn(Docker.prototype, 'createContainer').mockImplementation(function (request) {
+        request._body.Labels['reelhost.generation'] = 'earlier-boot/pid:[1]/1/1';
+        return create.call(this, request);
+      });
+      onTestFinished(() => spy.mockRestore());
+      const session = kit.session();
+      const workspace = await kit.open(session);
+      await killKeeper(session);
+      await expect(workspace.look('package.json')).rejects.toThrow('the host has rebooted');
+    });
+
+    it.each([
+      ['container was removed', (keeper: Docker.Container) => keeper.remove()],
+      ['volume was emptied', emptyVolume],
+    ])('whose %s is never replaced by an empty one', async (_name, lose) => {
+      const session = kit.session();
+      const workspace = await kit.open(session);
+      await lose(await killKeeper(session));
       expect(await refusalOf(workspace.look('package.json'))).toBe('container_unavailable');
       expect(await refusalOf(sh(workspace, 'ls'))).toBe('container_unavailable');
       expect(await refusalOf(kit.open(session).then((again) => again.look('package.json')))).toBe(

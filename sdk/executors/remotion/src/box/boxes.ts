@@ -7,6 +7,7 @@ import { dialectOf } from '../core/dialect.js';
 import { layoutFor, OWN_LAYOUT } from '../core/image-layout.js';
 import type { Boxes, BoxOptions, BoxSession, Command, CommandEnd, OpenBoxes, Workspace } from './box.js';
 import { commandsOf, runCommand } from './command.js';
+import { throwAsTaskError } from './engine-errors.js';
 import { type Keeper, type KeeperPlan, openKeeper, removeAll } from './keeper.js';
 import { Proof, type Proven } from './proof.js';
 import { imitateReelBolt } from './reelbolt-project.js';
@@ -50,14 +51,14 @@ class EngineBoxes implements Boxes {
   async open(session: BoxSession, signal: AbortSignal): Promise<Workspace> {
     let keeper: Promise<Keeper> | undefined;
     const open = (): Promise<Keeper> => {
-      keeper ??= this.#keeper(session, box, signal);
+      keeper ??= this.#keeper(session, box, signal).catch(throwAsTaskError);
       return keeper;
     };
     const box: WorkspaceBox = {
       dialect: dialectOf(session.spec),
       imageHas: async (landmark) => (await this.#proof.when(signal)).landmarks.has(landmark),
-      ask: async (op, args, body) => (await open()).link.ask(op, args, signal, body),
-      run: async (command) => this.#run(session, await open(), command),
+      ask: async (op, args, body) => (await open()).link.ask(op, args, signal, body).catch(throwAsTaskError),
+      run: async (command) => this.#run(session, await open(), command).catch(throwAsTaskError),
       processes: () => this.#processes(session, signal),
       destroy: async () => void (await this.#destroy(session.dir)),
     };

@@ -46,6 +46,7 @@ export async function runCommand(
 ): Promise<CommandEnd> {
   // Without its keeper the volume would be a new and empty one, so this fails then.
   const before = await link.ask('room', {}, command.signal);
+  const { keeperRestarts } = link;
   const early = breachOf(before);
   if (early !== undefined) throw breachError(early, place);
 
@@ -108,6 +109,8 @@ export async function runCommand(
     if (exceeded !== undefined) throw breachError(exceeded, place);
     if (ran.status === 'rejected') throw ran.reason;
     const { exitCode, durationMs, isOutputComplete } = ran.value;
+    // What stopped the keeper has killed the command too, unless we saw the command succeed.
+    if (link.keeperRestarts !== keeperRestarts && (exitCode !== 0 || !isOutputComplete)) throw interruptionError();
     const { saysNoSpace, saysNoSharedMemory } = hints;
     const problem = commandProblem({ ...ran.value, ...after, saysNoSpace, saysNoSharedMemory });
     if (problem !== undefined) throw problemError(problem, { exitCode });
@@ -154,6 +157,12 @@ async function deletedBytes(engine: Engine, session: BoxSession, giveUp: AbortSi
   } catch {
     return 0;
   }
+}
+
+function interruptionError(): TaskError {
+  const message =
+    'the container engine stopped or restarted during the command; the workspace has its files, so run it again';
+  return new TaskError('container_unavailable', message, { retryable: true });
 }
 
 function breachError(breach: Breach, { quota }: Proven): TaskError {

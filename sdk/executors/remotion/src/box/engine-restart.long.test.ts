@@ -1,11 +1,11 @@
 /** An engine of its own, which ends and starts again while sessions are open. */
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, vi } from 'vitest';
 import { type BoxKit, describeWithEngine, openBoxKit, refusalOf, sh, testDocker, testImage } from './box.test-kit.js';
 import { type EngineGate, openGate } from './engine-gate.test-kit.js';
 
@@ -34,14 +34,39 @@ describeWithEngine('an engine that ends and starts again', () => {
     };
   });
 
-  it('loses its workspaces and says so; new sessions work', async () => {
-    const workspace = await kit.open();
-    const ran = refusalOf(sh(workspace, 'echo up; sleep 600', { timeoutSec: 300 }));
-    await sleep(2_000);
+  /** Kills process 1 of the engine's namespace, and with it the engine and all containers. */
+  const crash = (): void => {
+    const outer = readFileSync(join(folder, 'e/pid'), 'utf8').trim();
+    process.kill(Number.parseInt(readFileSync(`/proc/${outer}/task/${outer}/children`, 'utf8'), 10), 'SIGKILL');
+    // The next namespace reuses these process ids.
+    for (const file of ['docker.pid', 'exec/containerd/containerd.pid']) rmSync(join(folder, 'e', file));
+  };
+
+  it.each([
+    ['a restart', () => undefined],
+    ['a crash', crash],
+  ])('keeps its workspaces through %s, and the interrupted command may be retried', async (_name, prepare) => {
+    const [idle, busy] = [await kit.open(), await kit.open()];
+    const [onStarted, onStdout] = [vi.fn(), vi.fn()];
+    const script = 'trap "" TERM; echo kept >> file; echo; sleep 600';
+    const ended = sh(busy, script, { timeoutSec: 300, onStarted, onStdout }).catch((error) => error);
+    for (const hook of [onStarted, onStdout]) await expect.poll(() => hook, { timeout: 60_000 }).toHaveBeenCalled();
+    prepare();
     engine('restart');
-    expect(await ran).toBe('container_unavailable');
-    expect(await refusalOf(workspace.look('package.json'))).toBe('container_unavailable');
+    expect(await ended).toMatchObject({ code: 'container_unavailable', retryable: true });
+    expect(await sh(busy, 'cat file && touch new')).toMatchObject({ exitCode: 0, stdout: 'kept\n' });
+    expect(await idle.look('package.json')).toMatchObject({ exists: true });
     expect(await sh(await kit.open(), 'exit 5')).toMatchObject({ exitCode: 5 });
+  });
+
+  it('does not replace a workspace whose volume has gone meanwhile', async () => {
+    const session = kit.session();
+    const workspace = await kit.open(session);
+    const volume = readFileSync(join(session.dir, 'workspace'), 'utf8');
+    rmSync(join(folder, 'e/data/volumes', volume), { recursive: true });
+    engine('restart');
+    expect(await refusalOf(workspace.list('.', 1))).toBe('container_unavailable');
+    expect(await refusalOf(sh(workspace, 'ls'))).toBe('container_unavailable');
   });
 
   it('keeps the offer for half a minute, then it is withdrawn until the engine is proven again', async () => {

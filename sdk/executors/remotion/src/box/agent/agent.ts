@@ -34,7 +34,7 @@ import {
   ROOT,
   unlessMissing,
 } from './folders.js';
-import { type AgentOps, frame, type Look, type Names, type Quota, TEMPORARY_FOLDER } from './protocol.js';
+import { type AgentOps, FILES_GONE, frame, type Look, type Names, type Quota, TEMPORARY_FOLDER } from './protocol.js';
 import { Ledger } from './quota.js';
 import { copyTemplate, packagePath } from './template.js';
 
@@ -206,14 +206,28 @@ const OPS: Ops = {
   measure: () => ledger.measure(),
   disk: () => ledger.disk(),
   trim: ({ sinceMs }) => ledger.trim(sinceMs) ?? {},
-  fill: async (layout) => (await copyTemplate(layout)) ?? {},
+  fill: async (layout) => {
+    await copyTemplate(layout);
+    // No op can delete this folder, so a workspace whose client has deleted every file does not count as lost.
+    mkdirSync(`${ROOT}/${TEMPORARY_FOLDER}`, { mode: 0o700, recursive: true });
+    return {};
+  },
 };
+
+let hasSeenFiles = false;
+
+/** A keeper also starts on a volume that was emptied while it was stopped. Nothing may read or write that volume. */
+function requireFiles(): void {
+  hasSeenFiles ||= readdirSync(ROOT).length > 0;
+  if (!hasSeenFiles) throw new Refusal(FILES_GONE, 'the volume is empty');
+}
 
 async function answer(head: Buffer, body: Buffer): Promise<void> {
   let said: object = {};
   let content = Buffer.alloc(0);
   try {
     const { op, ...ask } = JSON.parse(head.toString()) as { op: keyof AgentOps };
+    if (op !== 'fill') requireFiles();
     const done = await OPS[op](ask as never, body);
     if (Buffer.isBuffer(done)) content = done as typeof content;
     else said = done;

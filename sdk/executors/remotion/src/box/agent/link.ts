@@ -1,12 +1,22 @@
 /**
  * The host's end of the connection to an agent. It starts the agent in the keeper container when it is needed, and again
- * when the engine or the agent was away. Every request may be sent twice (see protocol.ts).
+ * when the engine or the agent was away. It also restarts a keeper that has stopped, as all do when their engine restarts.
+ * Every request may be sent twice (see protocol.ts).
  */
 import type { Duplex } from 'node:stream';
 import { type Engine, EngineAway, statusOf } from '@reelhost/containers/engine';
+import { isFromEarlierBoot } from '@reelhost/containers/labels';
 import { outputs } from '@reelhost/containers/output';
 import { TaskError } from '@reelhost/sdk';
-import { type AgentAnswer, type AgentOps, frame, MAX_BODY_BYTES, MAX_HEAD_BYTES, type Quota } from './protocol.js';
+import {
+  type AgentAnswer,
+  type AgentOps,
+  FILES_GONE,
+  frame,
+  MAX_BODY_BYTES,
+  MAX_HEAD_BYTES,
+  type Quota,
+} from './protocol.js';
 import { agentCommand } from './source.js';
 
 /** Removing a large tree takes longest. */
@@ -41,6 +51,7 @@ interface Connection {
 /** Asks the agent of one workspace. */
 export class AgentLink {
   #connection: Promise<Connection> | undefined;
+  #keeperRestarts = 0;
 
   constructor(
     private readonly engine: Engine,
@@ -48,7 +59,12 @@ export class AgentLink {
     private readonly quota: Quota,
   ) {}
 
-  /** @throws AgentRefusal, or TaskError `container_unavailable` when the keeper has ended or the engine stays away */
+  /** How often a request has found the keeper stopped. */
+  get keeperRestarts(): number {
+    return this.#keeperRestarts;
+  }
+
+  /** @throws AgentRefusal, or TaskError `container_unavailable` when the workspace is lost or the engine stays away */
   async ask<K extends keyof AgentOps>(
     op: K,
     ask: AgentOps[K]['ask'],
@@ -63,6 +79,7 @@ export class AgentLink {
       { signal, callMs: ANSWER_MS },
     );
     const head = JSON.parse(answer.head.toString()) as AgentAnswer;
+    if (head.code === FILES_GONE) throw lost('its files were removed from the container engine');
     if (head.code !== undefined) throw new AgentRefusal(String(head.code), String(head.message));
     return Object.assign(head, { body: answer.body }) as unknown as Answered<K>;
   }
@@ -89,7 +106,9 @@ export class AgentLink {
   async #open(onEnd: () => void): Promise<Connection> {
     const stream = await this.#start().catch(async (error: unknown) => {
       // Engines refuse this in different words when the keeper is gone or does not run.
-      throw statusOf(error) !== undefined && !(await this.#isRunning()) ? lost() : error;
+      if (statusOf(error) === undefined) throw error;
+      await this.#restartKeeper();
+      return this.#start();
     });
     const waiting: Waiting[] = [];
     const connection: Connection = {
@@ -106,12 +125,20 @@ export class AgentLink {
     return connection;
   }
 
-  async #isRunning(): Promise<boolean> {
+  /** Does nothing if the keeper runs. It never creates one, because the engine would replace a missing volume. */
+  async #restartKeeper(): Promise<void> {
+    const keeper = this.engine.docker.getContainer(this.keeper);
     try {
-      return (await this.engine.docker.getContainer(this.keeper).inspect()).State.Running;
+      const { State, Config } = await keeper.inspect();
+      if (State.Running) return;
+      // Nothing flushes the volume, so a power failure may have truncated files that an op has reported as written.
+      if (isFromEarlierBoot({ Labels: Config.Labels, State: State.Status })) throw lost('the host has rebooted');
+      this.#keeperRestarts += 1;
+      await keeper.start();
     } catch (error) {
-      if (statusOf(error) === 404) return false;
-      throw error;
+      if (statusOf(error) === 404) throw lost('its container or its volume was removed');
+      // 304: an earlier request has started it meanwhile.
+      if (statusOf(error) !== 304) throw error;
     }
   }
 
@@ -126,9 +153,8 @@ export class AgentLink {
   }
 }
 
-/** The workspace of a keeper that does not run. */
-export function lost(): TaskError {
-  return new TaskError('container_unavailable', 'the workspace was lost, because its container has ended');
+function lost(reason: string): TaskError {
+  return new TaskError('container_unavailable', `the workspace was lost, because ${reason}; open a new session`);
 }
 
 function send(connection: Connection, head: Buffer, body: Buffer): Promise<{ head: Buffer; body: Buffer }> {

@@ -21,6 +21,9 @@ export interface Look {
 /** `TMPDIR` of commands, in the root of the workspace so that it counts towards the quota. It is never listed. */
 export const TEMPORARY_FOLDER = '.reelhost-tmp';
 
+/** The error code of every request except `fill`, if the agent has started on an empty volume. */
+export const FILES_GONE = 'files_gone';
+
 /** The limits of one workspace. */
 export interface Quota {
   readonly workspaceBytes: number;
