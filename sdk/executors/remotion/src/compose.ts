@@ -10,6 +10,7 @@ import type { OptionValues, SESSION_OPTIONS } from '@reelhost/session-ops/option
 import type { SessionExecutor } from '@reelhost/session-ops/serve';
 import type { BoxOptions, Containment, OpenBoxes, Workspace } from './box/box.js';
 import { specProblem } from './core/workspace-names.js';
+import { hasOpenSession } from './open-sessions.js';
 import { inDialect } from './ops/dialects.js';
 import { exec } from './ops/exec.js';
 import { deletePath, listFiles, readFile, status, writeFile } from './ops/file-ops.js';
@@ -80,6 +81,7 @@ export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<Workspace
       const boxes = await openBoxes({
         ...boxOptions(options),
         guardsCommands: true,
+        hasOpenSession: () => hasOpenSession(options.socket, TASK),
         log,
         onContainment(found) {
           containment = found;

@@ -1,7 +1,7 @@
 /** Finds the container engine of this computer. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { homedir } from 'node:os';
+import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
 import type { EngineSupport } from '../core/enforcement.js';
 import { type EngineAnswers, type EngineIdentity, identifyEngine } from '../core/engine-identity.js';
@@ -15,9 +15,16 @@ const ENABLE_PODMAN = "Podman needs this user's own socket; enable it: systemctl
 /** The types of dockerode do not know that these calls take options. */
 interface Asked {
   version(options: object): Promise<EngineAnswers['version'] & { readonly Arch?: string }>;
-  info(
-    options: object,
-  ): Promise<EngineAnswers['info'] & EngineSupport & { readonly NCPU?: number; readonly MemTotal?: number }>;
+  info(options: object): Promise<EngineAnswers['info'] & EngineSupport & EngineHost>;
+}
+
+/** What `GET /info` says about the engine's machine. */
+interface EngineHost {
+  readonly NCPU?: number;
+  readonly MemTotal?: number;
+  /** The host name. */
+  readonly Name?: string;
+  readonly DockerRootDir?: string;
 }
 
 /** An engine that answers and is new enough. */
@@ -28,6 +35,8 @@ export interface FoundEngine extends EngineIdentity {
   /** As images name it, such as `amd64`. */
   readonly architecture: string;
   readonly support: EngineSupport;
+  /** Where it stores its data. Undefined if it runs on another machine, such as a VM or the far end of a forwarded socket. */
+  readonly localRootDir?: string | undefined;
 }
 
 /**
@@ -97,6 +106,7 @@ async function look(socket: string, signal: AbortSignal): Promise<FoundEngine | 
       memoryBytes: Number(info.MemTotal) || 0,
       architecture: String(version.Arch),
       support: info,
+      localRootDir: identity.containerMode !== 'vm' && info.Name === hostname() ? info.DockerRootDir : undefined,
     };
   } catch (error) {
     if (signal.aborted) throw error;

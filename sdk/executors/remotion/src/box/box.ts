@@ -39,6 +39,10 @@ export interface BoxOptions extends Quota, ConfiguredLimits {
   readonly priority?: CpuPriority;
   /** Starts a process that kills the commands if this one dies. Without it they run until the next executor starts. */
   readonly guardsCommands?: true;
+  /** Whether the broker has an open workspace session. Without an answer, the workspaces in the engine decide. */
+  hasOpenSession?(): Promise<boolean | undefined>;
+  /** Waits between two checks of the engine, and rejects when `signal` aborts. Default: a timer. */
+  sleep?(ms: number, signal: AbortSignal): Promise<void>;
   readonly log: Logger;
   /** Called with the first result and after each change, e.g. when the engine ended or came back. */
   onContainment(containment: Containment): void;

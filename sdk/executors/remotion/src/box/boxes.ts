@@ -40,7 +40,8 @@ class EngineBoxes implements Boxes {
   #timer: NodeJS.Timeout | undefined;
 
   constructor(private readonly options: BoxOptions) {
-    this.#proof = new Proof(options, (proven, signal) => this.#sweep(proven, signal));
+    const hasOpenSession = async (): Promise<boolean> => (await options.hasOpenSession?.()) ?? this.#folders.size > 0;
+    this.#proof = new Proof({ ...options, hasOpenSession }, (proven, signal) => this.#sweep(proven, signal));
   }
 
   async start(): Promise<void> {

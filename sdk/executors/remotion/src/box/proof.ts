@@ -4,6 +4,7 @@
  * Order of events: an engine is found → what dead executors left is removed → the runtime image is there → the probe
  * proves the engine and tells the image's layout → the box is offered. Then the engine's stream of events is read. When it ends, the engine has ended or
  * starts again, so everything is proven anew. Ops wait for that. An engine that stays away loses the offer.
+ * So does one whose disk is full (engine-space.ts), but it stays proven, so that workspaces can still be removed.
  */
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,6 +23,7 @@ import { announcedDigest } from '../core/image-digest.js';
 import { judgeImage, LANDMARKS, type Landmarks, missingImage } from '../core/image-layout.js';
 import type { Quota } from './agent/protocol.js';
 import type { BoxOptions, Containment } from './box.js';
+import { EngineSpace } from './engine-space.js';
 
 /** An engine may be away this long before the offer is withdrawn. An op waits somewhat longer. */
 const AWAY_MS = 30_000;
@@ -29,8 +31,10 @@ const OP_WAITS_MS = 45_000;
 const AGAIN_MS = 500;
 /** An engine or an image that is missing is looked for again after this time. */
 const LOOK_MS = 15_000;
-/** An engine that failed the probe is tried again after this time, because the probe costs seconds. */
-const PROBE_AGAIN_MS = 300_000;
+/** The delay after a failed probe doubles between these limits, because the probe costs seconds. */
+const FIRST_PROBE_DELAY_MS = 15_000;
+const MAX_PROBE_DELAY_MS = 300_000;
+const SPACE_POLL_MS = 15_000;
 
 /** An engine that has passed the probe, and what every command in it gets. */
 export interface Proven {
@@ -48,6 +52,14 @@ export interface Proven {
   readonly commandSlice: string | undefined;
 }
 
+/** The result of a successful probe. */
+interface Passed {
+  readonly proven: Proven;
+  readonly containment: Containment;
+  readonly events: Readable;
+  readonly space: EngineSpace;
+}
+
 /** The engine of this computer, if it has one that holds. */
 export class Proof {
   readonly #closed = new AbortController();
@@ -57,7 +69,9 @@ export class Proof {
   #reported = '';
   #reason = 'the container engine was not looked for yet';
   #looking: Promise<void> = Promise.resolve();
-  #pauseMs = LOOK_MS;
+  /** Whether the latest attempt got as far as the probe. */
+  #hasProbed = false;
+  #probeDelayMs = FIRST_PROBE_DELAY_MS;
 
   /** `onFound` runs before anything is offered, and also if nothing will be: volumes take space on the disk. */
   constructor(
@@ -109,20 +123,48 @@ export class Proof {
         const isPatient = performance.now() < patientUntil;
         if (!isPatient) this.#report({ container: 'none', containerReason: result });
         onFirst();
-        await sleep(isPatient ? AGAIN_MS : this.#pauseMs, undefined, { signal }).catch(() => undefined);
+        await this.#sleep(isPatient ? AGAIN_MS : this.#takeRetryDelayMs(), signal);
         continue;
       }
-      const { proven, containment, events } = result;
+      const { proven, events } = result;
+      this.#probeDelayMs = FIRST_PROBE_DELAY_MS;
       this.#proven = proven;
       for (const go of [...this.#waiting]) go();
-      this.#report(containment);
-      onFirst();
+      const changed = new AbortController();
+      void this.#offerWhileSpaceLasts(result, changed.signal, onFirst);
       await this.#untilChanged(proven, events).catch(() => undefined);
+      changed.abort();
       this.#proven = undefined;
       this.#reason = 'the container engine is unreachable';
       patientUntil = performance.now() + AWAY_MS;
     }
     onFirst();
+  }
+
+  #takeRetryDelayMs(): number {
+    if (!this.#hasProbed) return LOOK_MS;
+    const delayMs = this.#probeDelayMs;
+    this.#probeDelayMs = Math.min(2 * delayMs, MAX_PROBE_DELAY_MS);
+    return delayMs;
+  }
+
+  async #offerWhileSpaceLasts(
+    { containment, space }: Passed,
+    signal: AbortSignal,
+    onReport: () => void,
+  ): Promise<void> {
+    while (!signal.aborted) {
+      const containerReason = await space.withdrawalReason();
+      if (signal.aborted) return;
+      this.#report(containerReason === undefined ? containment : { container: 'none', containerReason });
+      onReport();
+      await this.#sleep(SPACE_POLL_MS, signal);
+    }
+  }
+
+  /** Resolves early when `signal` aborts. */
+  #sleep(ms: number, signal: AbortSignal): Promise<void> {
+    return (this.options.sleep?.(ms, signal) ?? sleep(ms, undefined, { signal })).catch(() => undefined);
   }
 
   #report(containment: Containment): void {
@@ -132,9 +174,9 @@ export class Proof {
     this.options.onContainment(containment);
   }
 
-  async #prove(): Promise<{ proven: Proven; containment: Containment; events: Readable } | string> {
+  async #prove(): Promise<Passed | string> {
     const { signal } = this.#closed;
-    this.#pauseMs = LOOK_MS;
+    this.#hasProbed = false;
     const found = await findEngine(engineSockets(this.options.engine), signal);
     if (typeof found === 'string') return found;
     const { engine } = found;
@@ -158,21 +200,25 @@ export class Proof {
     };
     const unfit = memoryProblem(found, proven) ?? enforcementProblem(found, 'CpuCfsQuota', proven);
     if (unfit !== undefined) return unfit;
+    const hasOpenSession = async (): Promise<boolean> => (await this.options.hasOpenSession?.()) === true;
+    const space = new EngineSpace(found.localRootDir, reserveBytes, hasOpenSession);
     // It is opened before the probe, so no end of the engine goes unnoticed.
     const events = await this.#events(engine);
     try {
-      this.#pauseMs = PROBE_AGAIN_MS;
+      this.#hasProbed = true;
       const problem =
         (await this.#probe(proven, found.container, landmarks)) ?? judgeImage(image, landmarks, pairing).problem;
       if (problem !== undefined) throw new Error(problem);
     } catch (error) {
       events.destroy();
-      return (error as Error).message;
+      // A full disk fails the probe with errors that do not say what to do.
+      return (await space.shortage()) ?? (error as Error).message;
     }
     const { container, containerMode } = found;
     const { caveat } = judgeImage(image, landmarks, pairing);
     const offer = { container, containerMode, runtimeImageDigest: announcedDigest(image, known) };
-    return { proven, containment: { ...offer, ...(caveat !== undefined && { containerCaveat: caveat }) }, events };
+    const containment = { ...offer, ...(caveat !== undefined && { containerCaveat: caveat }) };
+    return { proven, containment, events, space };
   }
 
   /** Adds the landmarks of the image to `landmarks`. */
