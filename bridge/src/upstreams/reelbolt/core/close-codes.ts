@@ -27,6 +27,9 @@ export const REDIAL = {
   skewMs: HELLO_SKEW_SEC * 1_000,
 } as const;
 
+/** A gateway closes a connection whose `hello` has not arrived within this time (Connection handshake). */
+const HELLO_TIMEOUT_MS = 10_000;
+
 export type Verdict = {
   /** Milliseconds until the next dial. Null: the ordinary back-off. */
   readonly waitMs: number | null;
@@ -43,6 +46,8 @@ export type CloseFacts = {
   readonly identity: string;
   /** The text of the close frame, made printable. */
   readonly reason?: string;
+  /** The time from the dial to the close, if the connection was closed before its `welcome`. */
+  readonly handshakeMs?: number | undefined;
 };
 
 type Wait = (facts: CloseFacts) => number | null;
@@ -57,7 +62,9 @@ const likeRateLimited: Wait = ({ attempt, random }) => {
   return between([low, Math.max(high, cap)], random);
 };
 
-const MEANINGS: Readonly<Record<number, readonly [wait: Wait, code: Trouble['code'], message: string]>> = {
+type Meaning = readonly [wait: Wait, code: Trouble['code'], message: string];
+
+const MEANINGS: Readonly<Record<number, Meaning>> = {
   [CLOSE_CODES.goingAway]: [promptly, 'unreachable', 'the gateway restarts'],
   [CLOSE_CODES.heartbeatTimeout]: [promptly, 'unreachable', 'the gateway missed our heartbeats'],
   [CLOSE_CODES.superseded]: [likeSuperseded, 'superseded', 'another connection with the same identity took over'],
@@ -73,7 +80,7 @@ const MEANINGS: Readonly<Record<number, readonly [wait: Wait, code: Trouble['cod
 /** Judges a close code (Transport and envelope, close codes). */
 export function verdictOf(code: number, facts: CloseFacts): Verdict {
   if (code === CLOSE_CODES.unauthenticated) return unauthenticated(facts);
-  const [wait, trouble, message] = MEANINGS[code] ?? [() => null, 'unreachable', `the connection was closed (${code})`];
+  const [wait, trouble, message] = meaningOf(code, facts);
   const said = quoted(facts);
   return {
     waitMs: wait(facts),
@@ -83,6 +90,14 @@ export function verdictOf(code: number, facts: CloseFacts): Verdict {
     },
     dropJobs: code === CLOSE_CODES.superseded,
   };
+}
+
+function meaningOf(code: number, { handshakeMs = 0 }: CloseFacts): Meaning {
+  // A gateway also sends 4400 for a late `hello`. The long wait for an incompatible gateway would then cost every lease.
+  if (code === CLOSE_CODES.badHello && handshakeMs >= HELLO_TIMEOUT_MS) {
+    return [() => null, 'unreachable', 'the handshake with the gateway took too long'];
+  }
+  return MEANINGS[code] ?? [() => null, 'unreachable', `the connection was closed (${code})`];
 }
 
 /** Null if the gateway gave no more than the name of the code. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { backoffMs } from '../../../core/back-off.js';
 import { statusOf, verdictOf } from './index.js';
-import { JOB, Rig, SESSION } from './rig.test-kit.js';
+import { JOB, media, Rig, SESSION } from './rig.test-kit.js';
 
 describe('greeting', () => {
   it('sends hello first, and nothing else before the welcome [RB-HS-01]', () => {
@@ -184,6 +184,33 @@ describe('close codes', () => {
       expect(rig.redialIn).toBeLessThanOrEqual(high);
       expect(rig.state.trouble?.code).toBe(trouble);
     }
+  });
+
+  describe.each([
+    ['a redial', (rig: Rig) => rig.closed().advance(500)],
+    ['a handover', (rig: Rig) => rig.brokerUp([media('7.1')]).advance(1_000)],
+  ])('4400 during %s', (_name, dial) => {
+    /** The upgrade takes a second, so the gateway's limit for `hello` ends before the bridge's limit for `welcome`. */
+    function closedAfter(handshakeMs: number): Rig {
+      const rig = dial(new Rig().connected().answered().held().advance(20_000));
+      rig.advance(1_000).input({ kind: 'linkUpgraded', generation: 2, skewMs: 0 });
+      return rig.advance(handshakeMs - 1_000).closed(4400);
+    }
+
+    it('means an incompatible gateway within the 10 s that a hello may take', () => {
+      const rig = closedAfter(9_900);
+      expect(rig.redialIn).toBeGreaterThanOrEqual(300_000);
+      expect(rig.state.trouble?.code).toBe('incompatible');
+    });
+
+    it('is retried after those 10 s, so that a late hello costs no lease', () => {
+      const rig = closedAfter(10_000);
+      expect(rig.state.trouble?.code).toBe('unreachable');
+      const running = [{ jobId: JOB, leaseEpoch: 1 }];
+      rig.advance(2_000).welcome(running).advance(60_000);
+      expect(rig.of('heartbeat').at(-1)?.payload.running).toEqual(running);
+      expect(rig.state.jobs.has(JOB)).toBe(true);
+    });
   });
 
   it.each([4401, 4409])('%i ends the jobs, because another runner may have them [RB-HS-11]', (code) => {

@@ -50,6 +50,7 @@ export function dialWhenDue(turn: Turn): void {
   const isHeld = holdsLease(state, now);
   if (drain !== null && (drain.fast || !isHeld)) return;
   state.dials += 1;
+  state.dialledAt = now;
   state.generation = state.dials;
   state.link = { phase: 'dialling', giveUpAt: now + (isHeld ? DIAL_HELD_MS : DIAL_MS) };
   const keep = isHeld && state.retired !== null ? { keep: state.retired } : {};
@@ -132,7 +133,8 @@ export function closed(turn: Turn, code: number, given: string): void {
   if (code === 1009 && link.phase === 'open') blameOversized(turn);
   const attempt = isProven(link) ? 0 : state.attempt;
   const isByOurHello = code === CLOSE_CODES.superseded && link.phase === 'open' && link.unansweredHellos > 0;
-  const verdict = verdictOf(isByOurHello ? 1006 : code, { ...factsOf(turn, attempt), reason });
+  const handshakeMs = link.phase === 'greeting' ? turn.now - state.dialledAt : undefined;
+  const verdict = verdictOf(isByOurHello ? 1006 : code, { ...factsOf(turn, attempt), reason, handshakeMs });
   trouble(turn, verdict.trouble.code, verdict.trouble.message);
   log(turn, 'warn', 'link.lost', { code, trouble: verdict.trouble.code, reason: verdict.trouble.message });
   if (verdict.dropJobs) for (const job of state.jobs.values()) loseJob(turn, job, verdict.trouble.code);

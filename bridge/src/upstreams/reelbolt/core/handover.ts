@@ -29,6 +29,7 @@ const QUIET_MS = 2_000;
 export function beginHandover(turn: Turn, link: OpenLink, isOptional: boolean): void {
   const { state, now, orders } = turn;
   state.dials += 1;
+  state.dialledAt = now;
   link.hasMissedReplica = false;
   link.successor = { generation: state.dials, isOptional, giveUpAt: now + DIAL_MS };
   orders.push({ kind: 'dial', generation: state.dials, keep: state.generation });

@@ -131,6 +131,8 @@ export class BridgeState {
   /** Number of the connection in use. Events of older ones change nothing. */
   generation = 0;
   dials = 0;
+  /** When the latest dial began. */
+  dialledAt = 0;
   /** An older connection that stays open until the next `welcome`. See handover.ts. */
   retired: number | null = null;
   /** See gateway-kind.ts. */
