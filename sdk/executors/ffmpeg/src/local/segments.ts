@@ -8,15 +8,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { haveSameBytes, isPlaylist, pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
 import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { TaskError } from '@reelhost/sdk';
+import { areHeadersInterchangeable } from './mp4-header.js';
 
 /** A DASH player fills these fields with numbers. */
 const DASH_FIELD = /\$(?:RepresentationID|Number|Bandwidth|Time)(?:%0\d+d)?\$/g;
 /** The header of fragmented MP4, such as `init.mp4`, has about 1 KiB for each track. */
 const MAX_HEADER_BYTES = 65_536;
-/** The length and type of the MP4 box that states a track's bit rate, and its three numbers. */
-const BIT_RATE_BOX = /\0{3}.btrt.{12}/gs;
-/** AAC repeats those numbers in its `esds` box, after two descriptor headers whose lengths ffmpeg pads to four bytes. */
-const DESCRIPTOR_BIT_RATES = /(?<=esds.{5}\x80{3}.{5}\x80{3}.{3}).{11}/gs;
 
 /** @param made the names of all outputs within `folder` */
 export async function findSegments(folder: string, made: readonly string[]): Promise<ReadonlySet<string>> {
@@ -69,15 +66,11 @@ export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
   throw new TaskError('output_exists', `${problem}; ${advice}`);
 }
 
-/** With `-c copy`, the headers of one camera's clips differ only in their stated bit rates, which no decoder needs. */
+/** With `-c copy`, the headers of one camera's clips differ only in their metadata, which no decoder needs. */
 async function playsAlike({ beside, to, bytes }: FinishedFile): Promise<boolean> {
   if (await haveSameBytes(beside, to)) return true;
   const taken = await lstat(to);
-  if (bytes > MAX_HEADER_BYTES || !taken.isFile() || taken.size !== bytes) return false;
-  const theirs = await withoutBitRates(to).catch(throwIfDiskError);
-  return theirs === (await withoutBitRates(beside));
-}
-
-async function withoutBitRates(path: string): Promise<string> {
-  return (await readFile(path, 'latin1')).replace(BIT_RATE_BOX, '').replace(DESCRIPTOR_BIT_RATES, '');
+  if (!taken.isFile() || Math.max(bytes, taken.size) > MAX_HEADER_BYTES) return false;
+  const theirs = await readFile(to).catch(throwIfDiskError);
+  return theirs instanceof Buffer && areHeadersInterchangeable(theirs, await readFile(beside));
 }

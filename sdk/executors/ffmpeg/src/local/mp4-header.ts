@@ -1,0 +1,96 @@
+/**
+ * Compares two headers of fragmented MP4 (ISO/IEC 14496-12), and ignores what no decoder needs: user data, handlers,
+ * languages and stated bit rates. All other bytes must be equal, including those of unknown or malformed boxes.
+ *
+ * The walk takes linear time for any input, because it descends only along the fixed paths of `CONTAINERS`.
+ */
+import { isDeepStrictEqual } from 'node:util';
+
+interface Box {
+  readonly type: string;
+  /** Where the box begins among its siblings, in bytes. */
+  readonly offset: number;
+  readonly body: Buffer;
+}
+
+/** The parts of a box that count in the comparison. */
+type Content = string | number | Buffer | readonly Content[];
+
+/** A box begins with its size and its type. */
+const BOX_HEAD_BYTES = 8;
+const MEDIA = 'moov/trak/mdia';
+const CODECS = `${MEDIA}/minf/stbl/stsd`;
+/** For each box whose children are walked, the bytes of its own fields, which precede them. */
+const CONTAINERS: ReadonlyMap<string, number> = new Map([
+  ['moov', 0],
+  ['moov/trak', 0],
+  [MEDIA, 0],
+  [`${MEDIA}/minf`, 0],
+  [`${MEDIA}/minf/stbl`, 0],
+  [CODECS, 8],
+  [`${CODECS}/mp4a`, 28],
+  [`${CODECS}/mp4s`, 8],
+  [`${CODECS}/mp4v`, 78],
+  [`${CODECS}/enca`, 28],
+  [`${CODECS}/encv`, 78],
+]);
+/** User data such as a title or a location, a handler, an extended language tag, and bit rates. */
+const IGNORED: ReadonlySet<string> = new Set(['udta', 'hdlr', 'elng', 'btrt']);
+const BIT_RATE_BOX_BYTES = 20;
+/** The start of `esds` up to its bit rates: two descriptor headers, whose lengths ffmpeg pads to four bytes. */
+const BEFORE_DESCRIPTOR_RATES = /^.{5}\x80{3}.{5}\x80{3}.{3}/s;
+/** The buffer size, the maximum and the average. */
+const DESCRIPTOR_RATES_BYTES = 11;
+const LANGUAGE_BYTES = 2;
+
+/** Whether the segments that belong to one header decode alike with the other. It accepts any bytes. */
+export function areHeadersInterchangeable(first: Buffer, second: Buffer): boolean {
+  return isDeepStrictEqual(fileContent(first), fileContent(second));
+}
+
+/** The offsets count, because a playlist addresses fragments in the header's own file by byte ranges. */
+function fileContent(file: Buffer): Content {
+  return splitBoxes(file)?.map((box) => [box.type, box.offset, boxContent(box, box.type)]) ?? file;
+}
+
+/** @returns undefined unless boxes with 32-bit sizes fill the bytes exactly */
+function splitBoxes(bytes: Buffer): Box[] | undefined {
+  const boxes: Box[] = [];
+  let offset = 0;
+  while (offset + BOX_HEAD_BYTES <= bytes.length) {
+    const size = bytes.readUInt32BE(offset);
+    if (size < BOX_HEAD_BYTES) return undefined;
+    const type = bytes.toString('latin1', offset + 4, offset + BOX_HEAD_BYTES);
+    boxes.push({ type, offset, body: bytes.subarray(offset + BOX_HEAD_BYTES, offset + size) });
+    offset += size;
+  }
+  return offset === bytes.length ? boxes : undefined;
+}
+
+function boxContent(box: Box, path: string): Content {
+  const fieldBytes = CONTAINERS.get(path);
+  const children = fieldBytes === undefined ? undefined : splitBoxes(box.body.subarray(fieldBytes));
+  if (children === undefined) return leafContent(box, path);
+  const kept = children.filter(({ type }) => !IGNORED.has(type));
+  const contents = kept.map((child) => [child.type, boxContent(child, `${path}/${child.type}`)]);
+  return [box.body.subarray(0, fieldBytes), contents];
+}
+
+function leafContent({ type, body }: Box, path: string): Content {
+  // Version 1 has times of 64 bits before the language.
+  if (path === `${MEDIA}/mdhd`) return without(body, body[0] === 1 ? 32 : 20, LANGUAGE_BYTES);
+  if (path === `${CODECS}/${type}`) return withoutBitRateBox(body);
+  const before = type === 'esds' ? BEFORE_DESCRIPTOR_RATES.exec(body.toString('latin1')) : null;
+  return before === null ? body : without(body, before[0].length, DESCRIPTOR_RATES_BYTES);
+}
+
+/** Each codec's entry has its own fields, so its children cannot be found from the front. ffmpeg writes `btrt` last. */
+function withoutBitRateBox(entry: Buffer): Buffer {
+  const [last] = splitBoxes(entry.subarray(-BIT_RATE_BOX_BYTES)) ?? [];
+  const isBitRate = last?.type === 'btrt' && BOX_HEAD_BYTES + last.body.length === BIT_RATE_BOX_BYTES;
+  return isBitRate ? entry.subarray(0, -BIT_RATE_BOX_BYTES) : entry;
+}
+
+function without(bytes: Buffer, start: number, length: number): Content {
+  return [bytes.subarray(0, start), bytes.subarray(start + length)];
+}
