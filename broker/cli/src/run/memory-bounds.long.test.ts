@@ -1,6 +1,6 @@
-/** Runs real encodes in a control group of 2 GiB, where one may use 1 GiB and all together 1.5 GiB. */
+/** Runs real encodes in a control group of 2 GiB, where one may use 1.5 GiB, and so may all together. */
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, requiresThat, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -59,7 +59,15 @@ describe.runIf(requires('system-ffmpeg') && requiresThat('memory-groups', groupP
     for (const name of names) expect(await host.differences('in.mp4', `out/${name}`)).toEqual([]);
   });
 
+  it('an encode that needs more than half of the memory finishes', async () => {
+    expect(await host.reelhost(`run ${holding(2_000, 'large.mp4')}`)).toMatchObject({ code: 0 });
+    expect(await host.differences('in.mp4', 'out/large.mp4')).toEqual([]);
+  });
+
   it('an encode above its own bound fails beside another, and the advice of its error works', async () => {
+    // With the default, the two would reach the bound of all first.
+    appendFileSync(host.path('config.toml'), `args = ["--op-memory-bytes", "${1024 ** 3}"]\n`);
+    expect(await host.reelhost('stop --wait')).toMatchObject({ code: 0 });
     const { out: other } = await host.reelhost('run --detach -- -re -stream_loop 100 -i in.mp4 -f null -');
     const { out: id } = await host.reelhost(`run --detach ${holding(2_000, 'd.mp4')}`);
     const error = await host.errorOf(id);

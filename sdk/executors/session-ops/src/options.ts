@@ -92,7 +92,7 @@ export const SESSION_OPTIONS = {
   },
   'op-memory-bytes': {
     value: 'N',
-    help: 'memory limit of one op (default: half of the memory)',
+    help: 'memory limit of one op (default: three quarters of the memory up to 4 GiB, and at least half)',
     read: wholeNumber(1),
   },
   'op-processes': {

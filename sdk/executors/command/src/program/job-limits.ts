@@ -1,11 +1,12 @@
 /** `max_memory_gib` and `max_processes`: the limits of a job's whole process tree. */
 import { describeExcess } from '@reelhost/daemon/internal';
+import { hostMemoryBytes } from '@reelhost/daemon/platform';
 import { TaskError } from '@reelhost/sdk';
 import { type ProgramLimits, type ResourceBreach, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 
 const GIB = 1024 ** 3;
 
-/** Undefined if the task has no limit. In a sandbox, each has the default that ffmpeg has. */
+/** Undefined if the task has no limit. In a sandbox, the defaults are half of the memory and ffmpeg's process limit. */
 export function limitsOf(
   memoryGib: number | undefined,
   processes: number | undefined,
@@ -13,7 +14,7 @@ export function limitsOf(
 ): ProgramLimits | undefined {
   if (memoryGib === undefined && processes === undefined && !isSandboxed) return undefined;
   const none = { memoryBytes: Number.POSITIVE_INFINITY, tasks: Number.POSITIVE_INFINITY };
-  const { memoryBytes, tasks } = isSandboxed ? resourceBounds() : none;
+  const { memoryBytes, tasks } = isSandboxed ? resourceBounds(Math.floor(hostMemoryBytes() / 2)) : none;
   return { memoryBytes: memoryGib === undefined ? memoryBytes : Math.ceil(memoryGib * GIB), tasks: processes ?? tasks };
 }
 
