@@ -226,7 +226,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
 /** The bounds of a gateway's session do not hold for the person's own disk. What the host needs stays free. */
 function runIn(
   folder: string,
-  { job: { order, stateDir, context, services }, disks }: Coordinator,
+  { job: { order, stateDir, context, services }, disks, memoryWait }: Coordinator,
   links: string | undefined,
   shown: readonly ShownFile[],
 ): OpRun<MediaServices> {
@@ -242,7 +242,8 @@ function runIn(
   };
   // A pipe cannot be replayed, and may carry an endless recording.
   const crowd = order.pipes === undefined ? services.crowd : undefined;
-  const own = { ...services, ...endless, prepare, crowd };
+  const competingJob = { jobId: context.jobId, restart: memoryWait };
+  const own = { ...services, ...endless, prepare, crowd, competingJob };
   return {
     files: folderFiles(folder, { ...own, hostReserveBytes }),
     sessionDir: folder,

@@ -30,6 +30,7 @@ import {
 } from './options.js';
 import { createGuardian } from './process/guardian.js';
 import { markerSequence, ownerMarker, sweepOrphans } from './process/marker.js';
+import { describeSharedBreach } from './process/resource-errors.js';
 import { ResourceWatch, resourceBounds } from './process/resource-watch.js';
 import { openScratch } from './process/scratch.js';
 import { holdAware, WorkHold } from './process/work-hold.js';
@@ -62,7 +63,7 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
 
 /** What a local task gets: never the arguments of its job, because anybody at the socket may write them. */
 export type LocalContext = Pick<TaskContext, 'jobId' | 'terms' | 'signal' | 'progress'> &
-  Partial<Pick<TaskContext, 'attempt'>>;
+  Partial<Pick<TaskContext, 'attempt' | 'timeoutMs'>>;
 
 /** What `open` gets. */
 export interface ExecutorHost<Table extends OptionTable = OptionTable> {
@@ -181,6 +182,8 @@ async function serve<Own extends object, Table extends OptionTable>(
       resources: new ResourceWatch(
         resourceBounds(options['op-memory-bytes'], options['op-processes']),
         options.priority,
+        (breach, jobId) =>
+          log.warn({ event: 'memory.killed', jobId }, describeSharedBreach('the killed program', breach)),
       ),
       executorName: definition.name,
       priority: options.priority,
@@ -270,10 +273,11 @@ function localDefinition<Own extends object>(
   return {
     idempotent: true,
     handler: (_args, context) => {
-      const { jobId, attempt, terms, signal } = context;
+      const { jobId, attempt, terms, signal, timeoutMs } = context;
       const progress = holdAware(context.progress.bind(context));
       const own = withStepRules(services, context);
-      return logged({}, context, services, log, () => local.run({ jobId, attempt, terms, signal, progress }, own));
+      const localContext = { jobId, attempt, terms, signal, timeoutMs, progress };
+      return logged({}, context, services, log, () => local.run(localContext, own));
     },
   };
 }

@@ -45,15 +45,15 @@ export class Coordinator {
   readonly notices: JsonObject[] = [];
   /** What `reelhost run` shows at once. */
   readonly log: Spool;
-  readonly #memoryWait: MemoryWait;
+  readonly memoryWait: MemoryWait;
   #isOpen = false;
 
   constructor(readonly job: LocalJob) {
     this.reporter = new Reporter(job.context, () => this.steps.ownReports());
     this.steps = new StepJobs(job, this.reporter, () => this.modes.delegate());
     this.disks = new JobDisks(job.context.signal);
-    this.#memoryWait = new MemoryWait(job);
-    this.modes = new Modes(this.reporter, this.disks, () => this.#memoryWait.delegate());
+    this.memoryWait = new MemoryWait(job);
+    this.modes = new Modes(this.reporter, this.disks, () => this.memoryWait.delegate());
     this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 
@@ -61,7 +61,7 @@ export class Coordinator {
   async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
     const { order, stateDir, context } = this.job;
     try {
-      const result = await this.#memoryWait.around(
+      const result = await this.memoryWait.around(
         () => this.#despiteKills(work),
         () => this.#startOver(),
       );

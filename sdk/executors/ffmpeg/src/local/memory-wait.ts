@@ -1,9 +1,9 @@
 /**
  * Starts a local job again that was killed to make room for other programs. The job waits in its slot, so fewer run at
- * once. It waits only where it would otherwise fail, and its time limit runs on.
+ * once. Its time limit runs on.
  *
- * Order of events: the kill → its work folder is removed → it lines up → the jobs before it have ended, no program runs
- * and the host may work → it runs from its beginning → it leaves the line.
+ * Order of events: the kill → its work folder is removed → it lines up → there is enough memory (ops/crowd.ts) and the
+ * host may work → it runs from its beginning → it leaves the line.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ProgressReport, TaskError } from '@reelhost/sdk';
@@ -14,6 +14,8 @@ import type { LocalJob } from './own-command.js';
 const WAITING: ProgressReport = { stage: 'waiting', detail: 'waiting for memory' };
 /** Each look repeats the report, because a broker that has restarted has lost it. */
 const LOOK_EVERY_MS = 500;
+/** A job with a shorter time limit might time out behind a long encode, so it is never killed in place of one. */
+const MIN_TIMEOUT_TO_WAIT_MS = 86_400_000;
 
 export class MemoryWait {
   #place: Place | undefined;
@@ -21,20 +23,32 @@ export class MemoryWait {
 
   constructor(private readonly job: LocalJob) {}
 
+  /** When the job last started over, by `performance.now()`. */
+  get restartedAt(): number | undefined {
+    return this.#place?.restartedAt();
+  }
+
+  /** Whether the job may be killed in place of a larger one. A chunk may too, because its last try waits. */
+  get canWait(): boolean {
+    return this.#hasSlot && (this.job.context.timeoutMs ?? 0) >= MIN_TIMEOUT_TO_WAIT_MS;
+  }
+
   /** Runs the work until it ends in another way than by being crowded out. */
   async around<T>(work: () => Promise<T>, beforeRestart: () => void): Promise<T> {
     const { order, services } = this.job;
     const isLastTry = order.step === undefined || order.step.isLastTry === true;
     for (;;) {
+      let othersBytes: number;
       try {
         if (this.#place !== undefined) await this.#untilDue(this.#place).then(beforeRestart);
         return await work();
       } catch (error) {
         if (!(error instanceof CrowdedOut && isLastTry && this.#hasSlot)) throw error;
+        othersBytes = error.othersBytes;
       } finally {
         this.#place?.leave();
       }
-      this.#place = services.crowd?.lineUp();
+      this.#place = services.crowd?.lineUp(othersBytes);
     }
   }
 
@@ -51,7 +65,7 @@ export class MemoryWait {
     for (let wasHeld = false; ; ) {
       await wait(LOOK_EVERY_MS, undefined, { signal }).catch(() => Promise.reject(endOfWait(signal)));
       const held = services.hold.idleReport;
-      if (held === undefined && place.isDue()) return progress({ stage: 'resumed' });
+      if (held === undefined && place.tryRestart()) return progress({ stage: 'resumed' });
       if (held === undefined && wasHeld) progress({ stage: 'resumed' });
       progress(held ?? WAITING);
       wasHeld = held !== undefined;

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { Crowd } from './crowd.js';
+import { Crowd, type Place } from './crowd.js';
 
 let now = 0;
 let crowd: Crowd;
@@ -13,31 +13,66 @@ it.each([
 ])('tells whether a program ended among others, if its neighbour %s', (_, gapMs, hadOthers) => {
   const [first, second] = [crowd.enter(), crowd.enter()];
   now += 5_000;
-  expect(first(5_000)).toBe(true);
+  expect(first.end(5_000)).toBeDefined();
   // The processes of the second take a while to go.
   now += gapMs + 2_000;
-  expect(second(5_000 + gapMs)).toBe(hadOthers);
+  expect(second.end(5_000 + gapMs) !== undefined).toBe(hadOthers);
 });
 
 it('does not take the probe before an encode for its neighbour', () => {
-  crowd.enter()(0);
+  crowd.enter().end(0);
   const encode = crowd.enter();
   now += 10;
-  expect(encode(10)).toBe(false);
+  expect(encode.end(10)).toBeUndefined();
 });
 
 it('calls one waiting job at a time, and none in the gap between two programs', () => {
-  const end = crowd.enter();
-  const places = [crowd.lineUp(), crowd.lineUp(), crowd.lineUp()];
+  const program = crowd.enter();
+  const places = [crowd.lineUp(0), crowd.lineUp(0), crowd.lineUp(0)];
   const dueAfter = (ms: number): boolean[] => {
     now += ms;
-    return places.map((place) => place.isDue());
+    return places.map((place) => place.tryRestart());
   };
   expect(dueAfter(60_000)).toEqual([false, false, false]);
-  end();
+  program.end(60_000);
   expect(dueAfter(100)).toEqual([false, false, false]);
   places[1]?.leave();
   expect(dueAfter(60_000)).toEqual([true, false, false]);
+  expect(dueAfter(60_000)).toEqual([false, false, false]);
   places[0]?.leave();
   expect(dueAfter(0)).toEqual([false, false, true]);
+});
+
+it("reports the others' memory from the last poll at which the killed program lived", () => {
+  const [killed] = [crowd.enter(), crowd.enter()];
+  killed.onMeasured(900, 500);
+  killed.onMeasured(900, 400);
+  killed.onMeasured(0, 30);
+  expect(killed.end(0)).toBe(400);
+});
+
+/** Runs a program that uses the next of these sizes each second. @returns the second in which each job starts over */
+function restartSeconds(places: Place[], sizes: number[]): (number | undefined)[] {
+  const program = crowd.enter();
+  const seconds: (number | undefined)[] = places.map(() => undefined);
+  for (const [second, bytes] of sizes.entries()) {
+    now += 1_000;
+    program.onMeasured(bytes, 0);
+    for (const [index, place] of places.entries()) if (place.tryRestart()) seconds[index] = second;
+  }
+  return seconds;
+}
+
+const steady = (bytes: number, seconds = 30): number[] => Array(seconds).fill(bytes);
+
+it.each([
+  ['a job starts after ten seconds below half', [100], steady(49), [10]],
+  ['a job waits at half', [100], steady(50), [undefined]],
+  ['a peak begins the ten seconds anew', [100], [...steady(1, 8), 50, ...steady(1)], [19]],
+  ['two jobs do not start into the same free memory', [100, 100], [...steady(1, 15), ...steady(90)], [10, undefined]],
+  ['a small job that has started over blocks no other', [100, 100], steady(1), [10, 21]],
+  ['a job that still lacks memory blocks no other', [10, 100], steady(10), [undefined, 10]],
+])('%s', (_, othersAtKill, sizes, expected) => {
+  const places = othersAtKill.map((bytes) => crowd.lineUp(bytes));
+  expect(restartSeconds(places, sizes)).toEqual(expected);
 });

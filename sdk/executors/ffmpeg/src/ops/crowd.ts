@@ -2,78 +2,142 @@
  * The programs of one executor that compete for its memory, and the line of the jobs that were killed among them. A
  * program still counts for a moment after its end, because its job or the queue usually starts the next one at once, and
  * because one shortage may kill several programs in a row.
+ *
+ * A waiting job starts over when no program runs, or when the others have freed most of their memory. The second rule keeps
+ * a small, long program from blocking it.
  */
 import { TaskError } from '@reelhost/sdk';
 import { wasKilledForRoom } from '@reelhost/session-ops/internal';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
 import { type ProgramEnd, type ProgramRequest, runProgram } from '@reelhost/session-ops/process/program';
+import type { MemoryCompetitor } from '@reelhost/session-ops/process/resource-watch';
 
 const COUNTS_AFTER_END_MS = 1_000;
+/** How long the others must stay below half of the memory that they used at a job's kill. */
+const LOW_USAGE_MS = 10_000;
+
+export type CompetingJob = Omit<MemoryCompetitor, 'onMeasured'>;
 
 /** The `memory_limit` of a program that was killed within its own bound while others ran. */
 export class CrowdedOut extends TaskError {
-  constructor({ code, message, details = {} }: TaskError) {
+  /** @param othersBytes the memory of the other programs at the kill */
+  constructor(
+    { code, message, details = {} }: TaskError,
+    readonly othersBytes: number,
+  ) {
     super(code, message, { details });
   }
 }
 
 /** A job's place in the line. It keeps the place while it runs again, so that such jobs take turns. */
 export interface Place {
-  /** Whether the job is the first in the line, and no program runs. */
-  isDue(): boolean;
+  /** Records the job's restart if it is due. @returns whether the job may start now */
+  tryRestart(): boolean;
+  /** Undefined while the job waits, and after it has left. */
+  restartedAt(): number | undefined;
   leave(): void;
 }
 
+interface RunningProgram extends Pick<MemoryCompetitor, 'onMeasured'> {
+  /**
+   * Call it when the program's processes are gone, which may be seconds after its exit.
+   * @param durationMs how long the program ran
+   * @returns the memory of the others at its exit in bytes, or undefined if it ran alone
+   */
+  end(durationMs: number): number | undefined;
+}
+
+interface KilledJob {
+  /** Half of what the others used at its kill. */
+  readonly thresholdBytes: number;
+  /** Since when the others have used less than that. Undefined while they use more. */
+  lowSince?: number | undefined;
+  restartedAt?: number;
+}
+
 /** Runs a program that counts in this crowd, if there is one. @throws CrowdedOut, and the errors of `runProgram` */
-export function runInCrowd(crowd: Crowd | undefined, run: OpRun, request: ProgramRequest): Promise<ProgramEnd> {
-  let end: ReturnType<Crowd['enter']> | undefined;
-  let hadOthers = false;
+export function runInCrowd(
+  { crowd, competingJob }: { readonly crowd?: Crowd | undefined; readonly competingJob?: CompetingJob | undefined },
+  run: OpRun,
+  request: ProgramRequest,
+): Promise<ProgramEnd> {
+  if (crowd === undefined) return runProgram(run, request);
+  let program: RunningProgram | undefined;
+  let othersBytes: number | undefined;
   return runProgram(run, {
     ...request,
+    competitor: { ...competingJob, onMeasured: (own, others) => program?.onMeasured(own, others) },
     onStarted(tree) {
       request.onStarted?.(tree);
-      end = crowd?.enter();
+      program = crowd.enter();
     },
     onEnded({ durationMs }) {
-      hadOthers = end?.(durationMs) === true;
+      othersBytes = program?.end(durationMs);
     },
   }).catch((error: unknown) => {
-    throw hadOthers && wasKilledForRoom(error) ? new CrowdedOut(error) : error;
+    throw othersBytes !== undefined && wasKilledForRoom(error) ? new CrowdedOut(error, othersBytes) : error;
   });
 }
 
 export class Crowd {
-  readonly #line = new Set<Place>();
+  readonly #line = new Set<KilledJob>();
   #running = 0;
+  #usedBytes = 0;
   #lastEnd = Number.NEGATIVE_INFINITY;
 
-  /** @param now a monotonic clock, in ms */
+  /** @param now the clock of `performance.now()`, with which the resource watch compares the time of a restart */
   constructor(private readonly now: () => number) {}
 
-  /**
-   * Counts a program that has started.
-   * @returns a function to call when its processes are gone, which may be seconds after its exit. It takes how long the
-   * program ran, and tells whether others ran beside it at its exit
-   */
-  enter(): (durationMs: number) => boolean {
+  /** Counts a program that has started. */
+  enter(): RunningProgram {
     const startedAt = this.now();
+    let lastOthersBytes = this.#usedBytes;
     this.#running += 1;
-    return (durationMs) => {
-      this.#running -= 1;
-      const lastMoment = startedAt + Math.max(0, durationMs - COUNTS_AFTER_END_MS);
-      const hadOthers = this.#running > 0 || this.#lastEnd > lastMoment;
-      this.#lastEnd = this.now();
-      return hadOthers;
+    return {
+      onMeasured: (ownBytes, othersBytes) => {
+        // A poll after the program's death no longer shows the moment of the kill.
+        if (ownBytes > 0) lastOthersBytes = othersBytes;
+        this.#recordUsage(ownBytes + othersBytes);
+      },
+      end: (durationMs) => {
+        this.#running -= 1;
+        if (this.#running === 0) this.#recordUsage(0);
+        const lastMoment = startedAt + Math.max(0, durationMs - COUNTS_AFTER_END_MS);
+        const hadOthers = this.#running > 0 || this.#lastEnd > lastMoment;
+        this.#lastEnd = this.now();
+        return hadOthers ? lastOthersBytes : undefined;
+      },
     };
   }
 
-  lineUp(): Place {
-    const place: Place = {
-      isDue: () => [...this.#line][0] === place && this.#isEmpty(),
-      leave: () => void this.#line.delete(place),
+  /** @param othersBytes the memory of the other programs at the job's kill */
+  lineUp(othersBytes: number): Place {
+    const job: KilledJob = { thresholdBytes: othersBytes / 2 };
+    this.#line.add(job);
+    return {
+      tryRestart: () => this.#tryRestart(job),
+      restartedAt: () => (this.#line.has(job) ? job.restartedAt : undefined),
+      leave: () => void this.#line.delete(job),
     };
-    this.#line.add(place);
-    return place;
+  }
+
+  #recordUsage(bytes: number): void {
+    this.#usedBytes = bytes;
+    for (const job of this.#line) job.lowSince = bytes < job.thresholdBytes ? (job.lowSince ?? this.now()) : undefined;
+  }
+
+  #tryRestart(job: KilledJob): boolean {
+    if (job !== this.#nextDue()) return false;
+    job.restartedAt = this.now();
+    // The job needs time to take its memory, so the others must not count on the same free memory.
+    for (const other of this.#line) other.lowSince = undefined;
+    return true;
+  }
+
+  #nextDue(): KilledJob | undefined {
+    const waiting = [...this.#line].filter(({ restartedAt }) => restartedAt === undefined);
+    if (waiting.length === this.#line.size && this.#isEmpty()) return waiting[0];
+    return waiting.find(({ lowSince }) => lowSince !== undefined && this.now() - lowSince >= LOW_USAGE_MS);
   }
 
   #isEmpty(): boolean {

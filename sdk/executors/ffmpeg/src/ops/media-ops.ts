@@ -214,7 +214,7 @@ export async function execute(
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
   let end: ProgramEnd;
   try {
-    end = await runInCrowd(op.services.crowd, op, {
+    end = await runInCrowd(op.services, op, {
       ...wrapped,
       ...sinks,
       name,

@@ -6,7 +6,7 @@ import type { GpuSettings } from '../core/gpu.js';
 import type { Capabilities } from '../probe/capabilities.js';
 import type { Programs } from '../probe/programs.js';
 import type { Sandbox } from '../sandbox/sandbox.js';
-import type { Crowd } from './crowd.js';
+import type { CompetingJob, Crowd } from './crowd.js';
 
 /** Shared by all ops of one ffmpeg executor. */
 export interface MediaOwnServices extends Pick<Services, 'canPin'> {
@@ -22,6 +22,8 @@ export interface MediaOwnServices extends Pick<Services, 'canPin'> {
   gpu: GpuSettings;
   /** Undefined for a job that neither waits for memory nor is waited for. */
   crowd?: Crowd | undefined;
+  /** Set for a local job. */
+  competingJob?: CompetingJob | undefined;
   /** Where a chunked encode enqueues its steps. */
   brokerSocket?: string | undefined;
   /** A program cannot be started any more: its tasks are withdrawn. */

@@ -24,7 +24,7 @@ import { type ChildOutcome, type ChildStdio, runChild } from './child.js';
 import { type Command, limited, yieldToOthers } from './kernel-limits.js';
 import { type ProcessTree, signalTree } from './process-tree.js';
 import { breachError, killedError } from './resource-errors.js';
-import type { ResourceBreach } from './resource-watch.js';
+import type { MemoryCompetitor, ResourceBreach } from './resource-watch.js';
 
 /** A time limit for programs whose op names none, in seconds. */
 export const MAX_TIMEOUT_SEC = 86_400;
@@ -48,6 +48,7 @@ export interface ProgramRequest extends Command {
   /** False for a program that writes nothing to the session: then its disk space is not watched. */
   readonly writes?: boolean;
   readonly stdio?: ChildStdio | undefined;
+  readonly competitor?: MemoryCompetitor | undefined;
   onStdout?(chunk: Buffer): void;
   onStderr?(chunk: Buffer): void;
   readonly onStarted?: ((tree: ProcessTree) => void) | undefined;
@@ -115,7 +116,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
           stop('bound');
         };
         const onBreach = (found: ResourceBreach): void => end(breachError(name, found, services.executorName));
-        ends.push(services.resources.watch(tree, onBreach, services.priority));
+        ends.push(services.resources.watch(tree, onBreach, services.priority, undefined, request.competitor));
         if (writes) ends.push(watchSession(sessionDir, bounds, before.files, end).stop);
       },
     },

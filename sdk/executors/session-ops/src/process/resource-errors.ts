@@ -16,14 +16,21 @@ export function breachError(name: string, breach: ResourceBreach, executor: stri
     const problem = `${name} had ${used} processes and threads, but the limit is ${allowed}`;
     return new TaskError('process_limit', `${problem}; use fewer threads, or set ${setting('--op-processes', 'N')}`);
   }
-  const sizes = describeExcess(used, allowed);
   if (isShared === true) {
-    const problem = `${name} was the largest of the programs that together needed over ${sizes} for all programs`;
+    const problem = describeSharedBreach(name, breach);
     const fewer = executor === 'ffmpeg' ? `concurrency = N ${where}` : setting('--concurrency', 'N');
     return memoryError('shared_bound', `${problem}; to run fewer at once, set ${fewer}`);
   }
   const remedy = `to raise it, set ${setting('--op-memory-bytes', 'BYTES')}`;
-  return memoryError('own_bound', `${name} needed over ${sizes} for one program; ${remedy}`);
+  return memoryError('own_bound', `${name} needed over ${describeExcess(used, allowed)} for one program; ${remedy}`);
+}
+
+/** Says why the bound of all programs has killed this one. */
+export function describeSharedBreach(name: string, { used, allowed, sparesRestarted }: ResourceBreach): string {
+  const excess = `together needed over ${describeExcess(used, allowed)} for all programs`;
+  return sparesRestarted === true
+    ? `${name} began after an encode that had already started over, and the programs ${excess}`
+    : `${name} was the largest of the programs that ${excess}`;
 }
 
 /** The error of a program that has died of a SIGKILL which its executor did not send. */

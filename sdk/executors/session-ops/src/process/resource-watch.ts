@@ -9,6 +9,7 @@ import { hostMemoryBytes, processMark, processTable } from '@reelhost/daemon/pla
 import { type Priority, yieldSessions } from './kernel-limits.js';
 import { lastPid } from './leftovers.js';
 import { markedProcesses } from './marker.js';
+import { chooseVictim, largestOf, type RestartStatus } from './memory-victim.js';
 import { startedBefore } from './older-processes.js';
 import { type ProcessTree, treeMembers } from './process-tree.js';
 
@@ -33,6 +34,18 @@ export interface ResourceBreach {
   readonly allowed: number;
   /** It is the bound of all programs, and `used` is their sum. */
   readonly isShared?: boolean;
+  /** The program was killed in place of a larger one, because it began after a job that had started over. */
+  readonly sparesRestarted?: boolean;
+}
+
+/** A program of an executor whose jobs can wait for memory. */
+export interface MemoryCompetitor {
+  /** The id of its local job, for the log. */
+  readonly jobId?: string | undefined;
+  /** Undefined if its job never starts over. */
+  readonly restart?: RestartStatus | undefined;
+  /** Called at each poll with the program's memory, and with the sum of all other competitors. */
+  onMeasured(ownBytes: number, othersBytes: number): void;
 }
 
 const SHARE_OF_ALL_OPS = 0.75;
@@ -68,6 +81,8 @@ interface Watched {
   readonly priority: Priority | 'normal';
   readonly limits: ProgramLimits;
   readonly gauge: MemoryGauge;
+  readonly startedAt: number;
+  readonly competitor: MemoryCompetitor | undefined;
   /** As of the last scan. */
   members: readonly number[];
   threads: number;
@@ -84,9 +99,11 @@ export class ResourceWatch {
   readonly #unrelated = new Set<number>();
   #timer: NodeJS.Timeout | undefined;
 
+  /** @param onSharedBreach called for each program that is killed because of the bound of all */
   constructor(
     readonly bounds: ResourceBounds,
     private readonly priority: Priority = 'low',
+    private readonly onSharedBreach?: (breach: ResourceBreach, jobId: string | undefined) => void,
   ) {}
 
   /** Watches a program and all that it starts. Returns a function that ends this; `onBreach` is called at most once. */
@@ -95,12 +112,15 @@ export class ResourceWatch {
     onBreach: (breach: ResourceBreach) => void,
     priority: Watched['priority'] = this.priority,
     limits: ProgramLimits = this.bounds,
+    competitor?: MemoryCompetitor,
   ): () => void {
     const watched = {
       tree,
       priority,
       limits,
       gauge: new MemoryGauge(limits.fileBytes),
+      startedAt: performance.now(),
+      competitor,
       onBreach,
       members: [],
       threads: 0,
@@ -167,10 +187,17 @@ export class ResourceWatch {
         if (used > limits.memoryBytes) this.#report(watched, { bound: 'memory', used, allowed: limits.memoryBytes });
       }
     }
+    this.#notifyCompetitors();
     this.#enforceTotal();
   }
 
-  /** Ends the largest of the programs that have a memory limit, if they need too much together. */
+  #notifyCompetitors(): void {
+    const competing = [...this.#watched].filter(({ competitor }) => competitor !== undefined);
+    const totalBytes = competing.reduce((sum, { gauge }) => sum + gauge.atMost, 0);
+    for (const { competitor, gauge } of competing) competitor?.onMeasured(gauge.atMost, totalBytes - gauge.atMost);
+  }
+
+  /** Ends one of the programs that have a memory limit, if they need too much together. */
   #enforceTotal(): void {
     const limited = [...this.#watched].filter(({ limits }) => Number.isFinite(limits.memoryBytes));
     const raised = limited.flatMap(({ limits }) => (limits === this.bounds ? [] : limits.memoryBytes));
@@ -178,15 +205,24 @@ export class ResourceWatch {
     if (limited.reduce((sum, { gauge }) => sum + gauge.atMost, 0) <= allowed) return;
     const recent = limited.reduce((sum, { gauge }) => sum + gauge.confirm(Number.POSITIVE_INFINITY), 0);
     if (recent <= allowed) return;
-    const sizes = limited.map(({ gauge }) => gauge.confirm(0));
-    const used = sizes.reduce((sum, size) => sum + size, 0);
-    const most = Math.max(...sizes);
-    const largest = limited[sizes.indexOf(most)];
-    if (used <= allowed || largest === undefined) return;
+    const programs = limited.map((watched) => {
+      const { gauge, startedAt, competitor } = watched;
+      return { watched, bytes: gauge.confirm(0), startedAt, restart: competitor?.restart };
+    });
+    const used = programs.reduce((sum, { bytes }) => sum + bytes, 0);
+    const largest = largestOf(programs);
+    const victim = chooseVictim(programs);
+    if (used <= allowed || largest === undefined || victim === undefined) return;
     // It may have crossed its own bound since that was checked.
-    const own = largest.limits.memoryBytes;
-    const excess = most > own ? { used: most, allowed: own } : { used, allowed, isShared: true };
-    this.#report(largest, { bound: 'memory', ...excess });
+    const own = largest.watched.limits.memoryBytes;
+    if (largest.bytes > own) {
+      this.#report(largest.watched, { bound: 'memory', used: largest.bytes, allowed: own });
+      return;
+    }
+    const choice = victim !== largest && { sparesRestarted: true };
+    const breach: ResourceBreach = { bound: 'memory', used, allowed, isShared: true, ...choice };
+    this.#report(victim.watched, breach);
+    this.onSharedBreach?.(breach, victim.watched.competitor?.jobId);
   }
 
   #report(watched: Watched, breach: ResourceBreach): void {

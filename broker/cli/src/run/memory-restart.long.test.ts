@@ -1,0 +1,49 @@
+/**
+ * The host believes that it has 400 MiB, so all encodes together may use 300. Encode number N holds N MiB, and the host's
+ * own bound does the killing.
+ */
+import { appendFileSync, writeFileSync } from 'node:fs';
+import { requires } from '@reelhost/fixtures/harness';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { holdEncodes, host, started, untilWaiting } from '../../tests/killed-encodes.js';
+
+/** `dd` keeps its block while nobody reads the pipe. */
+const HOLDING_FFMPEG = `#!/bin/sh
+for last; do :; done
+case "\${last##*/}" in *chunk-*) ;; *) exec '${host.path('ffmpeg')}' "$@" ;; esac
+n=\${last##*chunk-}
+dd if=/dev/zero bs=$((\${n%%-*} << 20)) count=1 2>/dev/null | '${host.path('ffmpeg')}' "$@" 9<&0 </dev/null
+`;
+
+describe.runIf(requires('system-ffmpeg'))('a large encode that was killed for memory', () => {
+  holdEncodes();
+  beforeAll(() => {
+    writeFileSync(host.path('holding-ffmpeg'), HOLDING_FFMPEG, { mode: 0o755 });
+    writeFileSync(host.path('small-host.cjs'), 'process.constrainedMemory = () => 400 << 20;');
+    host.env['REELHOST_FFMPEG'] = host.path('holding-ffmpeg');
+    appendFileSync(host.path('config.toml'), `env = { NODE_OPTIONS = '-r "${host.path('small-host.cjs')}"' }\n`);
+  });
+
+  it('starts over beside a tiny one, and then yields only to an encode that cannot wait', async () => {
+    const [tiny, neighbour, large] = [await started(1), await started(110), await started(220)];
+    await untilWaiting(large);
+    await host.reelhost(`cancel ${neighbour}`);
+    await host.untilStarted(220, 2);
+
+    const later = await started(120, '--timeout 24h ');
+    await untilWaiting(later);
+    const urgent = await started(130, '--timeout 23h ');
+    await untilWaiting(large);
+
+    host.holdFrom(1_000);
+    expect(await host.reelhost('wait --timeout 2m', tiny, large, later, urgent)).toMatchObject({ code: 0 });
+    expect([1, 220, 120, 130].map((n) => host.starts(n).length)).toEqual([1, 3, 2, 1]);
+    expect(await host.differences('in.mp4', 'out/chunk-220-.mp4')).toEqual([]);
+    const lines = (await host.reelhost('logs --json --since 1h')).out.split('\n');
+    expect(lines.filter((line) => line.includes('memory.killed')).map((line) => JSON.parse(line))).toMatchObject([
+      { jobId: expect.stringContaining(large), msg: expect.stringContaining('was the largest') },
+      { jobId: expect.stringContaining(later), msg: expect.stringContaining('began after an encode') },
+      { jobId: expect.stringContaining(large), msg: expect.stringContaining('was the largest') },
+    ]);
+  });
+});
