@@ -85,3 +85,20 @@ describe.concurrent('without a shutdown, SIGTERM cancels', () => {
     expect(state).toBe('cancelled');
   });
 });
+
+test('a repeated SIGTERM is ignored for 250 ms after the answer, also by a second wait, and then ends the process', async () => {
+  const built = new URL('../../dist/client/interrupt-signal.js', import.meta.url);
+  owner.write(
+    'repeat.mjs',
+    `import { interruptSignal } from ${JSON.stringify(built)};
+    const first = interruptSignal();
+    process.emit('SIGTERM');
+    process.kill(process.pid, 'SIGTERM');
+    const second = interruptSignal({ until: Promise.resolve() });
+    process.emit('SIGTERM');
+    console.log(first.aborted, second.aborted);
+    setTimeout(() => process.kill(process.pid, 'SIGTERM'), 250);`,
+  );
+  const { child, ended } = owner.spawn('env', 'ANSWER=echo running', process.execPath, 'repeat.mjs');
+  expect([(await ended).out, child.signalCode]).toEqual(['true false\n', 'SIGTERM']);
+});
