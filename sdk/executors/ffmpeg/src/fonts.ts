@@ -6,7 +6,7 @@
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { FONT_FOLDER } from './font-folder.js';
 
 /** Compared by its numbers with `requires.fontsetVersion`. */
 export const FONTSET_VERSION = '1.1.0';
@@ -26,12 +26,11 @@ export interface FontSet {
 
 /** Writes the fontconfig configuration into `scratch`, a private folder of this process. */
 export async function openFontSet(scratch: string): Promise<FontSet> {
-  const folder = fileURLToPath(new URL('../fonts', import.meta.url));
   const home = join(scratch, 'home');
   const fontconfigFile = join(scratch, 'fonts.conf');
   await mkdir(home, { mode: 0o700, recursive: true });
-  await writeFile(fontconfigFile, fontconfig(folder), { mode: 0o644 });
-  return { version: FONTSET_VERSION, folder, fontconfigFile, home };
+  await writeFile(fontconfigFile, fontconfig(FONT_FOLDER), { mode: 0o644 });
+  return { version: FONTSET_VERSION, folder: FONT_FOLDER, fontconfigFile, home };
 }
 
 /** The cache is the home folder itself: the sandbox lets fontconfig create no folder, and it would log an error. */

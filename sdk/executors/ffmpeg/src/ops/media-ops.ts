@@ -20,6 +20,7 @@ import { guardedNames } from '../core/argv/overwriting.js';
 import { isDiskFull } from '../core/disk-full.js';
 import { durationFromArgv, durationFromInputs, framesFromArgv, InputDurations } from '../core/duration.js';
 import { ProgressMeter, ProgressParser, withoutSuspension } from '../core/progress.js';
+import { waitForFonts } from '../font-folder.js';
 import { brokenFilterText } from '../probe/capabilities.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
 import { runInCrowd } from './crowd.js';
@@ -199,6 +200,8 @@ export async function execute(
   { onStdout, onStderr, onStarted, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'onStarted' | 'stdio'>,
   { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
+  // Only this sandbox cannot start without the fonts.
+  if (op.services.sandbox.name === 'bubblewrap') await waitForFonts(op.signal);
   // The temporary folder may have been cleaned since the job's last program. A fault shows below, if it matters.
   await op.services.prepare?.();
   const { sandbox, programs, environment, programLost, findFault } = op.services;
