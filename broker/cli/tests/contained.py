@@ -20,7 +20,6 @@ def note(event: str) -> None:
 
 
 signal.signal(signal.SIGTERM, lambda *_: note("TERM"))
-signal.signal(signal.SIGCONT, lambda *_: note("CONT"))
 try:
     fcntl.flock(os.open("gpu.lock", os.O_CREAT | os.O_WRONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
 except BlockingIOError:

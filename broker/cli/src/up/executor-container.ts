@@ -7,6 +7,9 @@ import type { UpLog } from '../client/host-log.js';
 import type { PartPlan } from '../config/part.js';
 import { MARK_VARIABLE } from './resident-process.js';
 
+/** Time for a stop to reach the engine, because a service manager kills the client once the host has exited. */
+const HANDOVER_MS = 600;
+
 export class ExecutorContainer {
   /** Its pid must then get no more signals: a container can take so long to stop that the pid is reused. */
   hasClientExited = false;
@@ -50,6 +53,6 @@ export class ExecutorContainer {
 
   #stop(): Promise<string | undefined> {
     const onWait = (): void => this.log('info', 'up.awaits_container', { part: this.part });
-    return stopContainer(this.run, { detach: this.#detach.signal, onWait });
+    return stopContainer(this.run, { detach: this.#detach.signal, handoverMs: HANDOVER_MS, onWait });
   }
 }

@@ -33,8 +33,10 @@ export interface ContainerRun extends ClientCommand {
 }
 
 export interface ContainerStopOptions {
-  /** Ends the wait within {@link HANDOVER_MS}. The stop goes on, also after this process has exited. */
+  /** Ends the wait after `handoverMs`. The stop goes on, also after this process has exited. */
   readonly detach: AbortSignal;
+  /** Default: 0. */
+  readonly handoverMs?: number;
   /** Called once, if a container takes a while to stop. */
   readonly onWait: () => void;
 }
@@ -45,8 +47,6 @@ const ENGINE_TIMEOUT_MS = 15_000;
 const FIRST_CHECK_MS = 500;
 const CHECK_INTERVAL_MS = 3_000;
 const REMOVAL_POLL_MS = 100;
-/** Time for the request to reach the engine, because a service manager kills the client once the host has exited. */
-const HANDOVER_MS = 600;
 const NO_CONTAINER = 3;
 
 // The scripts get the directory, the client and the label as arguments. They enter the directory themselves, because
@@ -54,11 +54,12 @@ const NO_CONTAINER = 3;
 const LIST_SCRIPT = `cd "$1" 2>/dev/null || cd /; exec "$2" ps --all --filter "label=$3" --format '{{.State}}'`;
 // `--all` includes a container that is still starting, and one that Podman is stopping already.
 // The client has passed SIGTERM on, and a second one could cut a save short. SIGCONT only starts the `--stop-timeout`.
-// Podman and Docker before version 23 have no `--signal`.
-const STOP_SCRIPT = `cd "$1" || cd /
+const CONT_SCRIPT = `cd "$1" || cd /
 ids=$("$2" ps --all --quiet --filter "label=$3") || exit 1
 [ -n "$ids" ] || exit ${NO_CONTAINER}
-"$2" stop --signal CONT $ids || "$2" stop $ids || exit 1`;
+"$2" stop --signal CONT $ids`;
+// Podman has no `--signal`, and neither has Docker before version 23.
+const STOP_SCRIPT = `${CONT_SCRIPT} || "$2" stop $ids || exit 1`;
 
 /** Adds the owner's label. Undefined unless `run` or `container run` directly follows `docker` or `podman`. */
 export function containerRunOf(command: ClientCommand, owner: ContainerOwner): ContainerRun | undefined {
@@ -86,6 +87,13 @@ function hostIdentity(stateDir: string | undefined): unknown[] {
   });
 }
 
+/** Starts the `--stop-timeout` while the client still runs, if that is possible without a second SIGTERM. */
+export function startStopTimeout(run: ContainerRun): void {
+  startDetached(CONT_SCRIPT, run)
+    .on('error', () => undefined)
+    .unref();
+}
+
 /**
  * Stops the containers with this label, and waits for as long as the engine answers. Never rejects.
  * @returns a warning, if a container may still run
@@ -94,18 +102,18 @@ export async function stopContainer(run: ContainerRun, options: ContainerStopOpt
   const detached = new AbortController();
   let handover: NodeJS.Timeout | undefined;
   const onDetach = (): void => {
-    handover = setTimeout(() => detached.abort(), HANDOVER_MS);
+    handover = setTimeout(() => detached.abort(), options.handoverMs);
   };
   if (options.detach.aborted) onDetach();
   else options.detach.addEventListener('abort', onDetach);
   let script: ChildProcess | undefined;
   try {
-    script = spawn('/bin/sh', scriptArgs(STOP_SCRIPT, run), { env: run.env, detached: true, stdio: 'ignore' });
+    script = startDetached(STOP_SCRIPT, run);
     const exitCode = await awaitScript(script, run, detached.signal, options.onWait);
     if (exitCode !== NO_CONTAINER) await confirmStop(run, exitCode === 0, detached.signal);
     return undefined;
   } catch (error) {
-    if (detached.signal.aborted) return warningOf(run, 'the host is stopping, and does not wait for it');
+    if (detached.signal.aborted) return warningOf(run, 'a stop or restart does not wait for it');
     // If the engine recovered later, the script would stop the container of the next attempt.
     killScript(script);
     return warningOf(run, (error as Error).message);
@@ -169,6 +177,10 @@ async function listStates(run: ContainerRun, signal: AbortSignal): Promise<strin
     killScript(script);
     throw timeout.aborted ? new Error(`the engine has not answered for ${ENGINE_TIMEOUT_MS / 1_000} s`) : error;
   }
+}
+
+function startDetached(script: string, run: ContainerRun): ChildProcess {
+  return spawn('/bin/sh', scriptArgs(script, run), { env: run.env, detached: true, stdio: 'ignore' });
 }
 
 function scriptArgs(script: string, { cwd = '.', program, label }: ContainerRun): string[] {

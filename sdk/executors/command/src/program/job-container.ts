@@ -1,52 +1,69 @@
-/** Ends the container of a job whose program is `docker run` or `podman run`. */
-import { type ContainerRun, containerRunOf, stateDirOf, stopContainer } from '@reelhost/daemon/internal';
+/**
+ * Ends the container of a job whose program is `docker run` or `podman run`.
+ * Order of events: stop an earlier attempt's container → the client runs → the host ends it → stop its container.
+ */
+import {
+  type ContainerRun,
+  containerRunOf,
+  startStopTimeout,
+  stateDirOf,
+  stopContainer,
+} from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
+import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
 
-export class JobContainer {
-  private constructor(
-    readonly run: ContainerRun,
-    private readonly job: TaskContext,
-    private readonly taskEnded: AbortSignal | undefined,
-  ) {}
-
-  /** Undefined for any other program. */
-  static of(launch: Launch, job: TaskContext, taskEnded: AbortSignal | undefined): JobContainer | undefined {
-    const id = job.stepRules?.stable_id ?? job.jobId;
-    const run = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
-    return run && new JobContainer(run, job, taskEnded);
+/** Calls `run` with the program's arguments, which include a label if it starts a container. */
+export async function withContainer<Outcome extends ChildOutcome>(
+  launch: Launch,
+  job: TaskContext,
+  progress: TaskContext['progress'],
+  taskStopping: AbortSignal | undefined,
+  run: (argv: Launch['argv']) => Promise<Outcome>,
+): Promise<Outcome> {
+  const id = job.stepRules?.stable_id ?? job.jobId;
+  const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
+  if (container === undefined) return run(launch.argv);
+  // A task that stops has a time limit, so it waits for no container, even if the job was cancelled before.
+  const detach = new AbortController();
+  const onAbort = (): void => {
+    if (job.signal.aborted && (taskStopping?.aborted || job.reason === 'stopping')) detach.abort();
+  };
+  // That limit may end this process before the client, so the request cannot wait for the client's exit.
+  detach.signal.addEventListener('abort', () => startStopTimeout(container));
+  onAbort();
+  for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
+  try {
+    await stopEarlier(container, job, progress, detach.signal);
+    const outcome = await run(container.argv);
+    if (outcome.kind !== 'ended' || outcome.stopped === null) return outcome;
+    const onWait = (): void => job.log.info('waiting for its container to stop');
+    const warning = await stopContainer(container, { detach: detach.signal, onWait });
+    // A client that obeys SIGTERM normally exits with its container.
+    const isOrderlyStop = detach.signal.aborted && outcome.killedAfterMs === undefined;
+    if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
+    return outcome;
+  } finally {
+    for (const signal of [job.signal, taskStopping]) signal?.removeEventListener('abort', onAbort);
   }
+}
 
-  /** Stops the container of an earlier attempt. The wait does not count towards the job's timeout. */
-  async stopEarlier(progress: TaskContext['progress']): Promise<void> {
-    let hasWaited = false;
-    const warning = await this.#stop(() => {
-      hasWaited = true;
+/** Stops the container of an earlier attempt. The wait does not count towards the job's timeout. */
+async function stopEarlier(
+  container: ContainerRun,
+  job: TaskContext,
+  progress: TaskContext['progress'],
+  detach: AbortSignal,
+): Promise<void> {
+  let hasWaited = false;
+  const onWait = (): void => {
+    hasWaited = true;
+    if (!job.signal.aborted)
       progress({ stage: 'container', detail: 'waiting for the previous attempt to stop', held: true });
-    });
-    // Otherwise no container is known, and the command itself will report a missing client or engine.
-    if (!hasWaited || this.job.signal.aborted) return;
-    progress({ stage: 'container' });
-    if (warning !== undefined) this.job.log.warn(`the previous attempt has ended, but ${warning}`);
-  }
-
-  /** Call it when the host has ended the client. */
-  async stop(): Promise<void> {
-    const warning = await this.#stop(() => this.job.log.info('waiting for its container to stop'));
-    if (warning !== undefined) this.job.log.warn(`the job has ended, but ${warning}`);
-  }
-
-  /** A task that stops has a time limit, so it does not wait, even for a job that was cancelled before. */
-  async #stop(onWait: () => void): Promise<string | undefined> {
-    const { job, taskEnded } = this;
-    const detach = new AbortController();
-    const check = (): void => {
-      if (job.reason === 'stopping' || taskEnded?.aborted) detach.abort();
-    };
-    check();
-    for (const signal of [job.signal, taskEnded]) signal?.addEventListener('abort', check);
-    const warning = await stopContainer(this.run, { detach: detach.signal, onWait });
-    for (const signal of [job.signal, taskEnded]) signal?.removeEventListener('abort', check);
-    return warning;
-  }
+  };
+  const warning = await stopContainer(container, { detach, onWait });
+  // Without a wait no container is known, and the command itself will report a missing client or engine.
+  if (!hasWaited || job.signal.aborted) return;
+  progress({ stage: 'container' });
+  if (warning !== undefined) job.log.warn(`the previous attempt has ended, but ${warning}`);
 }

@@ -8,7 +8,7 @@ import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-o
 import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { CapturedJob } from './capture.js';
-import { JobContainer } from './job-container.js';
+import { withContainer } from './job-container.js';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
 import { NO_DIRECTORY, startCommand, startFailure } from './start-command.js';
@@ -23,8 +23,8 @@ export interface CommandHost {
   readonly hold: WorkHold;
   readonly pipes: PipePool;
   readonly stopSignal?: StopSignal | undefined;
-  /** Fires when the task is no longer served. */
-  readonly ended?: AbortSignal;
+  /** Fires when the task begins to stop. */
+  readonly stopping?: AbortSignal;
   nextMarker(): string;
   /** Whether a stop signal has come from outside the host. Its sender has probably signalled the programs too. */
   isShuttingDown(): boolean;
@@ -67,13 +67,10 @@ export async function runProgram(
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
   enclosure: Enclosure = {},
 ): Promise<ProgramOutcome> {
+  const run = (argv: Launch['argv']): Promise<ProgramOutcome> =>
+    runProcess(host, job, progress, { ...launch, argv }, readers, enclosure);
   // Stopping a container runs the job's program again, which must never happen outside its sandbox.
-  const container = enclosure.wrap === undefined ? JobContainer.of(launch, job, host.ended) : undefined;
-  if (container === undefined) return runProcess(host, job, progress, launch, readers, enclosure);
-  await container.stopEarlier(progress);
-  const outcome = await runProcess(host, job, progress, { ...launch, argv: container.run.argv }, readers, enclosure);
-  if (outcome.kind === 'ended' && outcome.stopped !== null) await container.stop();
-  return outcome;
+  return enclosure.wrap === undefined ? withContainer(launch, job, progress, host.stopping, run) : run(launch.argv);
 }
 
 async function runProcess(

@@ -47,21 +47,22 @@ export class TaskProcess {
     const env = Object.fromEntries(
       Object.entries(variables).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
     );
-    const ended = new AbortController();
-    // Each job may listen.
-    setMaxListeners(0, ended.signal);
     // It is served all the same: the program may be installed later, or lie on a disk that is not mounted yet.
+    const check = new AbortController();
     // The script goes first, because a place may be on a hung mount.
     if (task.program !== '')
       runScript(
         'cd "$1" && PATH=$2 command -v -- "$3"',
         [task.workingDir ?? '/', env['PATH'] ?? '', task.program],
-        ended.signal,
+        check.signal,
       )
         .then(() => programProblem(task.program, env['PATH'], task.workingDir))
         .then((reason) => reason !== null && log.warn({ event: 'task.unrunnable', task: name, reason }))
         .catch(() => undefined);
     const signal = TASK_STOP_SIGNALS.find((each) => each === variables['REELHOST_UP_STOP_SIGNAL']);
+    const stopping = new AbortController();
+    // Each job may listen.
+    setMaxListeners(0, stopping.signal);
     const host: TaskHost = {
       env,
       priority: options.priority,
@@ -72,7 +73,7 @@ export class TaskProcess {
       socket: options.socket,
       nextMarker: this.#nextMarker,
       stopSignal: signal && new StopSignal(signal),
-      ended: ended.signal,
+      stopping: stopping.signal,
       isShuttingDown: () => this.isShuttingDown,
     };
     const executor = createExecutor({
@@ -90,11 +91,12 @@ export class TaskProcess {
     const finished = executor.start().then(() => {
       if (executor.state === 'ready')
         log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
-      return executor.finished.finally(() => ended.abort());
+      return executor.finished.finally(() => check.abort());
     });
     const stop = (): void => {
       void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {});
       host.stopSignal?.send();
+      stopping.abort();
     };
     return { finished, stop };
   }
