@@ -6,7 +6,8 @@ import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 /** Files that take 40 seconds or more in CI. They start first, so that none is left to run alone at the end. */
 const SLOW = `
   bencher/commands benchmark-endings benchmark-jobs chunk-recipe chunks chunks-crashes chunks-resume clock-changes
-  command-line compile crash-matrix death-stages demo deploy-compose disk-faults disks drained-script engine-encode
+  command-line compile container-faults
+  crash-matrix death-stages demo deploy-compose disk-faults disks drained-script engine-encode
   engine-fleet engine-restart engine-restarts engine-round escape executor-limits file-systems fleet-day fleet-guide
   fleet-inputs fleet-placement fleet-results fleet-round fleet-tasks fleet/senders git-install gpu-desktops grammar
   home-network host-deaths host-faults host-guides hosted-sdks hung-share inputs job-outcomes join joining kept-files

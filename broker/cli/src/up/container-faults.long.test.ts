@@ -1,0 +1,187 @@
+/** The containers of jobs and executors through timeouts, long saves, stops, crashes and a lost engine. */
+import { once } from 'node:events';
+import { symlinkSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { basename, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ENGINE, requires } from '@reelhost/fixtures/harness';
+import { describe, expect } from 'vitest';
+import { type ContainerOwner, ENDLESS, GPU, test } from '../../tests/container-owner.js';
+import { eventually } from '../../tests/owner.js';
+
+const hasDocker = requires('container-engine', 'program:docker', 'python');
+const FIRST_TRY = { state: 'completed', attempt: 1 };
+/** Longer than the SDK's grace for an aborted handler, and than the time limit for an answer of the engine. */
+const LONG_SAVE_MS = 20_000;
+
+function task({ dir }: ContainerOwner, command: string[]): string {
+  const keys = `working_dir = "${dir}"\nidempotent = true\nstop_sec = 1\nconcurrency = 2`;
+  return `[[task]]\nname = "work"\ncommand = ${JSON.stringify(command)}\n${keys}\n`;
+}
+
+describe.runIf(hasDocker).concurrent("a job's container", () => {
+  test('keeps its slot through a long save', async ({ owner }) => {
+    const up = await owner.up('[commands]\nconcurrency = 1');
+    const id = await owner.ok('submit', '--', ...owner.command('job', ENDLESS));
+    await owner.sees('started');
+    const next = await owner.submitNext();
+    expect(await owner.ok('cancel', id)).toContain('still stopping');
+    await up.says('waiting for its container');
+    await sleep(LONG_SAVE_MS);
+    owner.write('job.go');
+    expect(await owner.ended(next)).toMatchObject(FIRST_TRY);
+    expect(owner.events('TERM', 'finished')).toEqual(['TERM', 'finished']);
+  });
+
+  test('ends before the retry after a timeout, which keeps its own time and can reuse the name', async ({ owner }) => {
+    await owner.up(task(owner, owner.command('job', 35, `--name=${basename(owner.dir)}`)));
+    const id = await owner.enqueue('work', {}, { timeoutMs: 20_000, retries: 1 });
+    await owner.sees('started', 2);
+    owner.write('job.go');
+    expect(await owner.ended(id)).toMatchObject({ state: 'completed', attempt: 2 });
+  });
+
+  test('is left alone if its client ends by itself, also when another job is cancelled', async ({ owner }) => {
+    await owner.up('');
+    await owner.ok('submit', '--wait', '--', ...owner.command('server', 0, '-d'));
+    const servers = await owner.containers();
+    expect(servers).toHaveLength(1);
+    const other = await owner.ok(
+      'submit',
+      '--',
+      ...owner.command('', 0).slice(0, -2),
+      '-c',
+      'import signal; signal.pause()',
+    );
+    await eventually(async () => expect(await owner.containers()).toHaveLength(2));
+    await owner.ok('cancel', other);
+    await eventually(async () => expect(await owner.containers()).toEqual(servers));
+  });
+
+  test("gets a plain stop from a client without --signal, which runs in the job's folder", async ({ owner }) => {
+    owner.write('old/podman', '#!/bin/sh\n[ "$2" != --signal ] || exit 125\nexec docker "$@"\n', 0o700);
+    await owner.up(GPU);
+    const command = ['old/podman', 'container', ...owner.command('job', 3).slice(1)];
+    const id = await owner.ok('submit', '--uses', 'gpu', '--', ...command);
+    await owner.sees('started');
+    const next = await owner.submitNext('--uses', 'gpu');
+    await owner.ok('cancel', id);
+    expect(await owner.ended(next)).toMatchObject(FIRST_TRY);
+  });
+
+  test.for(['is gone', 'hangs'])('is named in a warning if its engine %s', async (fault, { owner, onTestFinished }) => {
+    const socket = join(owner.dir, 'engine');
+    symlinkSync(ENGINE.replace('unix://', ''), socket);
+    await owner.up(GPU);
+    const flags = ['--uses', 'gpu', '--env', `DOCKER_HOST=unix://${socket}`];
+    const id = await owner.ok('submit', ...flags, '--', ...owner.command('job', 0));
+    await owner.sees('started');
+    owner.remove('engine');
+    if (fault === 'hangs') {
+      const silent = createServer((peer) => peer.resume()).listen(socket);
+      onTestFinished(() => void silent.close());
+      await once(silent, 'listening');
+    }
+    await owner.ok('cancel', id);
+    await owner.ok('submit', '--uses', 'gpu', '--wait', '--', 'true');
+    const { err } = await owner.run('follow', id);
+    expect(err).toContain('its container may still run');
+    const [, filter] = /check with: docker ps --filter (\S+)/.exec(err);
+    const { out } = await owner.spawn('docker', 'ps', '-q', '--filter', filter).ended;
+    expect([out.trim()]).toEqual(await owner.containers());
+  });
+
+  test('does not delay a stop of the host that follows its cancel', async ({ owner }) => {
+    const up = await owner.up(GPU);
+    const id = await owner.ok('submit', '--uses', 'gpu', '--', ...owner.command('job', ENDLESS));
+    await owner.sees('started');
+    await owner.ok('cancel', id);
+    await owner.ok('stop', '--wait');
+    expect((await up.ended).err).not.toContain('ended_by_force');
+    expect(await owner.containers()).toHaveLength(1);
+  });
+});
+
+describe.runIf(hasDocker).concurrent('the container', () => {
+  const KINDS = ['task', 'step', 'executor'];
+
+  async function start(owner: ContainerOwner, kind: string, stopTimeoutSec: number): ReturnType<ContainerOwner['up']> {
+    const prefix = kind === 'step' ? ['reelhost', 'submit', '--step', 'a', '--'] : [];
+    const up = await owner.up(
+      kind === 'executor'
+        ? owner.executor(stopTimeoutSec, 'resident = true')
+        : task(owner, [...prefix, ...owner.command('model', stopTimeoutSec)]),
+    );
+    if (kind !== 'executor') await owner.enqueue('work', {});
+    await owner.sees('started');
+    return up;
+  }
+
+  test.for(KINDS)('of the %s ends after a stop of the host', async (kind, { owner }) => {
+    await start(owner, kind, 8);
+    await owner.ok('stop', '--now', '--wait');
+    await eventually(async () => expect(await owner.containers()).toEqual([]));
+  });
+
+  test.for(KINDS)(
+    'of the %s may save beyond a stop of the host, and its successor waits for that',
+    async (kind, { owner }) => {
+      const up = await start(owner, kind, ENDLESS);
+      await owner.ok('stop');
+      await up.ended;
+      await owner.up();
+      await sleep(LONG_SAVE_MS);
+      if (kind === 'executor') await owner.spawn('docker', 'kill', ...(await owner.containers())).ended;
+      owner.write('model.go');
+      await owner.sees('started', 2);
+      expect(owner.events('TERM')).toHaveLength(1);
+    },
+  );
+
+  test.for(KINDS)('of the %s is stopped by its successor after a SIGKILL of the host', async (kind, { owner }) => {
+    await start(owner, kind, 2);
+    await owner.killHost();
+    await owner.up();
+    await owner.sees('started', 2);
+    owner.write('model.go');
+  });
+});
+
+describe.runIf(hasDocker).concurrent("an executor's container", () => {
+  test.for([true, false])(
+    'ends before the GPU is free after timeout_sec (resident: %s)',
+    async (isResident, { owner }) => {
+      owner.write('model.go');
+      const up = await owner.up(owner.executor(5, `resident = ${isResident}\ntimeout_sec = 3\nmax_silence_sec = 3600`));
+      const id = await owner.enqueue('model', {}, { retries: 0 });
+      await owner.sees('blocked');
+      // The lock would prove nothing, because the executor's successor may have it.
+      const [blocked] = await owner.containers();
+      const next = await owner.ok('submit', '--uses', 'gpu', '--', 'docker', 'exec', blocked, 'sh', '-c', 'echo alive');
+      expect((await owner.ended(next)).error.details.stdout).not.toContain('alive');
+      expect((await owner.ended(id)).error.type).toBe('timeout');
+      await up.says('up.part_ended_by_force');
+      await owner.sees('started', 2);
+    },
+  );
+
+  test('is unloaded by a pause that comes while it waits for its predecessor', async ({ owner }) => {
+    await owner.up(owner.executor(15, 'resident = true'));
+    await owner.sees('started');
+    await owner.killHost();
+    await (await owner.up()).says('up.awaits_container');
+    await owner.ok('pause', '--wait');
+    expect(await owner.containers()).toEqual([]);
+  });
+
+  test('is left alone if its client ends by itself', async ({ owner }) => {
+    await owner.up(owner.executor(0, '', '-d', `--name=${basename(owner.dir)}`));
+    await owner.sees('started');
+    const first = await owner.containers();
+    const restarts = async (): Promise<number> =>
+      (await owner.status()).up.parts.find(({ name }) => name === 'executor model').restarts;
+    await eventually(async () => expect(await restarts()).toBeGreaterThan(2));
+    expect(await owner.containers()).toEqual(first);
+    expect(owner.events('started')).toHaveLength(1);
+  });
+});
