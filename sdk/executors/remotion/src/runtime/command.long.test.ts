@@ -49,6 +49,11 @@ describeWithEngine('with a real engine', () => {
     expect(said).toContain('reelhost runtime: the container engine refused (400): invalid reference format');
   });
 
+  it('remove accepts an image that is named by its digest', async () => {
+    expect(await runRuntime(['remove', '--engine', ENGINE, '--image', `${repo}@sha256:${'a'.repeat(64)}`])).toBe(0);
+    expect(said).toContain('removed 0 images');
+  });
+
   it('nobody accepts the license by accident', async () => {
     expect(await run('build')).toBe(2);
     expect(said).toContain('https://www.remotion.dev/license');

@@ -131,7 +131,8 @@ async function remove({ engine }: FoundEngine, _values: Values, { image }: Setti
   const volumes = (Volumes ?? []).filter(({ Name, Labels }) => mounted.has(Name) || isUseless(Labels, Date.now()));
   for (const { Name } of volumes) await docker.getVolume(Name).remove();
   let images = 0;
-  for (const name of [image, readImageName(image).base]) {
+  // An image that is named by its digest was pulled, so it has no imported base.
+  for (const name of image.includes('@') ? [image] : [image, readImageName(image).base]) {
     try {
       await docker.getImage(name).remove();
       images += 1;
