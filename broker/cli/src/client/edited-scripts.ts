@@ -1,5 +1,6 @@
 /** Tells whether an executor's script still is what `up` recorded when the process started. It restarts nothing. */
 import { readFile, stat } from 'node:fs/promises';
+import { answersSoon } from '@reelhost/daemon/internal';
 import { digestOf } from '../config/config-source.js';
 import type { UpPartStatus, UpStatus } from './status-file.js';
 import type { Trouble } from './trouble.js';
@@ -7,9 +8,11 @@ import type { Trouble } from './trouble.js';
 /** A larger file, such as a compiled program, is compared by size and time, because `submit` must stay fast. */
 const MAX_HASHED_BYTES = 1_048_576;
 
-/** A string that changes with the file's content. Undefined unless it is a regular file that can be read. */
+/** A string that changes with the file's content. Undefined unless it is a regular file that can be read now. */
 export async function fingerprintOf(file: string): Promise<string | undefined> {
   try {
+    // A call that waits for a hung mount would keep this process from exiting, even if nothing awaits it.
+    if (!(await answersSoon(file))) return undefined;
     const stats = await stat(file);
     if (!stats.isFile()) return undefined;
     return stats.size > MAX_HASHED_BYTES ? `${stats.size} ${stats.mtimeMs}` : digestOf(await readFile(file, 'latin1'));
