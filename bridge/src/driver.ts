@@ -9,10 +9,10 @@ import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import {
   FOREVER,
-  type LogOrder,
+  type LogEffect,
   type Upstream,
+  type UpstreamEffect,
   type UpstreamInput,
-  type UpstreamOrder,
   type UpstreamStep,
 } from './core/upstream.js';
 import type { Journal } from './journal.js';
@@ -48,7 +48,7 @@ export class Driver {
   #timer = setTimeout(() => this.#tick(), TICK_MS);
   #isIdle = false;
   #ticksSinceInput = 0;
-  #unlogged: LogOrder[] = [];
+  #unlogged: LogEffect[] = [];
   #isOver = false;
   /** A step whose rows must be durable and could not be written. Inputs wait behind it. */
   #held: UpstreamStep | null = null;
@@ -70,11 +70,11 @@ export class Driver {
     this.#isStepping = true;
     try {
       const { upstream, now } = this.parts;
-      if (this.#held !== null) this.#carryOut(this.#held);
+      if (this.#held !== null) this.#commitAndPerform(this.#held);
       while (this.#held === null && !this.#isOver) {
         const next = this.#inputs.shift();
         if (next === undefined) break;
-        this.#carryOut(upstream.step(next, now(), Math.random()));
+        this.#commitAndPerform(upstream.step(next, now(), Math.random()));
       }
     } finally {
       this.#isStepping = false;
@@ -102,7 +102,7 @@ export class Driver {
     this.#timer = setTimeout(() => this.#tick(), isIdle ? IDLE_TICK_MS : TICK_MS);
   }
 
-  #carryOut(step: UpstreamStep): void {
+  #commitAndPerform(step: UpstreamStep): void {
     try {
       this.parts.journal.commit(step.rows);
     } catch (error) {
@@ -114,7 +114,7 @@ export class Driver {
       }
     }
     this.#held = null;
-    for (const order of step.orders) this.#perform(order);
+    for (const effect of step.orders) this.#perform(effect);
   }
 
   #logAll(): void {
@@ -123,37 +123,37 @@ export class Driver {
     for (const { level, event, fields } of lines) this.parts.log(level, event, fields);
   }
 
-  #perform(order: UpstreamOrder): void {
+  #perform(effect: UpstreamEffect): void {
     const { link, work, model, onExit } = this.parts;
-    switch (order.kind) {
+    switch (effect.kind) {
       case 'dial':
-        return link.dial(order.generation, order.keep);
+        return link.dial(effect.generation, effect.keep);
       case 'send':
-        return link.send(order.generation, order.text);
+        return link.send(effect.generation, effect.text);
       case 'ping':
-        return link.ping(order.generation, order.mark);
+        return link.ping(effect.generation, effect.mark);
       case 'httpGet':
-        return link.get(order.generation, order.path);
+        return link.get(effect.generation, effect.path);
       case 'closeLink':
-        return link.close(order.generation, order.code, order.reason);
+        return link.close(effect.generation, effect.code, effect.reason);
       case 'destroyLink':
-        return link.destroy(order.generation);
+        return link.destroy(effect.generation);
       case 'listModels':
       case 'unloadModel':
       case 'callModel':
       case 'pauseCall':
       case 'resumeCall':
       case 'abortCall':
-        return model?.perform(order);
+        return model?.perform(effect);
       case 'log':
-        this.#unlogged.push(order);
+        this.#unlogged.push(effect);
         return;
       case 'exit':
         this.stop();
-        onExit(order.code);
+        onExit(effect.code);
         return;
       default:
-        work.perform(order);
+        work.perform(effect);
     }
   }
 }

@@ -31,7 +31,7 @@ export async function run(argv: string[]): Promise<number> {
     if (options.check) return ExitCode.done;
     const unlock = lockStateDir(
       options.stateDir,
-      (error) => process.exit(refuseSecond(error)),
+      (error) => process.exit(refuseSecondBridge(error)),
       options.definition.files.stem,
     );
     const endCrashWatch = exitOnCrash('bridge');
@@ -42,7 +42,7 @@ export async function run(argv: string[]): Promise<number> {
       unlock();
     }
   } catch (error) {
-    if (error instanceof LockedError) return refuseSecond(error);
+    if (error instanceof LockedError) return refuseSecondBridge(error);
     if (!(error instanceof ConfigError || error instanceof Refusal)) throw error;
     eventLog('bridge', 'error')('error', 'config.invalid', { reason: error.message });
     return ExitCode.badConfig;
@@ -66,7 +66,7 @@ export async function checkModel(argv: readonly string[]): Promise<CheckResult[]
   return typeof options === 'number' || options.model === undefined ? [] : [await checkModelServer(options.model)];
 }
 
-function refuseSecond({ message, pid }: LockedError): number {
+function refuseSecondBridge({ message, pid }: LockedError): number {
   const reason = `${message}; stop that bridge first, or name another --state-dir`;
   eventLog('bridge', 'error')('error', 'already.running', { reason, ...(pid === null ? {} : { pid }) });
   return ExitCode.alreadyRunning;
@@ -82,7 +82,7 @@ function takeStateDir({ stateDir, check }: BridgeOptions): void {
   }
 }
 
-const LOOK_EVERY_MS = 1_000;
+const POLL_MS = 1_000;
 
 /**
  * One bridge per protocol and state directory. A second could start only after the removal of the lock file. So this one
@@ -94,17 +94,17 @@ export function lockStateDir(stateDir: string, onLost: (error: LockedError) => v
     join(stateDir, `${stem}.lock`),
     (path) => new Database(path, { timeout: 0, fileMustExist: true }),
   );
-  const look = setInterval(() => {
+  const poll = setInterval(() => {
     try {
       lock.restore();
     } catch (error) {
       // Other errors pass: the folder may come back.
       if (error instanceof LockedError) onLost(error);
     }
-  }, LOOK_EVERY_MS);
-  look.unref();
+  }, POLL_MS);
+  poll.unref();
   return () => {
-    clearInterval(look);
+    clearInterval(poll);
     lock.release();
   };
 }

@@ -33,11 +33,11 @@ export function openStatusFile(
     const current = view(at);
     const { reason, dialAt, ...rest } = current;
     // All that a reader would notice. Leases run down all the time, so they do not count.
-    const appearance = JSON.stringify([reason, dialAt, rest, note()], (key, value) =>
+    const fingerprint = JSON.stringify([reason, dialAt, rest, note()], (key, value) =>
       key === 'leaseLeftMs' ? undefined : value,
     );
-    if (appearance === shown && at < writeAt) return current;
-    shown = appearance;
+    if (fingerprint === shown && at < writeAt) return current;
+    shown = fingerprint;
     writeAt = at + REFRESH_MS;
     const now = new Date();
     if (rest.state !== last) since = now;

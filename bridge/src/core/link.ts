@@ -32,7 +32,7 @@ export type LinkEvent = {
   | { readonly kind: 'httpAnswered'; readonly reply: HttpReply; readonly wallMs: number }
 );
 
-export type LinkOrder = { readonly generation: number } /** Destroys all other connections but `keep`. */ & (
+export type LinkEffect = { readonly generation: number } /** Destroys all other connections but `keep`. */ & (
   | { readonly kind: 'dial'; readonly keep?: number }
   | { readonly kind: 'destroyLink' }
   | { readonly kind: 'ping'; readonly mark?: number }

@@ -4,7 +4,7 @@
  */
 
 /** An upstream numbers its calls. Nothing is reported of one after its end, its failure or `abortCall`. */
-export type ModelOrder =
+export type ModelEffect =
   | { readonly kind: 'listModels' }
   | { readonly kind: 'unloadModel'; readonly timeoutMs: number }
   | {

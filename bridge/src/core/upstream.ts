@@ -3,9 +3,9 @@
  * commit and orders to carry out. It owns no socket, no timer and no file.
  */
 import type { BridgeJob, BridgeView } from '@reelhost/daemon/host-files';
-import type { LinkEvent, LinkOrder } from './link.js';
-import type { ModelEvent, ModelOrder } from './model-server.js';
-import type { WorkEvent, WorkOrder } from './work.js';
+import type { LinkEffect, LinkEvent } from './link.js';
+import type { ModelEffect, ModelEvent } from './model-server.js';
+import type { WorkEffect, WorkEvent } from './work.js';
 
 /** Why the host is paused. Times are those of the core's clock, or null if unknown. */
 export type PauseDetails = {
@@ -40,7 +40,7 @@ export type UpstreamInput =
 /** Fields of a log line; never a payload, a token or a URL. */
 export type LogFields = Readonly<Record<string, string | number | boolean | null>>;
 
-export type LogOrder = {
+export type LogEffect = {
   readonly kind: 'log';
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   readonly event: string;
@@ -48,11 +48,11 @@ export type LogOrder = {
 };
 
 /** What the driver has to do, in this order, once the rows are durable. */
-export type UpstreamOrder =
-  | LinkOrder
-  | WorkOrder
-  | ModelOrder
-  | LogOrder
+export type UpstreamEffect =
+  | LinkEffect
+  | WorkEffect
+  | ModelEffect
+  | LogEffect
   | { readonly kind: 'exit'; readonly code: number };
 
 /** Two processes of one boot agree about the time to within this. */
@@ -64,7 +64,7 @@ export const FOREVER = Number.MAX_SAFE_INTEGER;
 /** A row of the journal. It means nothing after `validUntil` or a reboot. `text` null: the row is removed. */
 export type JournalRow = { readonly id: string; readonly validUntil: number; readonly text: string | null };
 
-export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly orders: readonly UpstreamOrder[] };
+export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly orders: readonly UpstreamEffect[] };
 
 /** `pauseLimits`: its `finishBy` and `continuesAt` on the core's clock. */
 export type JobView = BridgeJob & {

@@ -66,7 +66,7 @@ export type HoldRequest = {
  */
 export type HoldState = 'held' | 'wanted' | 'refused' | 'unsupported' | 'unknown';
 
-export type WorkOrder =
+export type WorkEffect =
   /** Takes or extends the bridge's one hold. `ticket` comes back with the answer. */
   | { readonly kind: 'takeHold'; readonly ticket: number; readonly request: HoldRequest }
   | { readonly kind: 'releaseHold' }

@@ -15,7 +15,7 @@ import { httpGet } from './http-get.js';
 import { type RouteOptions, routeOf } from './route.js';
 
 /** With more unsent data than this the link is pressed: progress waits. */
-const PRESSED_BYTES = 1024 * 1024;
+const BACKPRESSURE_BYTES = 1024 * 1024;
 /** With more unsent data than this we stop reading. Paced answers stay below it, so their receipts are read. */
 const PAUSE_BYTES = 10 * 1024 * 1024;
 /** A message that finds more unsent data than this ends the connection. */
@@ -37,7 +37,7 @@ export type Endpoint = {
 
 export type DialOptions = Endpoint & RouteOptions;
 
-type Current = {
+type TrackedSocket = {
   readonly generation: number;
   readonly socket: WebSocket;
   /** The plain requests that have no answer yet. */
@@ -47,7 +47,7 @@ type Current = {
 
 export class SocketLink {
   /** By generation. There are two only while one replaces the other. */
-  readonly #open = new Map<number, Current>();
+  readonly #open = new Map<number, TrackedSocket>();
 
   constructor(
     private readonly options: DialOptions,
@@ -77,7 +77,7 @@ export class SocketLink {
       queueMicrotask(() => this.emit(failed(causeOf(error, url, route))));
       return;
     }
-    const current: Current = { generation, socket, requests: new Set(), pressed: false };
+    const current: TrackedSocket = { generation, socket, requests: new Set(), pressed: false };
     this.#open.set(generation, current);
     let skewMs: number | null = null;
     let failure: LinkEvent | null = null;
@@ -137,9 +137,9 @@ export class SocketLink {
     this.#measure(current);
   }
 
-  ping(generation: number, mark?: number): void {
+  ping(generation: number, sequenceNumber?: number): void {
     const socket = this.#open.get(generation)?.socket;
-    if (socket?.readyState === WebSocket.OPEN) socket.ping(mark?.toString());
+    if (socket?.readyState === WebSocket.OPEN) socket.ping(sequenceNumber?.toString());
   }
 
   /** Emits `httpAnswered`, unless that connection ends first. */
@@ -175,17 +175,17 @@ export class SocketLink {
     for (const generation of this.#open.keys()) this.destroy(generation);
   }
 
-  #forget(current: Current): void {
+  #forget(current: TrackedSocket): void {
     this.#open.delete(current.generation);
     for (const request of current.requests) request.abort();
   }
 
-  #measure(current: Current): void {
+  #measure(current: TrackedSocket): void {
     if (this.#open.get(current.generation) !== current) return;
     const { socket } = current;
     if (socket.bufferedAmount > PAUSE_BYTES && !socket.isPaused) socket.pause();
-    else if (socket.bufferedAmount <= PRESSED_BYTES && socket.isPaused) socket.resume();
-    const pressed = socket.bufferedAmount > PRESSED_BYTES;
+    else if (socket.bufferedAmount <= BACKPRESSURE_BYTES && socket.isPaused) socket.resume();
+    const pressed = socket.bufferedAmount > BACKPRESSURE_BYTES;
     if (pressed === current.pressed) return;
     current.pressed = pressed;
     queueMicrotask(() => this.emit({ kind: 'linkPressed', generation: current.generation, pressed }));

@@ -15,7 +15,7 @@ const SUSPEND_MS = 1_500;
 /** A larger difference between wall and fine clock in a second means a suspend or a change of the wall clock. */
 const JUMP_MS = 100;
 /** The coarse clock is read at least this often, in case a suspend and a changed wall clock hide each other. */
-const ASK_MS = 1_000;
+const COARSE_POLL_MS = 1_000;
 
 const SYSTEM = { fineMs: () => performance.now(), coarseMs: () => uptime() * 1_000, wallMs: () => Date.now() };
 
@@ -29,18 +29,18 @@ export function systemClocks(sleepPath: string): typeof SYSTEM {
 /** Makes the clock. Times of another `bootId` mean nothing. */
 export function suspendClock(sources = SYSTEM) {
   let offset = sources.coarseMs() - sources.fineMs();
-  let askedAt = sources.fineMs();
-  let wallLead = sources.wallMs() - askedAt;
+  let polledAt = sources.fineMs();
+  let wallLead = sources.wallMs() - polledAt;
   let last = 0;
   return {
     bootId: bootIdOf(sources),
     now: () => {
       const fine = sources.fineMs();
       const lead = sources.wallMs() - fine;
-      if (fine - askedAt >= ASK_MS || Math.abs(lead - wallLead) > JUMP_MS) {
+      if (fine - polledAt >= COARSE_POLL_MS || Math.abs(lead - wallLead) > JUMP_MS) {
         const ahead = sources.coarseMs() - (fine + offset);
         if (ahead > SUSPEND_MS) offset += ahead;
-        askedAt = fine;
+        polledAt = fine;
         wallLead = lead;
       }
       last = Math.max(last, fine + offset);

@@ -1,7 +1,7 @@
 /** Carries out orders at the owner's model server. It moves text, decides nothing and logs nothing. */
 import type { IncomingMessage } from 'node:http';
 import { StringDecoder } from 'node:string_decoder';
-import type { ModelEvent, ModelOrder } from '../core/model-server.js';
+import type { ModelEffect, ModelEvent } from '../core/model-server.js';
 import { listModels } from './model-list.js';
 import { KeyError, type ModelRequest, reasonOf, requestModel } from './model-request.js';
 import type { ModelTarget } from './model-target.js';
@@ -19,22 +19,22 @@ export class ModelServer {
     private readonly emit: (event: ModelEvent) => void,
   ) {}
 
-  perform(order: ModelOrder): void {
-    switch (order.kind) {
+  perform(effect: ModelEffect): void {
+    switch (effect.kind) {
       case 'listModels':
         return this.#list();
       case 'unloadModel':
-        return void runUnload(this.target.unload ?? [], order.timeoutMs, this.#stopped.signal).then((problem) =>
+        return void runUnload(this.target.unload ?? [], effect.timeoutMs, this.#stopped.signal).then((problem) =>
           this.emit({ kind: 'modelUnloaded', problem }),
         );
       case 'callModel':
-        return this.#call(order.call, order);
+        return this.#call(effect.call, effect);
       case 'pauseCall':
-        return void this.#calls.get(order.call)?.response?.pause();
+        return void this.#calls.get(effect.call)?.response?.pause();
       case 'resumeCall':
-        return void this.#calls.get(order.call)?.response?.resume();
+        return void this.#calls.get(effect.call)?.response?.resume();
       case 'abortCall':
-        return this.#abort(order.call);
+        return this.#abort(effect.call);
     }
   }
 

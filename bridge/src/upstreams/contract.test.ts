@@ -57,14 +57,14 @@ describe.each(UPSTREAMS)('$protocol', ({ protocol, files }) => {
     const upstream = options().create({ rows: saved, paused, now, version: '9.0.0' });
     const rows = new Map();
     const orders = [];
-    const all = (kind) => orders.filter((order) => order.kind === kind);
+    const all = (kind) => orders.filter((effect) => effect.kind === kind);
     const feed = (input) => {
       const step = upstream.step(input, now, 0.5);
       for (const { id, text } of step.rows) rows.set(id, text);
       orders.push(...step.orders);
-      for (const order of step.orders) {
-        if (order.kind === 'probeBroker') feed({ ...order, kind: 'brokerProbed', alive: true });
-        if (order.kind === 'probeHost') feed({ kind: 'hostProbed', isBusy: false });
+      for (const effect of step.orders) {
+        if (effect.kind === 'probeBroker') feed({ ...effect, kind: 'brokerProbed', alive: true });
+        if (effect.kind === 'probeHost') feed({ kind: 'hostProbed', isBusy: false });
       }
     };
     const link = (event) => feed({ ...event, generation: all('dial').at(-1).generation });

@@ -4,7 +4,7 @@
 
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { LEASE_LOST } from '../core/work.js';
-import { PASSING, within } from './broker-replies.js';
+import { TRANSIENT_CODES, within } from './broker-replies.js';
 
 const PROBE_TIMEOUT_MS = 4_000;
 
@@ -40,7 +40,7 @@ export async function probeBroker(client: BrokerClient | null): Promise<BrokerHe
       isHostBusy: host_busy === true,
     };
   } catch (error) {
-    const isAlive = error instanceof BrokerError && !PASSING.has(error.code);
+    const isAlive = error instanceof BrokerError && !TRANSIENT_CODES.has(error.code);
     return { state: isAlive ? 'alive' : 'silent', lowSpace: null };
   }
 }

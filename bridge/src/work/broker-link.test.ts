@@ -40,7 +40,7 @@ async function connected(replies = {}) {
   link = new BrokerLink({ owner: 'us', earlierOwner: 'old', emit, log() {}, ownsSession: (id) => id === 'held' });
   link.start();
   const perform = async (...orders) => {
-    for (const order of orders) link.perform(order);
+    for (const effect of orders) link.perform(effect);
     await settled();
     return events.splice(0);
   };

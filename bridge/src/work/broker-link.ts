@@ -9,17 +9,17 @@
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { redactLine } from '@reelhost/protocol';
 import { BrokerClient, BrokerError, type JobHandle, RawJson, submissionJobId } from '@reelhost/sdk';
-import type { OpOutcome, OpRef, WorkEvent, WorkOrder } from '../core/work.js';
+import type { OpOutcome, OpRef, WorkEffect, WorkEvent } from '../core/work.js';
 import { type BrokerHealth, type Inspected, probeBroker, sweepSessions } from './broker-health.js';
 import {
   codeOf,
   earlierSubmissionIdOf,
   LOST,
   outcomeOf,
-  PASSING,
   recalledOutcome,
   submissionIdOf,
-  USED,
+  TRANSIENT_CODES,
+  USED_ID_CODES,
   within,
 } from './broker-replies.js';
 import { HoldKeeper } from './hold-keeper.js';
@@ -27,9 +27,9 @@ import { TaskFollower } from './task-follower.js';
 
 const PROBE_EVERY_MS = 3_000;
 /** Pause before a timed-out request is repeated. */
-const AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 /** A busy session without an op of ours still stops the last one. The next op is offered again, for this long. */
-const BUSY_AGAIN_MS = 50;
+const BUSY_RETRY_MS = 50;
 const BUSY_LIMIT_MS = 10_000;
 /** Our requests are small. A broker that needs longer does not answer. */
 const REQUEST_TIMEOUT_MS = 15_000;
@@ -54,7 +54,7 @@ function keyOf({ localId, opId }: OpRef): string {
   return `${localId}|${opId}`;
 }
 
-type EnqueueOrder = Extract<WorkOrder, { kind: 'enqueueOp' }>;
+type EnqueueEffect = Extract<WorkEffect, { kind: 'enqueueOp' }>;
 
 export class BrokerLink {
   #client: BrokerClient | null = null;
@@ -96,17 +96,17 @@ export class BrokerLink {
   }
 
   /** Carries out one order. Its outcome arrives as an event. */
-  perform(order: WorkOrder): void {
-    switch (order.kind) {
+  perform(effect: WorkEffect): void {
+    switch (effect.kind) {
       case 'takeHold':
-        return void this.#hold.take(this.#client, order.ticket, order.request);
+        return void this.#hold.take(this.#client, effect.ticket, effect.request);
       case 'releaseHold':
         return this.#hold.release(this.#client);
       case 'followTask':
-        if (this.#client !== null) void this.#tasks.follow(this.#client, order.id, order.request);
+        if (this.#client !== null) void this.#tasks.follow(this.#client, effect.id, effect.request);
         return;
       case 'cancelTask':
-        if (this.#client !== null) this.#tasks.cancel(this.#client, order.id);
+        if (this.#client !== null) this.#tasks.cancel(this.#client, effect.id);
         return;
       case 'probeHost':
         return void probeBroker(this.#client).then(({ isHostBusy = true }) =>
@@ -114,21 +114,21 @@ export class BrokerLink {
         );
       case 'probeBroker':
         return void this.#probe().then((alive) => {
-          const { jobId, epoch } = order;
+          const { jobId, epoch } = effect;
           this.options.emit({ kind: 'brokerProbed', jobId, epoch, alive });
         });
       case 'openSession':
-        return void this.#openSession(order);
+        return void this.#openSession(effect);
       case 'closeSession':
-        return void this.#closeSession(order.localId, order.graceMs, order.reason);
+        return void this.#closeSession(effect.localId, effect.graceMs, effect.reason);
       case 'enqueueOp':
-        return this.#enqueueInTurn(order);
+        return this.#enqueueSerially(effect);
       case 'cancelOp':
-        this.#awaited.delete(keyOf(order.ref));
-        this.#client?.cancel(submissionJobId(this.#submissionId(order.ref))).catch(() => undefined);
+        this.#awaited.delete(keyOf(effect.ref));
+        this.#client?.cancel(submissionJobId(this.#submissionId(effect.ref))).catch(() => undefined);
         return;
       case 'recallOp':
-        return void this.#recall(order);
+        return void this.#recall(effect);
     }
   }
 
@@ -152,25 +152,25 @@ export class BrokerLink {
           await client.close();
           return;
         }
-        void this.#greet(client);
+        void this.#onConnected(client);
         for await (const runtimes of client.watchRegistry()) {
           this.options.emit({ kind: 'runtimesChanged', runtimes });
         }
       } catch (error) {
         this.options.log('error', 'broker.refused', { code: codeOf(error) });
       }
-      this.#lose();
+      this.#onDisconnected();
       if (!this.#isStopped) await new Promise((resolve) => setTimeout(resolve, PROBE_EVERY_MS));
     }
   }
 
   #onEvent(event: string): void {
-    if (event === 'client.disconnected') this.#lose();
+    if (event === 'client.disconnected') this.#onDisconnected();
     // `connect` greets the first connection.
-    if (event === 'client.connected' && this.#client !== null) void this.#greet(this.#client);
+    if (event === 'client.connected' && this.#client !== null) void this.#onConnected(this.#client);
   }
 
-  async #greet(client: BrokerClient): Promise<void> {
+  async #onConnected(client: BrokerClient): Promise<void> {
     try {
       const { ownsSession, log } = this.options;
       const swept = await within(sweepSessions(client, this.#owners, ownsSession), SWEEP_TIMEOUT_MS);
@@ -183,7 +183,7 @@ export class BrokerLink {
     this.options.emit({ kind: 'brokerConnected' });
   }
 
-  #lose(): void {
+  #onDisconnected(): void {
     this.#isReady = false;
     this.options.emit({ kind: 'brokerLost' });
   }
@@ -212,12 +212,12 @@ export class BrokerLink {
       this.#isWedged = state === 'silent';
       this.options.emit({ kind: 'brokerWedged', isFull: state === 'full' });
     }
-    if (state === 'alive' && !this.#isReady && this.#client !== null) void this.#greet(this.#client);
+    if (state === 'alive' && !this.#isReady && this.#client !== null) void this.#onConnected(this.#client);
     return state === 'alive';
   }
 
-  async #openSession(order: Extract<WorkOrder, { kind: 'openSession' }>): Promise<void> {
-    const { ref, task, names } = order;
+  async #openSession(effect: Extract<WorkEffect, { kind: 'openSession' }>): Promise<void> {
+    const { ref, task, names } = effect;
     const { jobId, epoch, localId } = ref;
     const refuse = (why: 'used' | 'lost' | 'full', message: string): void =>
       this.options.emit({ kind: 'sessionRefused', ref, why, message });
@@ -240,9 +240,9 @@ export class BrokerLink {
       refuse('used', 'the session belongs to an earlier assignment');
     } catch (error) {
       const code = codeOf(error);
-      if (PASSING.has(code)) this.#againSoon(() => this.#openSession(order));
+      if (TRANSIENT_CODES.has(code)) this.#retrySoon(() => this.#openSession(effect));
       else if (code === 'disk_full') refuse('full', 'the disk of the runner is full');
-      else if (USED.has(code)) refuse('used', code);
+      else if (USED_ID_CODES.has(code)) refuse('used', code);
       else refuse('lost', `the broker does not open the session (${code})`);
     }
   }
@@ -264,7 +264,7 @@ export class BrokerLink {
   }
 
   /** If the broker cannot be asked now, the op counts as unknown, and the gateway asks again. */
-  async #recall({ ref }: Extract<WorkOrder, { kind: 'recallOp' }>): Promise<void> {
+  async #recall({ ref }: Extract<WorkEffect, { kind: 'recallOp' }>): Promise<void> {
     let outcome: OpOutcome | null = null;
     await this.#enqueuing.get(ref.localId);
     try {
@@ -275,23 +275,23 @@ export class BrokerLink {
     this.options.emit({ kind: 'opRecalled', ref, outcome });
   }
 
-  #enqueueInTurn(order: EnqueueOrder): void {
-    const { localId } = order.ref;
-    const done = new Promise<void>((resolve) => void this.#enqueue(order, resolve).finally(resolve)).then(() => {
+  #enqueueSerially(effect: EnqueueEffect): void {
+    const { localId } = effect.ref;
+    const done = new Promise<void>((resolve) => void this.#enqueue(effect, resolve).finally(resolve)).then(() => {
       if (this.#enqueuing.get(localId) === done) this.#enqueuing.delete(localId);
     });
     this.#enqueuing.set(localId, done);
   }
 
   /** `taken` is called when the broker has begun to run the op. */
-  async #enqueue(order: EnqueueOrder, taken: () => void, busyFor = 0): Promise<void> {
-    const { ref, task, argsText, timeoutMs, secrets } = order;
+  async #enqueue(effect: EnqueueEffect, taken: () => void, busyFor = 0): Promise<void> {
+    const { ref, task, argsText, timeoutMs, secrets } = effect;
     if (this.#client === null) return;
     const key = keyOf(ref);
-    const mark = Symbol(key);
-    this.#awaited.set(key, mark);
+    const token = Symbol(key);
+    this.#awaited.set(key, token);
     const settle = (outcome: OpOutcome, conflict: boolean): void => {
-      if (this.#awaited.get(key) !== mark) return;
+      if (this.#awaited.get(key) !== token) return;
       this.#awaited.delete(key);
       this.options.emit({ kind: 'opSettled', ref, outcome, conflict });
     };
@@ -311,10 +311,10 @@ export class BrokerLink {
     } catch (error) {
       const code = codeOf(error);
       const isStopping = code === 'session_busy' && busyFor < BUSY_LIMIT_MS;
-      if (PASSING.has(code) || isStopping) {
-        const waitMs = isStopping ? BUSY_AGAIN_MS : AGAIN_MS;
-        this.#againSoon(async () => {
-          if (this.#awaited.get(key) === mark) await this.#enqueue(order, taken, busyFor + waitMs);
+      if (TRANSIENT_CODES.has(code) || isStopping) {
+        const waitMs = isStopping ? BUSY_RETRY_MS : RETRY_MS;
+        this.#retrySoon(async () => {
+          if (this.#awaited.get(key) === token) await this.#enqueue(effect, taken, busyFor + waitMs);
         }, waitMs);
         return;
       }
@@ -334,12 +334,12 @@ export class BrokerLink {
     } catch (error) {
       // After a passing error the order is repeated when the broker is back.
       const code = codeOf(error);
-      if (!PASSING.has(code)) fail('executor_lost', `the outcome is not known (${code})`, true);
+      if (!TRANSIENT_CODES.has(code)) fail('executor_lost', `the outcome is not known (${code})`, true);
     }
   }
 
   /** Repeats a request to a slow broker. After a lost connection or a wedge the upstream repeats all orders anyway. */
-  #againSoon(request: () => Promise<void>, waitMs = AGAIN_MS): void {
+  #retrySoon(request: () => Promise<void>, waitMs = RETRY_MS): void {
     const timer = setTimeout(() => {
       if (!this.#isStopped && this.#isReady) void request();
     }, waitMs);

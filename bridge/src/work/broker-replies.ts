@@ -8,7 +8,7 @@ import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import type { OpOutcome, OpRef } from '../core/work.js';
 
 /** Errors that pass. The order is repeated on the next connection. */
-export const PASSING: ReadonlySet<string> = new Set([
+export const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'unavailable',
   'connection_closed',
   'not_running',
@@ -19,7 +19,7 @@ export const PASSING: ReadonlySet<string> = new Set([
   'shutting_down',
 ]);
 /** An earlier epoch used the session id. */
-export const USED: ReadonlySet<string> = new Set(['session_closed', 'session_conflict']);
+export const USED_ID_CODES: ReadonlySet<string> = new Set(['session_closed', 'session_conflict']);
 /** The session of a running job is lost. */
 export const LOST: ReadonlySet<string> = new Set(['session_not_found', 'session_closed', 'session_lost']);
 

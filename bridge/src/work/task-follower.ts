@@ -2,9 +2,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BrokerClient, type JobHandle, RawJson } from '@reelhost/sdk';
 import type { OpOutcome, Progress, TaskRequest, WorkEvent } from '../core/work.js';
-import { codeOf, outcomeOf, PASSING } from './broker-replies.js';
+import { codeOf, outcomeOf, TRANSIENT_CODES } from './broker-replies.js';
 
-const AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 /** How long the outcome of a cancelled job waits for its executor to stop. */
 const STOP_WAIT_MS = 10_000;
 
@@ -20,9 +20,9 @@ export class TaskFollower {
 
   /** Never rejects. */
   async follow(client: BrokerClient, id: string, request: TaskRequest | null): Promise<void> {
-    const mark = Symbol(id);
-    this.#followed.set(id, mark);
-    const isNewest = (): boolean => this.#followed.get(id) === mark;
+    const token = Symbol(id);
+    this.#followed.set(id, token);
+    const isNewest = (): boolean => this.#followed.get(id) === token;
     let outcome: OpOutcome;
     try {
       const handle = await this.#handleOf(client, id, request);
@@ -31,8 +31,8 @@ export class TaskFollower {
       await progress;
     } catch (error) {
       const code = codeOf(error);
-      if (PASSING.has(code)) {
-        await wait(AGAIN_MS, undefined, { ref: false });
+      if (TRANSIENT_CODES.has(code)) {
+        await wait(RETRY_MS, undefined, { ref: false });
         // After a lost connection the upstream repeats the order.
         if (isNewest() && client.isConnected) void this.follow(client, id, request);
         return;

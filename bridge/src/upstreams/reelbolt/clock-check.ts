@@ -2,7 +2,7 @@ import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-
 
 /** The gateway refuses a hello when the clocks differ by more than 120 s. */
 const SKEW_REFUSED_SEC = 120;
-const SKEW_REMARKABLE_SEC = 30;
+const SKEW_NOTICE_SEC = 30;
 
 /** `skewMs`: the local clock minus the gateway's. */
 export function checkClock(skewMs: number | null): CheckResult {
@@ -11,6 +11,6 @@ export function checkClock(skewMs: number | null): CheckResult {
   const found = `this clock is ${Math.abs(skewSec)} s ${skewSec < 0 ? 'behind' : 'ahead'}`;
   const fix = 'enable time synchronisation (timedatectl set-ntp true)';
   if (Math.abs(skewSec) > SKEW_REFUSED_SEC) return fail('clock', found, fix);
-  if (Math.abs(skewSec) > SKEW_REMARKABLE_SEC) return warn('clock', found, fix);
+  if (Math.abs(skewSec) > SKEW_NOTICE_SEC) return warn('clock', found, fix);
   return pass('clock', 'accurate to within a few seconds');
 }

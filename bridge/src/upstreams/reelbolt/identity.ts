@@ -53,8 +53,8 @@ export function poolIdentity(workerName: string, credentialFile: string): Identi
     const credential = readNamedFile('--pool-credential-file', credentialFile, readSecretFile).trim();
     if (credential === '') throw new ConfigError(`--pool-credential-file: ${credentialFile} is empty`);
     if (!/^(?!["'])[\x21-\x7e]+$/.test(credential)) {
-      const cure = 'write the credential alone, in one line of plain text, without quotes';
-      throw new ConfigError(`--pool-credential-file: ${credentialFile} holds something else; ${cure}`);
+      const hint = 'write the credential alone, in one line of plain text, without quotes';
+      throw new ConfigError(`--pool-credential-file: ${credentialFile} holds something else; ${hint}`);
     }
     return credential;
   };

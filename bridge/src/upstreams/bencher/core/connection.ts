@@ -2,7 +2,7 @@
 import { type RunnerMessage, writeRunnerMessage } from '@reelhost/bencher-protocol';
 import { backoffMs, between } from '../../../core/back-off.js';
 import { dropped } from './outbox.js';
-import { isInPoll, log, openLink, type Problem, type Turn } from './state.js';
+import { isInPoll, log, openLink, type Problem, type StepContext } from './state.js';
 
 const CONNECT_MS = 20_000;
 const CLOSE_MS = 1_000;
@@ -19,18 +19,18 @@ export const REFUSAL =
   'the server refuses this runner: its key is wrong or rotated, or it is unknown, archived or rate-limited';
 export const REFUSAL_FIX = 'check the runner name and its key; a changed key file needs no restart';
 
-export function send(turn: Turn, message: RunnerMessage): void {
-  turn.orders.push({ kind: 'send', generation: turn.state.generation, text: writeRunnerMessage(message) });
+export function send(context: StepContext, message: RunnerMessage): void {
+  context.orders.push({ kind: 'send', generation: context.state.generation, text: writeRunnerMessage(message) });
 }
 
-export function dialWhenDue({ state, now, orders }: Turn): void {
+export function dialWhenDue({ state, now, orders }: StepContext): void {
   if (state.link.phase !== 'down' || now < state.link.dialAt) return;
   state.generation += 1;
   state.link = { phase: 'dialling', by: now + CONNECT_MS };
   orders.push({ kind: 'dial', generation: state.generation });
 }
 
-export function upgraded({ state, now, orders }: Turn, skewMs: number | null): void {
+export function upgraded({ state, now, orders }: StepContext, skewMs: number | null): void {
   state.skewMs = skewMs;
   state.budgetAt = Math.max(state.budgetAt, now) + BUDGET.everyMs;
   state.link = { phase: 'proving', by: now + CONNECT_MS };
@@ -38,8 +38,8 @@ export function upgraded({ state, now, orders }: Turn, skewMs: number | null): v
 }
 
 /** A frame has arrived. */
-export function heard(turn: Turn): void {
-  const { state, now } = turn;
+export function frameReceived(context: StepContext): void {
+  const { state, now } = context;
   const link = openLink(state);
   if (link !== null) link.heardAt = now;
   if (state.link.phase !== 'proving') return;
@@ -56,46 +56,46 @@ export function heard(turn: Turn): void {
   };
   state.problem = null;
   state.refusals = 0;
-  log(turn, 'info', 'link.open', { runnerId: state.settings.runner });
+  log(context, 'info', 'link.open', { runnerId: state.settings.runner });
 }
 
-export function closed(turn: Turn, code: number, reason: string): void {
-  const { state } = turn;
-  if (state.link.phase === 'closing') return hangUp(turn, null, 0);
+export function closed(context: StepContext, code: number, reason: string): void {
+  const { state } = context;
+  if (state.link.phase === 'closing') return disconnect(context, null, 0);
   if (state.link.phase === 'proving' && code !== 1001) {
     const waitMs = Math.min(REFUSED_MS.first * 2 ** state.refusals, REFUSED_MS.last);
     state.refusals += 1;
-    return hangUp(turn, { state: 'refused', reason: REFUSAL }, between([waitMs / 2, waitMs], turn.random));
+    return disconnect(context, { state: 'refused', reason: REFUSAL }, between([waitMs / 2, waitMs], context.random));
   }
-  lost(turn, `the connection to the server ended (${`${code} ${plain(reason)}`.trim()})`);
+  lost(context, `the connection to the server ended (${`${code} ${sanitize(reason)}`.trim()})`);
 }
 
-export function lost(turn: Turn, reason: string, atLeastMs = 0): void {
-  const { state, random } = turn;
+export function lost(context: StepContext, reason: string, atLeastMs = 0): void {
+  const { state, random } = context;
   const waitMs = backoffMs(state.failures, random, state.outbox.size > 0 || state.job !== null);
   state.failures += 1;
-  hangUp(turn, { state: 'reconnecting', reason }, Math.max(waitMs, atLeastMs));
+  disconnect(context, { state: 'reconnecting', reason }, Math.max(waitMs, atLeastMs));
 }
 
-export function updateOffered(turn: Turn, version: string): void {
-  const reason = `the server offers runner update ${plain(version)} instead of jobs; reelhost never installs it`;
-  hangUp(turn, { state: 'update_offered', reason }, UPDATE_MS);
+export function updateOffered(context: StepContext, version: string): void {
+  const reason = `the server offers runner update ${sanitize(version)} instead of jobs; reelhost never installs it`;
+  disconnect(context, { state: 'update_offered', reason }, UPDATE_MS);
 }
 
 /** Closes an open connection in an orderly way. */
-export function leave({ state, now, orders }: Turn, reason: string): void {
+export function closeGracefully({ state, now, orders }: StepContext, reason: string): void {
   orders.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason });
   state.link = { phase: 'closing', by: now + CLOSE_MS };
 }
 
-export function expire(turn: Turn): void {
-  const { link } = turn.state;
-  if (turn.now <= deadlineOf(turn)) return;
-  if (link.phase === 'closing') hangUp(turn, null, 0);
-  else lost(turn, 'the server does not answer');
+export function expire(context: StepContext): void {
+  const { link } = context.state;
+  if (context.now <= deadlineOf(context)) return;
+  if (link.phase === 'closing') disconnect(context, null, 0);
+  else lost(context, 'the server does not answer');
 }
 
-function deadlineOf({ state: { link, settings } }: Turn): number {
+function deadlineOf({ state: { link, settings } }: StepContext): number {
   if (link.phase === 'down') return Number.POSITIVE_INFINITY;
   if ('by' in link) return link.by;
   const [oldest] = link.pending;
@@ -105,22 +105,22 @@ function deadlineOf({ state: { link, settings } }: Turn): number {
   return Math.min(link.heardAt, pollEnd) + SILENCE_MS;
 }
 
-function hangUp(turn: Turn, problem: Problem | null, waitMs: number): void {
-  const { state, now } = turn;
+function disconnect(context: StepContext, problem: Problem | null, waitMs: number): void {
+  const { state, now } = context;
   const dialAt = Math.max(now + waitMs, state.budgetAt - BUDGET.burst * BUDGET.everyMs);
   if (problem !== null && problem.reason !== state.problem?.reason) {
     const reason = problem.state === 'refused' ? `${REFUSAL}; ${REFUSAL_FIX}` : problem.reason;
-    log(turn, problem.state === 'reconnecting' ? 'warn' : 'error', `link.${problem.state}`, { reason });
+    log(context, problem.state === 'reconnecting' ? 'warn' : 'error', `link.${problem.state}`, { reason });
   }
   for (const pending of openLink(state)?.pending ?? [])
-    if (pending.kind !== 'liveness') dropped(turn, pending.delivery, now - pending.sentAt);
-  if (problem !== null) log(turn, 'info', 'link.redial', { waitMs: Math.round(dialAt - now) });
-  turn.orders.push({ kind: 'destroyLink', generation: state.generation });
+    if (pending.kind !== 'liveness') dropped(context, pending.delivery, now - pending.sentAt);
+  if (problem !== null) log(context, 'info', 'link.redial', { waitMs: Math.round(dialAt - now) });
+  context.orders.push({ kind: 'destroyLink', generation: state.generation });
   state.problem = problem;
   state.link = { phase: 'down', dialAt };
 }
 
 /** The server's text, safe for a terminal. */
-function plain(text: string): string {
+function sanitize(text: string): string {
   return text.slice(0, 64).replace(/[^\x20-\x7e]/g, '?');
 }

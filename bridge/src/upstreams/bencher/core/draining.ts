@@ -3,35 +3,36 @@
  * close 1000 → exit 0. The journal keeps what is undelivered. A second signal ends the job now and exits with 75.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
-import { leave } from './connection.js';
+import { closeGracefully } from './connection.js';
 import { stop } from './job.js';
 import { isDelivering } from './outbox.js';
 import { failed } from './results.js';
-import { log, openLink, type Turn } from './state.js';
+import { log, openLink, type StepContext } from './state.js';
 
 /** With the stop of the job and the close, this fits the 10 s that `reelhost up` adds to the drain limit. */
 const DELIVER_MS = 4_000;
 
-export function stopRequested(turn: Turn, reason: string): void {
-  const { state, now } = turn;
+export function stopRequested(context: StepContext, reason: string): void {
+  const { state, now } = context;
   const isHurried = state.drain !== null;
   const limitMs = isHurried ? 0 : state.settings.drainLimitMs;
-  log(turn, 'info', isHurried ? 'drain.hurried' : 'drain.began', { reason, limitMs });
+  log(context, 'info', isHurried ? 'drain.hurried' : 'drain.began', { reason, limitMs });
   state.drain = { stopAt: now + limitMs, leaveAt: Number.POSITIVE_INFINITY, isHurried };
 }
 
-export function drainOn(turn: Turn): void {
-  const { state, now } = turn;
+export function advanceDrain(context: StepContext): void {
+  const { state, now } = context;
   const { drain, job } = state;
   if (drain === null) return;
   if (job !== null) {
     if (job.stage === 'running' && now < drain.stopAt) return;
     // An absent broker may hold the result. Then the job stays in the journal for the next start.
-    if (state.broker === 'ready') return stop(turn, failed(job.uuid, 'the runner was shut down; submit the job again'));
+    if (state.broker === 'ready')
+      return stop(context, failed(job.uuid, 'the runner was shut down; submit the job again'));
   }
   drain.leaveAt = Math.min(drain.leaveAt, now + DELIVER_MS);
   if ((isDelivering(state) && now < drain.leaveAt) || state.link.phase === 'closing') return;
-  if (openLink(state) !== null) return leave(turn, 'shutdown');
+  if (openLink(state) !== null) return closeGracefully(context, 'shutdown');
   state.ended = true;
-  turn.orders.push({ kind: 'exit', code: drain.isHurried ? ExitCode.tryAgain : ExitCode.done });
+  context.orders.push({ kind: 'exit', code: drain.isHurried ? ExitCode.tryAgain : ExitCode.done });
 }

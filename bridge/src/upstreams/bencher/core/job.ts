@@ -6,10 +6,10 @@ import type { ClaimedJob, Terminal } from '@reelhost/bencher-protocol';
 import { RUNNING_STAGE } from '@reelhost/daemon/benchmark';
 import type { OpOutcome } from '../../../core/work.js';
 import { send } from './connection.js';
-import { post } from './outbox.js';
+import { addToOutbox } from './outbox.js';
 import { interruption } from './pause.js';
 import { failed, measuresOf, terminalOf } from './results.js';
-import { type Job, log, openLink, record, type Turn } from './state.js';
+import { type Job, log, openLink, record, type StepContext } from './state.js';
 import { GRACE_SEC, requestOf, taskIdOf } from './tasks.js';
 
 /** How long a terminal message waits for the cancelled container to stop. */
@@ -21,8 +21,8 @@ const FAILURES: ReadonlyMap<string, string> = new Map([
   ['secrets_lost', RESTARTED],
 ]);
 
-export function claimed(turn: Turn, claim: ClaimedJob): void {
-  const { state, now } = turn;
+export function claimed(context: StepContext, claim: ClaimedJob): void {
+  const { state, now } = context;
   const { uuid } = claim;
   state.job = {
     uuid,
@@ -34,76 +34,76 @@ export function claimed(turn: Turn, claim: ClaimedJob): void {
     stage: 'pulling',
     stop: null,
   };
-  log(turn, 'info', 'job.accepted', { jobId: uuid, jobType: 'benchmark' });
-  enter(turn, state.job, 'pulling');
-  submit(turn);
+  log(context, 'info', 'job.accepted', { jobId: uuid, jobType: 'benchmark' });
+  enter(context, state.job, 'pulling');
+  submit(context);
 }
 
 /** Gives the broker its orders. Repeated for each new connection to it. */
-export function submit(turn: Turn): void {
-  const { job, cancelling } = turn.state;
-  for (const id of cancelling) turn.orders.push({ kind: 'cancelTask', id });
+export function submit(context: StepContext): void {
+  const { job, cancelling } = context.state;
+  for (const id of cancelling) context.orders.push({ kind: 'cancelTask', id });
   if (job === null || job.stop !== null) return;
   const { claim, stage } = job;
-  if (claim === null && stage === 'pulling') return stop(turn, failed(job.uuid, RESTARTED));
+  if (claim === null && stage === 'pulling') return stop(context, failed(job.uuid, RESTARTED));
   const request = claim === null || stage === 'running' ? null : requestOf(claim, stage === 'pulling');
-  turn.orders.push({ kind: 'followTask', id: taskIdOf(job), request });
+  context.orders.push({ kind: 'followTask', id: taskIdOf(job), request });
 }
 
-export function progressed(turn: Turn, id: string, stage: string): void {
-  const { job } = turn.state;
+export function progressed(context: StepContext, id: string, stage: string): void {
+  const { job } = context.state;
   if (job?.stage !== 'waiting' || id !== taskIdOf(job) || stage !== RUNNING_STAGE) return;
-  enter(turn, job, 'running');
-  log(turn, 'info', 'op.started', { jobId: job.uuid, op: 'benchmark' });
-  signal(turn, job.uuid, 'running');
+  enter(context, job, 'running');
+  log(context, 'info', 'op.started', { jobId: job.uuid, op: 'benchmark' });
+  signal(context, job.uuid, 'running');
 }
 
-export function settled(turn: Turn, id: string, outcome: OpOutcome): void {
-  const { job, cancelling, settings } = turn.state;
+export function settled(context: StepContext, id: string, outcome: OpOutcome): void {
+  const { job, cancelling, settings } = context.state;
   cancelling.delete(id);
   if (job === null || id !== taskIdOf(job)) return;
   if (outcome.ok && job.stage !== 'pulling' && job.stop?.isFinal !== true) {
     // The progress may have been missed, and the server rejects a `completed` without `running`.
-    progressed(turn, id, RUNNING_STAGE);
-    return finish(turn, job, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
+    progressed(context, id, RUNNING_STAGE);
+    return finish(context, job, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
   }
-  if (job.stop !== null) return finish(turn, job, job.stop.terminal);
-  if (!outcome.ok) return finish(turn, job, failed(job.uuid, failureOf(outcome.code, outcome.message)));
-  enter(turn, job, 'waiting');
-  log(turn, 'info', 'job.waiting', { jobId: job.uuid });
-  submit(turn);
+  if (job.stop !== null) return finish(context, job, job.stop.terminal);
+  if (!outcome.ok) return finish(context, job, failed(job.uuid, failureOf(outcome.code, outcome.message)));
+  enter(context, job, 'waiting');
+  log(context, 'info', 'job.waiting', { jobId: job.uuid });
+  submit(context);
 }
 
 /** Cancels the job at the broker. It ends with `terminal`, unless the result comes first and the stop is not final. */
-export function stop(turn: Turn, terminal: Terminal, isFinal = false): void {
-  const { job, cancelling } = turn.state;
+export function stop(context: StepContext, terminal: Terminal, isFinal = false): void {
+  const { job, cancelling } = context.state;
   if (job === null || job.stop !== null) return;
-  job.stop = { terminal, by: turn.now + STOP_MS, isFinal };
+  job.stop = { terminal, by: context.now + STOP_MS, isFinal };
   cancelling.add(taskIdOf(job));
-  turn.orders.push({ kind: 'cancelTask', id: taskIdOf(job) });
+  context.orders.push({ kind: 'cancelTask', id: taskIdOf(job) });
 }
 
-export function expire(turn: Turn): void {
-  const { job } = turn.state;
+export function expire(context: StepContext): void {
+  const { job } = context.state;
   if (job === null) return;
-  if (job.stop !== null && turn.now >= job.stop.by) finish(turn, job, job.stop.terminal);
-  else if (job.stage === 'running') interrupt(turn, job);
-  else limitWait(turn, job);
+  if (job.stop !== null && context.now >= job.stop.by) finish(context, job, job.stop.terminal);
+  else if (job.stage === 'running') interrupt(context, job);
+  else limitWait(context, job);
 }
 
 /** The protocol has no hand-back, and the server stores the timings of every `completed`, however disturbed. */
-function interrupt(turn: Turn, job: Job): void {
-  const error = interruption(turn.state);
+function interrupt(context: StepContext, job: Job): void {
+  const error = interruption(context.state);
   if (error === null) return;
   // After a restart the benchmark may have ended long before the pause. Only the broker knows, and its result counts.
   const isRestored = job.claim === null;
-  if (isRestored && turn.state.broker !== 'ready') return;
-  stop(turn, failed(job.uuid, error), !isRestored);
+  if (isRestored && context.state.broker !== 'ready') return;
+  stop(context, failed(job.uuid, error), !isRestored);
 }
 
 /** Fails a job that waits too long. A server with a deadline of its own would soon cancel it without a reason. */
-function limitWait(turn: Turn, job: Job): void {
-  const { state, now } = turn;
+function limitWait(context: StepContext, job: Job): void {
+  const { state, now } = context;
   job.hasClaimDeadline = openLink(state)?.server?.hasClaimDeadline ?? job.hasClaimDeadline;
   const ownSec = state.settings.maxWaitMs / 1_000;
   const serverSec = job.hasClaimDeadline && job.timeoutSec !== undefined ? job.timeoutSec + GRACE_SEC : Infinity;
@@ -112,15 +112,15 @@ function limitWait(turn: Turn, job: Job): void {
   const limit = serverSec < ownSec ? `the job's timeout plus ${GRACE_SEC} s` : '--max-wait-sec';
   const host = state.paused ? 'the host was paused' : 'the host was busy';
   const why = job.stage === 'pulling' ? `its image was not pulled${state.paused ? `, and ${host}` : ''}` : host;
-  stop(turn, failed(job.uuid, `the benchmark did not start within ${limitSec} s (${limit}): ${why}`));
+  stop(context, failed(job.uuid, `the benchmark did not start within ${limitSec} s (${limit}): ${why}`));
 }
 
 /** Only the connection that claimed a job accepts these. Any other ignores them without a reply. */
-export function signal(turn: Turn, job: string, event: 'running' | 'heartbeat'): void {
-  const { link } = turn.state;
+export function signal(context: StepContext, job: string, event: 'running' | 'heartbeat'): void {
+  const { link } = context.state;
   if (link.phase !== 'executing') return;
-  send(turn, { event });
-  link.pending.push({ kind: 'liveness', event, job, sentAt: turn.now });
+  send(context, { event });
+  link.pending.push({ kind: 'liveness', event, job, sentAt: context.now });
 }
 
 function failureOf(code: string, message: string): string {
@@ -128,12 +128,12 @@ function failureOf(code: string, message: string): string {
   return `the runner crashed or rebooted during the benchmark (${message}); submit the job again`;
 }
 
-function enter(turn: Turn, job: Job, stage: Job['stage']): void {
+function enter(context: StepContext, job: Job, stage: Job['stage']): void {
   job.stage = stage;
-  record(turn, job.uuid, { uuid: job.uuid, measures: job.measures, timeoutSec: job.timeoutSec, stage });
+  record(context, job.uuid, { uuid: job.uuid, measures: job.measures, timeoutSec: job.timeoutSec, stage });
 }
 
-function finish(turn: Turn, { claimedAt, timeoutSec = 0 }: Job, terminal: Terminal): void {
-  turn.state.job = null;
-  post(turn, terminal, claimedAt + timeoutSec * 1_000);
+function finish(context: StepContext, { claimedAt, timeoutSec = 0 }: Job, terminal: Terminal): void {
+  context.state.job = null;
+  addToOutbox(context, terminal, claimedAt + timeoutSec * 1_000);
 }

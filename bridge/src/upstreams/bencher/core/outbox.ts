@@ -7,7 +7,7 @@
  */
 import { messageBytes, type Terminal } from '@reelhost/bencher-protocol';
 import { failed, shortened } from './results.js';
-import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type Turn } from './state.js';
+import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type StepContext } from './state.js';
 
 /** The server's default heartbeat timeout of 90 s and its longest, each with a margin. */
 const UNSTARTED_MS = { usual: 95_000, longest: 905_000 };
@@ -31,11 +31,11 @@ const TIMED_OUT_MS = 60_000;
 export const MIN_MESSAGE_BYTES = 16_384;
 const LEAN_CHARS = 1_000;
 
-export function post(turn: Turn, terminal: Terminal, timeoutAt?: number): void {
-  record(turn, terminal.job, { terminal });
-  turn.state.outbox.set(terminal.job, deliveryOf(terminal, turn.now, timeoutAt));
+export function addToOutbox(context: StepContext, terminal: Terminal, timeoutAt?: number): void {
+  record(context, terminal.job, { terminal });
+  context.state.outbox.set(terminal.job, deliveryOf(terminal, context.now, timeoutAt));
   const how = terminal.event === 'failed' ? `failed: ${terminal.error}` : terminal.event;
-  log(turn, 'info', 'job.ending', { jobId: terminal.job, how });
+  log(context, 'info', 'job.ending', { jobId: terminal.job, how });
 }
 
 /** Whether a message must be delivered before the next poll, during which the server would discard it. */
@@ -43,7 +43,7 @@ export function isDelivering({ outbox }: State): boolean {
   return [...outbox.values()].some(({ drops }) => drops <= RESEND_MS.length);
 }
 
-export function isDue({ now }: Turn, link: OpenLink, { sendAt, drops }: Delivery): boolean {
+export function isDue({ now }: StepContext, link: OpenLink, { sendAt, drops }: Delivery): boolean {
   const needsVersion = drops >= EXPLAIN_DROPS.replaceable && link.server === null;
   return now >= sendAt && !(needsVersion && now < link.openedAt + VERSION_MS);
 }
@@ -70,49 +70,49 @@ export function nextMessage(
 }
 
 /** The server has acknowledged the `failed`. The result is kept unless the server is known to discard it. */
-export function explained(turn: Turn, { server }: OpenLink, delivery: Delivery): void {
+export function explanationAcknowledged(context: StepContext, { server }: OpenLink, delivery: Delivery): void {
   const jobId = delivery.terminal.job;
   if (server?.isFailureFinal === true) {
     const cause = delivery.hasTimedOut
       ? 'the line to the server is probably too slow for it'
       : 'the server drops it, probably as too large; set max_message_bytes to its request_body_max_bytes';
     const reason = `gave up the result of job ${jobId}: ${cause}`;
-    log(turn, 'error', 'result.abandoned', { jobId, reason });
-    return remove(turn, jobId);
+    log(context, 'error', 'result.abandoned', { jobId, reason });
+    return remove(context, jobId);
   }
   delivery.isExplained = true;
   // One more try at once: if the job was only `claimed`, the `failed` has unlocked it.
   delivery.drops = Math.max(delivery.drops, RESEND_MS.length);
 }
 
-export function acknowledged(turn: Turn, { terminal }: Delivery): void {
-  remove(turn, terminal.job);
-  log(turn, 'info', 'job.delivered', { jobId: terminal.job });
+export function acknowledged(context: StepContext, { terminal }: Delivery): void {
+  remove(context, terminal.job);
+  log(context, 'info', 'job.delivered', { jobId: terminal.job });
 }
 
-export function dropped(turn: Turn, delivery: Delivery, afterMs: number): void {
-  const { state, now } = turn;
+export function dropped(context: StepContext, delivery: Delivery, afterMs: number): void {
+  const { state, now } = context;
   const { job: jobId, event } = delivery.terminal;
   delivery.hasTimedOut = afterMs >= TIMED_OUT_MS;
   delivery.firstDropAt ??= now;
   const sinceMs = now - delivery.firstDropAt;
-  const patienceMs = now < delivery.timeoutAt - EXPLAIN_MARGIN_MS ? UNSTARTED_MS.longest : UNSTARTED_MS.usual;
+  const timeoutMs = now < delivery.timeoutAt - EXPLAIN_MARGIN_MS ? UNSTARTED_MS.longest : UNSTARTED_MS.usual;
   // The server may still wait for `running`. Then the drop says nothing about the message, and does not count.
-  const mayBeUnstarted = event === 'completed' && state.startedJob !== jobId && sinceMs < patienceMs;
+  const mayBeUnstarted = event === 'completed' && state.startedJob !== jobId && sinceMs < timeoutMs;
   const waitMs = mayBeUnstarted ? Math.min(2 * sinceMs, UNSTARTED_RESEND_MS) : resendMs(delivery.drops);
   delivery.sendAt = now + waitMs;
   if (!mayBeUnstarted) delivery.drops += 1;
   // It carries no result, and the server has ended the job.
-  if (event === 'canceled' && delivery.drops >= SUSPECT_DROPS) return remove(turn, jobId);
+  if (event === 'canceled' && delivery.drops >= SUSPECT_DROPS) return remove(context, jobId);
   const reason = `the server did not acknowledge the result of job ${jobId}; resending in ${Math.round(waitMs / 1_000)} s`;
-  log(turn, 'warn', 'result.unacknowledged', { jobId, drops: delivery.drops, reason });
+  log(context, 'warn', 'result.unacknowledged', { jobId, drops: delivery.drops, reason });
 }
 
 function resendMs(drops: number): number {
   return RESEND_MS[drops] ?? Math.min(PARKED_MS.first * 2 ** (drops - RESEND_MS.length), PARKED_MS.last);
 }
 
-function remove(turn: Turn, job: string): void {
-  turn.state.outbox.delete(job);
-  record(turn, job, null);
+function remove(context: StepContext, job: string): void {
+  context.state.outbox.delete(job);
+  record(context, job, null);
 }

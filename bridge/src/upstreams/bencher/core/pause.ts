@@ -1,7 +1,7 @@
 /** A host that may not work: what the server is told, and why a running benchmark ends. */
 import type { RunnerMessage } from '@reelhost/bencher-protocol';
 import type { PauseDetails } from '../../../core/upstream.js';
-import type { OpenLink, State, Turn } from './state.js';
+import type { OpenLink, State, StepContext } from './state.js';
 
 const OWNER = 'owner';
 /** By the code of the work gate. */
@@ -15,7 +15,7 @@ const INTERRUPTIONS: ReadonlyMap<string, string> = new Map([
 
 type Change = { readonly holdsRunning?: boolean; readonly details?: PauseDetails | undefined };
 
-export function pauseChanged({ state, now }: Turn, { holdsRunning = false, details }: Change): void {
+export function pauseChanged({ state, now }: StepContext, { holdsRunning = false, details }: Change): void {
   if (!state.paused) {
     state.pause = null;
     return;

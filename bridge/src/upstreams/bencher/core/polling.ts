@@ -8,7 +8,7 @@
 import { send } from './connection.js';
 import { isDelivering } from './outbox.js';
 import { pausedMessage } from './pause.js';
-import { type OpenLink, type Turn, wantsJob } from './state.js';
+import { type OpenLink, type StepContext, wantsJob } from './state.js';
 
 /** The server looks for a job once a second however long a poll is, and its rate limit counts only connections. */
 export const SHORT_POLL_SEC = 2;
@@ -16,51 +16,51 @@ export const SHORT_POLL_SEC = 2;
 const MIN_POLL_MS = 1_000;
 const PROBE_MS = 1_000;
 
-export function pollWhenDue(turn: Turn, link: OpenLink): void {
-  const { state, now } = turn;
-  if (hasLongPoll(turn, link)) return probeHost(turn);
+export function pollWhenDue(context: StepContext, link: OpenLink): void {
+  const { state, now } = context;
+  if (hasLongPoll(context, link)) return probeHost(context);
   if (link.phase !== 'idle' || isDelivering(state) || now < link.polledAt + MIN_POLL_MS) return;
-  if (!wantsJob(state)) return reportPause(turn, link);
+  if (!wantsJob(state)) return reportPause(context, link);
   const isFreeNow = !state.host.isBusy && state.host.answeredAt === now;
-  if (!isFreeNow && !state.settings.claimsWhileBusy) return probeHost(turn);
-  send(turn, { event: 'ready', poll_timeout: state.settings.pollTimeoutSec });
+  if (!isFreeNow && !state.settings.claimsWhileBusy) return probeHost(context);
+  send(context, { event: 'ready', poll_timeout: state.settings.pollTimeoutSec });
   link.phase = 'polling';
   link.polledAt = now;
 }
 
 /** The poll is always short, because a resume takes effect only at its end. It would also delay a job's result. */
-function reportPause(turn: Turn, link: OpenLink): void {
-  const { state, now } = turn;
+function reportPause(context: StepContext, link: OpenLink): void {
+  const { state, now } = context;
   const message = pausedMessage(state, link, SHORT_POLL_SEC);
   if (message === null || state.job !== null) return;
-  send(turn, message);
+  send(context, message);
   link.phase = 'paused';
   link.polledAt = now;
 }
 
 /** Why the open poll must be withdrawn, if it must. */
-export function withdrawal(turn: Turn, link: OpenLink): 'paused' | 'busy' | null {
-  const { paused, lowSpace, host } = turn.state;
+export function withdrawalReason(context: StepContext, link: OpenLink): 'paused' | 'busy' | null {
+  const { paused, lowSpace, host } = context.state;
   if (link.phase === 'polling' && (paused || lowSpace !== null)) return 'paused';
-  return host.isBusy && hasLongPoll(turn, link) ? 'busy' : null;
+  return host.isBusy && hasLongPoll(context, link) ? 'busy' : null;
 }
 
-export function hostProbed({ state: { host }, now }: Turn, isBusy: boolean): void {
+export function hostProbed({ state: { host }, now }: StepContext, isBusy: boolean): void {
   host.isBusy = isBusy;
   host.answeredAt = now;
 }
 
 /** The next poll need not wait for the interval between probes. */
-export function pollEnded({ state, now }: Turn): void {
+export function pollEnded({ state, now }: StepContext): void {
   state.host.probeAt = now;
 }
 
-function hasLongPoll({ state: { settings }, now }: Turn, link: OpenLink): boolean {
+function hasLongPoll({ state: { settings }, now }: StepContext, link: OpenLink): boolean {
   const leftMs = link.polledAt + settings.pollTimeoutSec * 1_000 - now;
   return link.phase === 'polling' && !settings.claimsWhileBusy && leftMs > SHORT_POLL_SEC * 1_000;
 }
 
-function probeHost({ state: { host }, now, orders }: Turn): void {
+function probeHost({ state: { host }, now, orders }: StepContext): void {
   if (now < host.probeAt) return;
   host.probeAt = now + PROBE_MS;
   orders.push({ kind: 'probeHost' });

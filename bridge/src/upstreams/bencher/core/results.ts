@@ -40,13 +40,13 @@ export function terminalOf(job: string, resultText: string, measures: Measures, 
   if (result.iterations.some(({ stdoutTruncated }, at) => stdoutTruncated && results[at]?.output === undefined)) {
     error ??= 'the output is too large for this runner: print less, or write the results to a file (--file)';
   }
-  const completed = error === undefined ? fitted({ event: 'completed', job, results }, maxBytes) : null;
+  const completed = error === undefined ? truncateToFit({ event: 'completed', job, results }, maxBytes) : null;
   error ??= `the output is too large for a message of ${maxBytes} bytes: produce less, or raise the runner's --max-message-bytes to the server's request_body_max_bytes`;
-  return completed ?? fitted(failed(job, error, results), maxBytes) ?? failed(job, error);
+  return completed ?? truncateToFit(failed(job, error, results), maxBytes) ?? failed(job, error);
 }
 
 /** Cuts the texts that the server does not parse until the message fits. Null if that is not enough. */
-function fitted(terminal: Terminal, maxBytes: number): Terminal | null {
+function truncateToFit(terminal: Terminal, maxBytes: number): Terminal | null {
   if (messageBytes(terminal) <= maxBytes) return terminal;
   for (let chars = maxBytes >> 1; chars >= CUT.length; chars >>= 1) {
     const shorter = shortened(terminal, chars);

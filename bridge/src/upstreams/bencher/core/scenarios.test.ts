@@ -328,5 +328,5 @@ test.each([
   for (let sent = 0; sent < signals; sent += 1) signal();
   world.until(() => world.status.state === 'stopped', withinSec);
   expect([job.status, next.status, world.journal.size]).toEqual([status, 'pending', 0]);
-  expect(world.orders.filter((order) => 'code' in order).map((order) => order.code)).toEqual([1000, code]);
+  expect(world.orders.filter((effect) => 'code' in effect).map((effect) => effect.code)).toEqual([1000, code]);
 });

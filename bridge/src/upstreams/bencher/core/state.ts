@@ -1,9 +1,9 @@
 /** What the machine knows. Only a step changes it. Times are milliseconds of a clock that never goes back. */
 import type { ClaimedJob, ServerVersion, Terminal } from '@reelhost/bencher-protocol';
-import type { HostState, TurnOf } from '../../../core/turn.js';
+import type { HostState, StepContextOf } from '../../../core/step-context.js';
 import { FOREVER } from '../../../core/upstream.js';
 
-export { log } from '../../../core/turn.js';
+export { log } from '../../../core/step-context.js';
 
 export type Settings = {
   readonly runner: string;
@@ -116,7 +116,7 @@ export type State = HostState & {
   ended: boolean;
 };
 
-export type Turn = TurnOf<State>;
+export type StepContext = StepContextOf<State>;
 
 /** A job's row of the journal: first its stage, then its terminal message. */
 export type Row = Pick<Job, 'uuid' | 'measures' | 'timeoutSec' | 'stage'> | { readonly terminal: Terminal };
@@ -159,8 +159,8 @@ export function deliveryOf(terminal: Terminal, now: number, timeoutAt = now): De
 }
 
 /** Null removes the row. A failed removal costs only a duplicate, so it need not be durable. */
-export function record(turn: Turn, id: string, row: Row | null): void {
-  turn.rows.push(
+export function record(context: StepContext, id: string, row: Row | null): void {
+  context.rows.push(
     row === null ? { id, validUntil: 0, text: null } : { id, validUntil: FOREVER, text: JSON.stringify(row) },
   );
 }
@@ -176,6 +176,6 @@ export function isInPoll({ phase }: OpenLink): boolean {
 
 /** A claim cannot be handed back, so the runner polls only while this holds. */
 export function wantsJob(state: State): boolean {
-  const isAble = state.broker === 'ready' && state.hasExecutor && state.lowSpace === null;
-  return isAble && !state.paused && state.drain === null && state.job === null;
+  const canTakeWork = state.broker === 'ready' && state.hasExecutor && state.lowSpace === null;
+  return canTakeWork && !state.paused && state.drain === null && state.job === null;
 }

@@ -4,12 +4,12 @@
  */
 import { readServerVersion, VERSION_PATH } from '@reelhost/bencher-protocol';
 import type { HttpReply } from '../../../core/link.js';
-import { log, type OpenLink, type Turn } from './state.js';
+import { log, type OpenLink, type StepContext } from './state.js';
 
 /** Without an answer the request is repeated, and the wait doubles between these bounds. */
 const RETRY_MS = { first: 30_000, last: 3_600_000 };
 
-export function askVersionWhenDue({ state, now, orders }: Turn, link: OpenLink): void {
+export function requestVersionWhenDue({ state, now, orders }: StepContext, link: OpenLink): void {
   const { lookup } = link;
   if (link.server !== null || now < lookup.dueAt) return;
   lookup.dueAt = now + Math.min(RETRY_MS.first * 2 ** lookup.requests, RETRY_MS.last);
@@ -17,13 +17,13 @@ export function askVersionWhenDue({ state, now, orders }: Turn, link: OpenLink):
   orders.push({ kind: 'httpGet', generation: state.generation, path: VERSION_PATH });
 }
 
-export function versionAnswered(turn: Turn, link: OpenLink, reply: HttpReply, wallMs: number): void {
+export function versionAnswered(context: StepContext, link: OpenLink, reply: HttpReply, wallMs: number): void {
   const server = reply.ok ? readServerVersion(reply.data) : null;
   if (server !== null) {
-    link.server = { ...server, wallLeadMs: wallMs - turn.now };
-    return log(turn, 'debug', 'server.version', { version: server.version });
+    link.server = { ...server, wallLeadMs: wallMs - context.now };
+    return log(context, 'debug', 'server.version', { version: server.version });
   }
   const problem = reply.ok ? 'no version in the answer' : reply.problem;
   const reason = `GET /v0/server/version failed (${problem}); jobs run, but the server is not told of a pause`;
-  log(turn, link.lookup.requests === 1 ? 'warn' : 'debug', 'server.version_unknown', { reason });
+  log(context, link.lookup.requests === 1 ? 'warn' : 'debug', 'server.version_unknown', { reason });
 }

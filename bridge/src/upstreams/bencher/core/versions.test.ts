@@ -25,7 +25,7 @@ function pause(code = 'owner', holdsRunning = false, since: number | null = null
 }
 
 const resume = () => world.input({ kind: 'pauseChanged', paused: false });
-const logged = (event) => world.orders.filter((order) => order.event === event);
+const logged = (event) => world.orders.filter((effect) => effect.event === event);
 
 describe('a result whose running never arrived', () => {
   test.each([

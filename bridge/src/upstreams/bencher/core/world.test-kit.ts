@@ -107,7 +107,7 @@ export class World {
     for (const input of [...this.#inputs.splice(0), { kind: 'timePassed' }]) {
       const { rows, orders } = step(this.#state, input, this.now, 0.5);
       for (const { id, text } of rows) text === null ? this.journal.delete(id) : this.journal.set(id, text);
-      for (const order of orders) this.#perform(order);
+      for (const effect of orders) this.#perform(effect);
     }
   }
 
@@ -122,9 +122,9 @@ export class World {
     if (task.outcome && this.#followed.delete(id)) this.input({ kind: 'taskSettled', id, outcome: task.outcome });
   }
 
-  #perform(order) {
-    this.orders.push(order);
-    const { kind, id, generation } = order;
+  #perform(effect) {
+    this.orders.push(effect);
+    const { kind, id, generation } = effect;
     const reply = (event) => this.#replies.push({ at: this.now + this.replyDelayMs, event: { ...event, generation } });
     if (kind === 'dial') this.#dial(reply);
     if (kind === 'httpGet') this.#answerVersion(reply);
@@ -132,14 +132,14 @@ export class World {
     if (kind === 'ping' && this.server.ping(this.peer)) reply({ kind: 'pongReceived' });
     if (kind === 'closeLink' || kind === 'destroyLink') this.server.disconnect(this.peer);
     if (kind === 'send') {
-      const { job } = JSON.parse(order.text);
+      const { job } = JSON.parse(effect.text);
       if (job && !this.journal.get(job)?.includes('terminal')) throw new Error('sent before it was journaled');
-      this.server.receive(this.peer, order.text);
+      this.server.receive(this.peer, effect.text);
     }
     if (kind !== 'followTask' && kind !== 'cancelTask') return;
     this.#followed.add(id);
     if (!this.tasks.has(id))
-      this.tasks.set(id, { ...(order.request ?? { outcome: { ok: false, code: 'not_found' } }) });
+      this.tasks.set(id, { ...(effect.request ?? { outcome: { ok: false, code: 'not_found' } }) });
     if (kind === 'cancelTask' && !this.isCancelLate) this.tasks.get(id).outcome ??= { ok: false, code: 'cancelled' };
   }
 

@@ -5,13 +5,13 @@
 import { OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import type { RegisteredRuntime } from '../../../core/work.js';
 import type { BridgeState } from './state.js';
-import { openLink, type Turn } from './turn.js';
+import { openLink, type StepContext } from './step-context.js';
 
 /** A task whose executor is away for longer is withdrawn. */
 const RESTART_WITHIN_MS = 60_000;
 
 /** Notes since when each task of the owner's configuration has had no executor. */
-export function trackUnservedTasks({ state, now }: Turn, runtimes: readonly RegisteredRuntime[]): void {
+export function trackUnservedTasks({ state, now }: StepContext, runtimes: readonly RegisteredRuntime[]): void {
   const offers = runtimes.flatMap(({ tasks }) => tasks[OFFERS_TASK]?.attributes?.['offers'] ?? []);
   const unserved = (offers as ({ task?: unknown; problem?: unknown } | null)[]).flatMap((offer) =>
     offer?.problem === 'unserved' && typeof offer.task === 'string' ? TASK_OP_PREFIX + offer.task : [],
@@ -25,6 +25,6 @@ export function absentTaskOps(state: BridgeState): string[] {
   return (declared.ops ?? []).filter((op) => op.startsWith(TASK_OP_PREFIX) && !capabilities.ops?.includes(op));
 }
 
-export function isRestarting({ state, now }: Turn, op: string): boolean {
+export function isRestarting({ state, now }: StepContext, op: string): boolean {
   return now < (state.unservedSince.get(op) ?? Number.NEGATIVE_INFINITY) + RESTART_WITHIN_MS;
 }

@@ -7,7 +7,7 @@ import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal'
 import type { OpOutcome } from '../../../core/work.js';
 import { LEASE_MS } from './leases.js';
 import type { Answer, Assignment, OpenLink } from './state.js';
-import { encode, fenceOf, keepJob, log, nextId, openLink, sendText, type Turn } from './turn.js';
+import { encode, fenceOf, keepJob, log, nextId, openLink, type StepContext, sendText } from './step-context.js';
 
 /** Longest code and longest text of an error, in characters. */
 const CODE_LENGTH = 256;
@@ -33,20 +33,20 @@ export function tooLarge(op: string, sizes?: string): Failure {
  * its turn (pacing.ts). Returns false when there is no connection.
  */
 export function answer(
-  turn: Turn,
+  context: StepContext,
   job: Assignment,
   sessionId: string,
   { opId, op }: { readonly opId: string; readonly op: string },
   outcome: OpOutcome,
 ): boolean {
-  const link = openLink(turn.state);
+  const link = openLink(context.state);
   if (link === null) return false;
-  const id = nextId(turn);
+  const id = nextId(context);
   const write = (given: OpOutcome): Written => {
     const payload = { ...fenceOf(job), opId, ...bodyOf(op, given) };
-    return encode(turn, link, { type: 'op.response', id, jobId: job.jobId, sessionId, payload });
+    return encode(context, link, { type: 'op.response', id, jobId: job.jobId, sessionId, payload });
   };
-  let written = write(tooSlow(turn, job, opId, op) ?? outcome);
+  let written = write(tooSlow(context, job, opId, op) ?? outcome);
   if (!written.ok && written.reason === 'payload_too_large') {
     const sizes = `the answer has at least ${written.payloadBytes} bytes, and the limit is ${link.maxPayloadBytes}`;
     written = write(tooLarge(op, sizes));
@@ -58,20 +58,20 @@ export function answer(
   // This answer ends the job, so nobody waits for an earlier one.
   const isLast = op === 'close' && outcome.ok;
   if (isLast) link.answers.withdraw((waiting) => waiting.job === job);
-  if (isLast || !link.answers.defer(message)) writeAnswer(turn, link, message);
+  if (isLast || !link.answers.defer(message)) writeAnswer(context, link, message);
   return true;
 }
 
-export function writeAnswer(turn: Turn, link: OpenLink, { job, opId, messageId, text, bytes }: Answer): void {
-  sendText(turn, link, text);
+export function writeAnswer(context: StepContext, link: OpenLink, { job, opId, messageId, text, bytes }: Answer): void {
+  sendText(context, link, text);
   job.lastResponse = { seq: link.seq, messageId, opId, bytes };
 }
 
 /** The error for an op whose answer has proven unable to cross the line, or null. */
-function tooSlow(turn: Turn, { jobId, interrupted }: Assignment, opId: string, op: string): Failure | null {
+function tooSlow(context: StepContext, { jobId, interrupted }: Assignment, opId: string, op: string): Failure | null {
   if (interrupted?.opId !== opId || !cannotCross(interrupted.lostMs, LEASE_MS)) return null;
   const message = slowLineText('answer', interrupted.bytes, LEASE_MS);
-  log(turn, 'error', 'answer.abandoned', { jobId, opId, reason: message });
+  log(context, 'error', 'answer.abandoned', { jobId, opId, reason: message });
   return { ...tooLarge(op), message };
 }
 
@@ -98,13 +98,13 @@ function errorOf(op: string, { code, message, retryable, notStarted }: Failure):
 }
 
 /** The gateway refused a message as too large. The largest answer that may have been it is never sent again. */
-export function blameOversized(turn: Turn): void {
-  const [worst] = [...turn.state.jobs.values()].sort(
+export function blameOversized(context: StepContext): void {
+  const [worst] = [...context.state.jobs.values()].sort(
     (a, b) => (b.lastResponse?.bytes ?? 0) - (a.lastResponse?.bytes ?? 0),
   );
-  if (worst?.lastResponse == null) return log(turn, 'error', 'message.oversized', { messageId: null });
+  if (worst?.lastResponse == null) return log(context, 'error', 'message.oversized', { messageId: null });
   const { messageId, opId, bytes } = worst.lastResponse;
-  log(turn, 'error', 'message.oversized', { jobId: worst.jobId, messageId, opId, bytes });
+  log(context, 'error', 'message.oversized', { jobId: worst.jobId, messageId, opId, bytes });
   worst.oversized.push(opId);
-  keepJob(turn, worst);
+  keepJob(context, worst);
 }

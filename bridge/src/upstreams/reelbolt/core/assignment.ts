@@ -17,7 +17,7 @@ export type Terminal =
       readonly retryable: boolean;
     };
 
-export type AskedOp = { readonly sessionId: string; readonly opId: string; readonly op: string };
+export type RequestedOp = { readonly sessionId: string; readonly opId: string; readonly op: string };
 
 /** How a job ends. See phase.ts. */
 export type Ending = {
@@ -32,7 +32,7 @@ export type Ending = {
   /** The number of that answer among the messages of the present connection. */
   closeAnswer?: number | undefined;
   /** Ops that the end has cut off. They are answered right before the message. */
-  cutOff?: readonly AskedOp[] | undefined;
+  cutOff?: readonly RequestedOp[] | undefined;
 };
 
 /** The session of a job, once the first op named it. */

@@ -5,18 +5,18 @@
  */
 import { absentTaskOps, isRestarting } from './absent-tasks.js';
 import { MAX_BLOCKED_OPS, sameCapabilities } from './capabilities.js';
-import { leave } from './connection.js';
+import { closeGracefully } from './connection.js';
 import { drainDetails, hasNewCause, trackCauses } from './drain-cause.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { beginHandover } from './handover.js';
-import { beat } from './leases.js';
+import { sendHeartbeat } from './leases.js';
 import { modelsChangedAt } from './relay/model-offer.js';
 import { isBoundToReplica } from './replica.js';
-import type { BridgeState, Obstacle, OpenLink } from './state.js';
-import { freeSlots, hasCalls, log, nextId, openLink, send, type Turn, usedSlots } from './turn.js';
+import type { Blocker, BridgeState, OpenLink } from './state.js';
+import { freeSlots, hasCalls, log, nextId, openLink, type StepContext, send, usedSlots } from './step-context.js';
 
 /** How long an obstacle must last before `drain`. A restart of the broker or a short exclusive job is over sooner. */
-const GRACE_MS: Readonly<Record<Obstacle, number>> = {
+const GRACE_MS: Readonly<Record<Blocker, number>> = {
   paused_by_user: 0,
   update_required: 0,
   disk_full: 0,
@@ -25,24 +25,24 @@ const GRACE_MS: Readonly<Record<Obstacle, number>> = {
   work_cancelled: 0,
 };
 /** An obstacle that returns this soon is a relapse. Each one in a row doubles how long the host must then be well. */
-const RELAPSE_MS = 60_000;
-const FIRST_CALM_MS = 2_000;
-const MAX_CALM_MS = 30_000;
+const FLAPPING_MS = 60_000;
+const FIRST_STABILIZATION_MS = 2_000;
+const MAX_STABILIZATION_MS = 30_000;
 /** How long changed capabilities must last before a renewal. Losses wait longer: an executor may just restart. */
-const GAIN_MS = 1_000;
-const LOSS_MS = 5_000;
+const GAIN_DEBOUNCE_MS = 1_000;
+const LOSS_DEBOUNCE_MS = 5_000;
 /** Shortest time between two such renewals. */
 const RENEW_MS = 3_000;
 /** If the gaps between relayed requests have been too short for a dial this long, it begins during a request. */
 const EARLY_DIAL_MS = 30_000;
 
 /** Sends `drain` once a connection, when the bridge stops or an obstacle has lasted. Our gateway gets each new cause. */
-export function announceDrain(turn: Turn): void {
-  const { state, now } = turn;
+export function announceDrain(context: StepContext): void {
+  const { state, now } = context;
   const { drain, availability } = state;
-  const obstacles = obstaclesOf(state);
-  const [obstacle = null] = obstacles;
-  trackCauses(turn, obstacles);
+  const blockers = blockersOf(state);
+  const [obstacle = null] = blockers;
+  trackCauses(context, blockers);
   if ((obstacle === null) !== (availability.obstacle === null)) availability.since = now;
   availability.obstacle = obstacle;
   const link = openLink(state);
@@ -50,30 +50,30 @@ export function announceDrain(turn: Turn): void {
   if (link.drainSent && !hasNewCause(state, link, drain?.reason ?? obstacle)) return;
   if (drain !== null) {
     const deadlineSec = Math.max(0, Math.ceil((drain.deadline - now) / 1_000));
-    sendDrain(turn, link, { reason: drain.reason, deadlineSec });
+    sendDrain(context, link, { reason: drain.reason, deadlineSec });
   } else if (obstacle !== null && link.drainSent) {
-    sendDrain(turn, link, { reason: obstacle });
+    sendDrain(context, link, { reason: obstacle });
   } else if (obstacle !== null && now >= availability.since + GRACE_MS[obstacle]) {
     const { last } = availability;
-    const isRelapse = obstacle !== 'paused_by_user' && last?.obstacle === obstacle && now < last.overAt + RELAPSE_MS;
-    const calmMs = isRelapse ? Math.min(MAX_CALM_MS, 2 * last.calmMs || FIRST_CALM_MS) : 0;
+    const isFlapping = obstacle !== 'paused_by_user' && last?.obstacle === obstacle && now < last.overAt + FLAPPING_MS;
+    const calmMs = isFlapping ? Math.min(MAX_STABILIZATION_MS, 2 * last.calmMs || FIRST_STABILIZATION_MS) : 0;
     availability.last = { obstacle, calmMs, overAt: Number.NEGATIVE_INFINITY };
-    log(turn, 'info', 'drain.announced', { reason: obstacle });
-    sendDrain(turn, link, { reason: obstacle });
+    log(context, 'info', 'drain.announced', { reason: obstacle });
+    sendDrain(context, link, { reason: obstacle });
   }
 }
 
 /** Busy slots are no obstacle. Nor is a missing executor: the next `hello` leaves out its job types. */
-function obstaclesOf(state: BridgeState): Obstacle[] {
-  const obstacles: Obstacle[] = [];
-  if (state.paused || state.isPausedByGateway) obstacles.push('paused_by_user');
-  if (openLink(state)?.updateRequired != null) obstacles.push('update_required');
-  if (state.lowSpace !== null || state.broker === 'full') obstacles.push('disk_full');
-  if (drainsForCancel(state)) obstacles.push('work_cancelled');
-  if (state.broker !== 'ready') obstacles.push('broker_unavailable');
+function blockersOf(state: BridgeState): Blocker[] {
+  const blockers: Blocker[] = [];
+  if (state.paused || state.isPausedByGateway) blockers.push('paused_by_user');
+  if (openLink(state)?.updateRequired != null) blockers.push('update_required');
+  if (state.lowSpace !== null || state.broker === 'full') blockers.push('disk_full');
+  if (drainsForCancel(state)) blockers.push('work_cancelled');
+  if (state.broker !== 'ready') blockers.push('broker_unavailable');
   // Our own engine client waits for a busy host, and gives up on a draining one.
-  if (state.isHostTaken && !isOwnGateway(state)) obstacles.push('host_taken');
-  return obstacles;
+  if (state.isHostTaken && !isOwnGateway(state)) blockers.push('host_taken');
+  return blockers;
 }
 
 /** See hand-back.ts. Our own gateway offers a rejected job to another host. */
@@ -81,49 +81,54 @@ export function drainsForCancel(state: BridgeState): boolean {
   return state.cancelledWork.size > 0 && openLink(state) !== null && !isOwnGateway(state);
 }
 
-function sendDrain(turn: Turn, link: OpenLink, payload: { reason: string; deadlineSec?: number }): void {
-  send(turn, { type: 'drain', id: nextId(turn), payload: { ...payload, ...drainDetails(turn, link, payload.reason) } });
+function sendDrain(context: StepContext, link: OpenLink, payload: { reason: string; deadlineSec?: number }): void {
+  send(context, {
+    type: 'drain',
+    id: nextId(context),
+    payload: { ...payload, ...drainDetails(context, link, payload.reason) },
+  });
   link.drainSent = true;
   link.announced = null;
 }
 
 /** Replaces a connection whose `drain` or `hello` is no longer true. */
-export function renewWhenDue(turn: Turn, link: OpenLink): void {
-  const { state, now } = turn;
+export function renewWhenDue(context: StepContext, link: OpenLink): void {
+  const { state, now } = context;
   if (link.hasMissedReplica && !isBoundToReplica(state)) link.renewAfter = 0;
   if (link.successor !== null || now < link.renewAfter) return;
   // A large message would start over on the new connection.
   if (link.answers.crossing !== undefined || link.receivingSince !== null) return;
   const isRecovered = now >= recoveredAt(state, link);
-  const isNeeded = isRecovered || now >= outdatedAt(turn, link);
+  const isNeeded = isRecovered || now >= outdatedAt(context, link);
   if (!isNeeded && now < modelsOutdatedAt(state, link)) {
     link.renewalWaitsSince = null;
     return;
   }
   link.renewalWaitsSince ??= now;
   if (hasCalls(state) && now < link.renewalWaitsSince + EARLY_DIAL_MS) return;
-  if (!isRecovered) log(turn, 'info', 'capabilities.changed', { jobTypes: state.capabilities.jobTypes.join(' ') });
+  if (!isRecovered) log(context, 'info', 'capabilities.changed', { jobTypes: state.capabilities.jobTypes.join(' ') });
   const { obstacle, last } = state.availability;
   if (link.drainSent && obstacle === null && last !== null) last.overAt = now;
   const isInUse = state.jobs.size + usedSlots(state) > 0 || isRelaying(state) || link.hasRejectedTask;
-  if (isInUse) beginHandover(turn, link, !isNeeded);
-  else leave(turn, isRecovered ? 'resumed' : 'capabilities_changed', 0);
+  if (isInUse) beginHandover(context, link, !isNeeded);
+  else closeGracefully(context, isRecovered ? 'resumed' : 'capabilities_changed', 0);
 }
 
 function recoveredAt({ availability, capabilities }: BridgeState, link: OpenLink): number {
   const { obstacle, since, last } = availability;
-  const isAble = obstacle === null && capabilities.jobTypes.length > 0;
-  return link.drainSent && isAble ? since + (last?.calmMs ?? 0) : Number.POSITIVE_INFINITY;
+  const canTakeWork = obstacle === null && capabilities.jobTypes.length > 0;
+  return link.drainSent && canTakeWork ? since + (last?.calmMs ?? 0) : Number.POSITIVE_INFINITY;
 }
 
-function outdatedAt(turn: Turn, link: OpenLink): number {
-  const { broker, capabilities, capabilitiesSince, declared } = turn.state;
-  const absent = absentTaskOps(turn.state);
-  const restarting = absent.filter((op) => isRestarting(turn, op));
-  const isTrue = sameCapabilities(declared, capabilities, restarting) && (absent.length > 0 || !link.hasRejectedTask);
-  if (broker !== 'ready' || isTrue) return Number.POSITIVE_INFINITY;
+function outdatedAt(context: StepContext, link: OpenLink): number {
+  const { broker, capabilities, capabilitiesSince, declared } = context.state;
+  const absent = absentTaskOps(context.state);
+  const restarting = absent.filter((op) => isRestarting(context, op));
+  const isUpToDate =
+    sameCapabilities(declared, capabilities, restarting) && (absent.length > 0 || !link.hasRejectedTask);
+  if (broker !== 'ready' || isUpToDate) return Number.POSITIVE_INFINITY;
   const isLoss = absent.length > 0 || declared.jobTypes.some((jobType) => !capabilities.jobTypes.includes(jobType));
-  return Math.max(capabilitiesSince + (isLoss ? LOSS_MS : GAIN_MS), link.openedAt + RENEW_MS);
+  return Math.max(capabilitiesSince + (isLoss ? LOSS_DEBOUNCE_MS : GAIN_DEBOUNCE_MS), link.openedAt + RENEW_MS);
 }
 
 function modelsOutdatedAt(state: BridgeState, link: OpenLink): number {
@@ -137,16 +142,20 @@ function isRelaying(state: BridgeState): boolean {
 }
 
 /** Tells the gateway when it has a wrong number of free slots. Our own gateway also learns which tasks are blocked. */
-export function announceSlots(turn: Turn): void {
-  const link = openLink(turn.state);
-  const free = freeSlots(turn.state);
-  const absent = absentTaskOps(turn.state);
-  const reported = isOwnGateway(turn.state) ? turn.state.blockedOps : undefined;
+export function announceSlots(context: StepContext): void {
+  const link = openLink(context.state);
+  const free = freeSlots(context.state);
+  const absent = absentTaskOps(context.state);
+  const reported = isOwnGateway(context.state) ? context.state.blockedOps : undefined;
   const blockedOps = absent.length === 0 ? reported : [...absent, ...(reported ?? [])].slice(0, MAX_BLOCKED_OPS);
   if (link === null || (link.announced === free && link.announcedBlocked === blockedOps?.join())) return;
   // ReelBolt's gateway subtracts from `ready` each job accepted since the last heartbeat, even a closed one.
-  if (free > 0 && link.hasAcceptedSinceBeat && !isOwnGateway(turn.state)) return beat(turn);
-  send(turn, { type: 'ready', id: nextId(turn), payload: { freeSlots: free, ...(blockedOps && { blockedOps }) } });
+  if (free > 0 && link.hasAcceptedSinceBeat && !isOwnGateway(context.state)) return sendHeartbeat(context);
+  send(context, {
+    type: 'ready',
+    id: nextId(context),
+    payload: { freeSlots: free, ...(blockedOps && { blockedOps }) },
+  });
   link.announcedBlocked = blockedOps?.join();
   link.announced = free;
   link.announcedSeq = link.seq;

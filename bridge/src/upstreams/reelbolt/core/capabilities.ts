@@ -162,7 +162,7 @@ export function sameCapabilities(a: Capabilities, b: Capabilities, exceptOps: re
 }
 
 /** Why a job does not fit, or null. The gateway has matched it; a runner checks again (Routing and targets). */
-export function misfitOf(
+export function mismatchOf(
   capabilities: Capabilities,
   { jobType, requires, limits }: Assign,
 ): { readonly reason: RejectReason; readonly message: string } | null {

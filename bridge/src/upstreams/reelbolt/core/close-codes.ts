@@ -1,7 +1,7 @@
 /** What a close code of the gateway means for the held jobs, for the next dial and for the owner of this computer. */
 import { CLOSE_CODES, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
 import { between } from '../../../core/back-off.js';
-import type { Trouble } from './state.js';
+import type { Problem } from './state.js';
 
 /** How long to wait before the next dial, where a close code prescribes it. Milliseconds. */
 export const REDIAL = {
@@ -33,7 +33,7 @@ const HELLO_TIMEOUT_MS = 10_000;
 export type Verdict = {
   /** Milliseconds until the next dial. Null: the ordinary back-off. */
   readonly waitMs: number | null;
-  readonly trouble: Pick<Trouble, 'code' | 'message'>;
+  readonly trouble: Pick<Problem, 'code' | 'message'>;
   /** We do not hold the jobs any more. Stop them at once. */
   readonly dropJobs: boolean;
 };
@@ -52,41 +52,41 @@ export type CloseFacts = {
 
 type Wait = (facts: CloseFacts) => number | null;
 
-const promptly: Wait = ({ attempt, random }) =>
+const promptWait: Wait = ({ attempt, random }) =>
   attempt < REDIAL.promptCount ? Math.round(random * REDIAL.promptMs) : null;
-const likeRefused: Wait = ({ random }) => between(REDIAL.refusedMs, random);
-const likeSuperseded: Wait = ({ random }) => between(REDIAL.supersededMs, random);
-const likeRateLimited: Wait = ({ attempt, random }) => {
+const refusedWait: Wait = ({ random }) => between(REDIAL.refusedMs, random);
+const supersededWait: Wait = ({ random }) => between(REDIAL.supersededMs, random);
+const rateLimitedWait: Wait = ({ attempt, random }) => {
   const [low, high] = REDIAL.rateLimitedMs;
   const cap = Math.min(REDIAL.rateLimitedCapMs, high * 2 ** Math.min(attempt, 10));
   return between([low, Math.max(high, cap)], random);
 };
 
-type Meaning = readonly [wait: Wait, code: Trouble['code'], message: string];
+type Meaning = readonly [wait: Wait, code: Problem['code'], message: string];
 
 const MEANINGS: Readonly<Record<number, Meaning>> = {
-  [CLOSE_CODES.goingAway]: [promptly, 'unreachable', 'the gateway restarts'],
-  [CLOSE_CODES.heartbeatTimeout]: [promptly, 'unreachable', 'the gateway missed our heartbeats'],
-  [CLOSE_CODES.superseded]: [likeSuperseded, 'superseded', 'another connection with the same identity took over'],
-  [CLOSE_CODES.rateLimited]: [likeRateLimited, 'rate_limited', 'the gateway wants fewer connections'],
+  [CLOSE_CODES.goingAway]: [promptWait, 'unreachable', 'the gateway restarts'],
+  [CLOSE_CODES.heartbeatTimeout]: [promptWait, 'unreachable', 'the gateway missed our heartbeats'],
+  [CLOSE_CODES.superseded]: [supersededWait, 'superseded', 'another connection with the same identity took over'],
+  [CLOSE_CODES.rateLimited]: [rateLimitedWait, 'rate_limited', 'the gateway wants fewer connections'],
   [CLOSE_CODES.badHello]: [
-    likeRefused,
+    refusedWait,
     'incompatible',
     'the gateway does not speak this version of the protocol; update reelhost',
   ],
-  [CLOSE_CODES.forbidden]: [likeRefused, 'forbidden', 'the organisation is disabled at the gateway'],
+  [CLOSE_CODES.forbidden]: [refusedWait, 'forbidden', 'the organisation is disabled at the gateway'],
 };
 
 /** Judges a close code (Transport and envelope, close codes). */
 export function verdictOf(code: number, facts: CloseFacts): Verdict {
   if (code === CLOSE_CODES.unauthenticated) return unauthenticated(facts);
-  const [wait, trouble, message] = meaningOf(code, facts);
-  const said = quoted(facts);
+  const [wait, problemCode, message] = meaningOf(code, facts);
+  const quotedReason = quoted(facts);
   return {
     waitMs: wait(facts),
     trouble: {
-      code: trouble,
-      message: said === null || code === CLOSE_CODES.superseded ? message : `${message}; ${said}`,
+      code: problemCode,
+      message: quotedReason === null || code === CLOSE_CODES.superseded ? message : `${message}; ${quotedReason}`,
     },
     dropJobs: code === CLOSE_CODES.superseded,
   };
@@ -110,7 +110,7 @@ function unauthenticated(facts: CloseFacts): Verdict {
   if (skewMs === null || Math.abs(skewMs) <= REDIAL.skewMs) {
     const why = quoted(facts) ?? 'it was revoked there, or one of them is mistyped here';
     const message = `the gateway does not accept ${identity}: ${why}`;
-    return { waitMs: likeRefused(facts), trouble: { code: 'revoked', message }, dropJobs: true };
+    return { waitMs: refusedWait(facts), trouble: { code: 'revoked', message }, dropJobs: true };
   }
   const skew = `${Math.round(Math.abs(skewMs) / 1000)} s ${skewMs < 0 ? 'behind' : 'ahead of'}`;
   const message = `this host's clock is ${skew} the gateway's: check time synchronisation, the pairing is fine`;

@@ -3,16 +3,16 @@
  * names itself gets them.
  */
 import type { PauseDetails } from '../../../core/upstream.js';
-import type { BridgeState, Obstacle, OpenLink } from './state.js';
-import type { Turn } from './turn.js';
+import type { Blocker, BridgeState, OpenLink } from './state.js';
+import type { StepContext } from './step-context.js';
 
 type DrainDetails = { cause?: string; ageSec?: number; remainingSec?: number; note?: string };
 
 /** Records when each cause began. That outlasts a connection. */
-export function trackCauses({ state, now }: Turn, obstacles: readonly Obstacle[]): void {
+export function trackCauses({ state, now }: StepContext, blockers: readonly Blocker[]): void {
   const { availability } = state;
-  if (obstacles.length === 0 && availability.causes.size === 0) return;
-  const codes = obstacles.map((obstacle) => pauseOf(state, obstacle)?.code ?? obstacle);
+  if (blockers.length === 0 && availability.causes.size === 0) return;
+  const codes = blockers.map((obstacle) => pauseOf(state, obstacle)?.code ?? obstacle);
   availability.causes = new Map(codes.map((code) => [code, availability.causes.get(code) ?? now]));
 }
 
@@ -21,7 +21,7 @@ export function hasNewCause(state: BridgeState, link: OpenLink, reason: string |
 }
 
 /** The fields for a `drain` that is sent now. Times travel as durations, because the gateway's clock may differ. */
-export function drainDetails({ state, now }: Turn, link: OpenLink, reason: string): DrainDetails {
+export function drainDetails({ state, now }: StepContext, link: OpenLink, reason: string): DrainDetails {
   if (link.gatewayKind !== 'own') return {};
   link.drainCause = keyOf(state, reason);
   const pause = pauseOf(state, reason);

@@ -9,114 +9,119 @@
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { backoffMs } from '../../../core/back-off.js';
 import { announceDrain, renewWhenDue } from './availability.js';
-import { leave } from './connection.js';
+import { closeGracefully } from './connection.js';
 import { endJob, failure } from './endings.js';
 import { endForOwner, OWNER_STOPPED } from './hand-back.js';
-import { beat } from './leases.js';
-import { noise } from './noise.js';
+import { sendHeartbeat } from './leases.js';
+import { recordNoise } from './noise.js';
 import { cannotBeRebuilt, isReplayed } from './phase.js';
 import type { Assignment, Drain, OpenLink } from './state.js';
-import { hasCalls, holdsLease, log, openLink, type Turn, usedSlots } from './turn.js';
+import { hasCalls, holdsLease, log, openLink, type StepContext, usedSlots } from './step-context.js';
 
 /** How long `bye` waits for the answer to the last heartbeat. */
 const CONFIRM_MS = 3_000;
 /** A drain without a connection ends after this time at the latest, because the leases end anyway. */
 const OFFLINE_MS = 20_000;
 /** After its limit a drain ends within this time, even if something hangs. */
-const LAST_MS = 20_000;
+const EXIT_TIMEOUT_MS = 20_000;
 /** The same after a second signal. */
-const FAST_MS = 8_000;
+const FORCED_EXIT_TIMEOUT_MS = 8_000;
 /** How long after its limit a drain waits for the model to be unloaded. `up` allows a bridge 10 s. */
 const UNLOAD_MS = 8_000;
 /** A desktop stays away from a draining gateway for at least this time. */
-const AWAY_MS = 5_000;
+const MIN_DISCONNECTED_MS = 5_000;
 
 /** Begins a drain: after a signal, or when the gateway drains a pool worker. The second request ends all waiting. */
-export function stopRequested(turn: Turn, reason: string, limitMs: number): void {
-  const { state, now } = turn;
+export function stopRequested(context: StepContext, reason: string, limitMs: number): void {
+  const { state, now } = context;
   if (state.drain === null) {
-    log(turn, 'info', 'drain.began', { reason, limitMs });
+    log(context, 'info', 'drain.began', { reason, limitMs });
     state.drain = { reason, since: now, deadline: now + limitMs, fast: false, finishBy: null };
   } else if (!state.drain.fast) {
-    log(turn, 'warn', 'drain.hurried', { reason });
+    log(context, 'warn', 'drain.hurried', { reason });
     state.drain.deadline = now;
     state.drain.fast = true;
   }
 }
 
-export function gatewayDrained(turn: Turn, link: OpenLink, reason: string, deadlineSec: number | undefined): void {
-  noise(turn, 'info', 'drain.requested', { reason: reason.slice(0, 120) });
+export function gatewayDrained(
+  context: StepContext,
+  link: OpenLink,
+  reason: string,
+  deadlineSec: number | undefined,
+): void {
+  recordNoise(context, 'info', 'drain.requested', { reason: reason.slice(0, 120) });
   // ReelBolt's remote control of a runner. It cannot end a pause that was asked for on this host.
   if (reason === 'paused_by_user' || reason === 'resumed_by_user') {
-    turn.state.isPausedByGateway = reason === 'paused_by_user';
+    context.state.isPausedByGateway = reason === 'paused_by_user';
     return;
   }
   const withinMs = (deadlineSec ?? Number.POSITIVE_INFINITY) * 1_000;
   link.gatewayDrains = true;
-  link.leaveBy = turn.now + withinMs;
-  if (turn.state.settings.kind !== 'pool' || turn.state.drain !== null) return;
-  stopRequested(turn, 'gateway', Math.min(turn.state.settings.drainLimitMs, withinMs));
+  link.leaveBy = context.now + withinMs;
+  if (context.state.settings.kind !== 'pool' || context.state.drain !== null) return;
+  stopRequested(context, 'gateway', Math.min(context.state.settings.drainLimitMs, withinMs));
 }
 
 /** Continues a drain, a pause or a due renewal. Runs at the end of every step. */
-export function drainOn(turn: Turn): void {
-  announceDrain(turn);
-  const { drain } = turn.state;
-  const link = openLink(turn.state);
-  if (drain !== null) endOn(turn, drain);
-  else if (link?.gatewayDrains === true) leaveDrained(turn, link);
-  else if (link !== null) renewWhenDue(turn, link);
+export function advanceDrain(context: StepContext): void {
+  announceDrain(context);
+  const { drain } = context.state;
+  const link = openLink(context.state);
+  if (drain !== null) advanceShutdown(context, drain);
+  else if (link?.gatewayDrains === true) closeIfDrained(context, link);
+  else if (link !== null) renewWhenDue(context, link);
 }
 
-function endOn(turn: Turn, drain: Drain): void {
-  if (turn.state.ended) return;
-  const open = [...turn.state.jobs.values()].filter(({ ending }) => ending === null);
-  const lastAt = Math.max(...open.map((job) => abandonAt(turn, drain, job)));
+function advanceShutdown(context: StepContext, drain: Drain): void {
+  if (context.state.ended) return;
+  const open = [...context.state.jobs.values()].filter(({ ending }) => ending === null);
+  const lastAt = Math.max(...open.map((job) => abandonAt(context, drain, job)));
   for (const job of open) {
     // To end such a session before the other jobs would lose its workspace, and the drain would be no shorter.
-    if (turn.now < (cannotBeRebuilt(turn.state, job) ? lastAt : abandonAt(turn, drain, job))) continue;
-    if (drain.fast) endForOwner(turn, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
+    if (context.now < (cannotBeRebuilt(context.state, job) ? lastAt : abandonAt(context, drain, job))) continue;
+    if (drain.fast) endForOwner(context, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
     else
-      endJob(turn, job, failure('shutting_down', 'this runner is shutting down', true), {
+      endJob(context, job, failure('shutting_down', 'this runner is shutting down', true), {
         answerMs: 9_500,
         killMs: 8_000,
         ...(isReplayed(job) === false && { closeReason: OWNER_STOPPED }),
       });
   }
-  if (turn.now >= hardEndOf(drain)) return exit(turn, drain);
+  if (context.now >= hardEndOf(drain)) return exit(context, drain);
   // The broker continues to close a session that did not stop. It does not delay the end.
-  const stuck = [...turn.state.teardowns.values()].filter((teardown) => teardown.tries > 0).length;
-  const isBusy = usedSlots(turn.state) > stuck || hasCalls(turn.state);
-  if (!drain.fast && turn.now < drain.deadline + UNLOAD_MS && holdsModel(turn)) return;
-  const link = openLink(turn.state);
+  const stuck = [...context.state.teardowns.values()].filter((teardown) => teardown.tries > 0).length;
+  const isBusy = usedSlots(context.state) > stuck || hasCalls(context.state);
+  if (!drain.fast && context.now < drain.deadline + UNLOAD_MS && holdsModel(context)) return;
+  const link = openLink(context.state);
   if (link === null) {
-    if (turn.state.link.phase === 'closing') return;
-    const enoughAt = Math.min(drain.since + OFFLINE_MS, drain.deadline);
-    const hopeless = drain.fast || turn.now >= enoughAt || !holdsLease(turn.state, turn.now);
+    if (context.state.link.phase === 'closing') return;
+    const giveUpAt = Math.min(drain.since + OFFLINE_MS, drain.deadline);
+    const shouldGiveUp = drain.fast || context.now >= giveUpAt || !holdsLease(context.state, context.now);
     // After our `bye`.
-    const isLeft = turn.state.link.phase === 'down' && turn.state.link.redialAt === Number.POSITIVE_INFINITY;
-    if (isLeft || (hopeless && turn.state.teardowns.size === stuck)) exit(turn, drain);
+    const isLeft = context.state.link.phase === 'down' && context.state.link.redialAt === Number.POSITIVE_INFINITY;
+    if (isLeft || (shouldGiveUp && context.state.teardowns.size === stuck)) exit(context, drain);
     return;
   }
   if (isBusy) return;
-  if (turn.state.jobs.size > 0) {
+  if (context.state.jobs.size > 0) {
     if (drain.finishBy === null) {
-      beat(turn);
-      drain.finishBy = turn.now + CONFIRM_MS;
+      sendHeartbeat(context);
+      drain.finishBy = context.now + CONFIRM_MS;
     }
-    if (turn.now < drain.finishBy) return;
+    if (context.now < drain.finishBy) return;
   }
-  leave(turn, drain.reason, Number.POSITIVE_INFINITY);
+  closeGracefully(context, drain.reason, Number.POSITIVE_INFINITY);
 }
 
 /** The hold ends with this process, so the server must have stopped and unloaded its model before. */
-function holdsModel({ state: { relay } }: Turn): boolean {
+function holdsModel({ state: { relay } }: StepContext): boolean {
   return relay !== null && (relay.abandoned.size > 0 || relay.model !== 'unloaded');
 }
 
 /** ReelBolt's engine closes a media session with its step, so an idle one waits for the engine's own part of the work. */
-function abandonAt(turn: Turn, drain: Drain, job: Assignment): number {
-  const { drainIdleMs, unreplayedIdleMs } = turn.state.settings;
+function abandonAt(context: StepContext, drain: Drain, job: Assignment): number {
+  const { drainIdleMs, unreplayedIdleMs } = context.state.settings;
   const idleMs = isReplayed(job) === false ? unreplayedIdleMs : drainIdleMs;
   if (drain.fast || job.op !== null || idleMs === undefined) return drain.deadline;
   return Math.min(drain.deadline, Math.max(job.lastOpAt, drain.since) + idleMs);
@@ -124,23 +129,23 @@ function abandonAt(turn: Turn, drain: Drain, job: Assignment): number {
 
 /** When a drain ends even if something hangs. */
 function hardEndOf(drain: Drain): number {
-  return drain.deadline + (drain.fast ? FAST_MS : LAST_MS);
+  return drain.deadline + (drain.fast ? FORCED_EXIT_TIMEOUT_MS : EXIT_TIMEOUT_MS);
 }
 
-function exit(turn: Turn, { fast }: Drain): void {
-  turn.state.ended = true;
-  turn.orders.push({ kind: 'exit', code: fast ? ExitCode.tryAgain : ExitCode.done });
+function exit(context: StepContext, { fast }: Drain): void {
+  context.state.ended = true;
+  context.orders.push({ kind: 'exit', code: fast ? ExitCode.tryAgain : ExitCode.done });
 }
 
-function leaveDrained(turn: Turn, link: OpenLink): void {
-  const { state, now, random } = turn;
+function closeIfDrained(context: StepContext, link: OpenLink): void {
+  const { state, now, random } = context;
   const hasJobs = state.jobs.size > 0;
   if (hasJobs ? now < link.leaveBy : usedSlots(state) > 0) return;
   if (hasCalls(state) && now < link.leaveBy) return;
   // The leases outlive the connection. The next one resumes the jobs, perhaps at another instance of the gateway.
   const waitMs = hasJobs
     ? backoffMs(state.attempt, random, true)
-    : AWAY_MS + backoffMs(state.attempt + 3, random, false);
+    : MIN_DISCONNECTED_MS + backoffMs(state.attempt + 3, random, false);
   state.attempt += 1;
-  leave(turn, 'drained', waitMs);
+  closeGracefully(context, 'drained', waitMs);
 }

@@ -14,10 +14,19 @@ import { answer, problem } from './answers.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { ageLimitOf, BACKSTOP_MS, tokenLimitOf } from './gateway-limits.js';
 import { confirmLease, loseJob, lossReasonOf } from './leases.js';
-import { noise } from './noise.js';
+import { recordNoise } from './noise.js';
 import { cannotBeRebuilt, isReplayed, isTearingDown, phaseOf } from './phase.js';
-import { type AskedOp, type Assignment, type Ending, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
-import { dropRow, keepJob, log, openLink, sendTerminal, TEARDOWN_RETRY_MS, type Turn, tearDown } from './turn.js';
+import { type Assignment, type Ending, HANDED_BACK, type OpenLink, type RequestedOp, type Terminal } from './state.js';
+import {
+  dropRow,
+  keepJob,
+  log,
+  openLink,
+  type StepContext,
+  sendTerminal,
+  TEARDOWN_RETRY_MS,
+  tearDown,
+} from './step-context.js';
 
 /** Time between our answer to a cancel and its deadline, for a slow network. */
 const ANSWER_MARGIN_MS = 800;
@@ -53,7 +62,7 @@ export function failure(code: string, message: string, retryable: boolean): Term
 
 /** Ends the job. No more ops start, its session is closed, and the message follows within `answerMs`. */
 export function endJob(
-  turn: Turn,
+  context: StepContext,
   job: Assignment,
   terminal: Terminal,
   limits: {
@@ -64,19 +73,19 @@ export function endJob(
   },
 ): void {
   const { answerMs, closeOpId = null } = limits;
-  const isActive = job.ending === null || isTearingDown(turn.state, job.jobId);
+  const isActive = job.ending === null || isTearingDown(context.state, job.jobId);
   const open = openOps(job);
-  stopOps(job, { terminal, sendBy: turn.now + answerMs, sent: null, closeOpId });
-  for (const op of open) opCutOff(turn, job, op);
-  keepJob(turn, job);
+  stopOps(job, { terminal, sendBy: context.now + answerMs, sent: null, closeOpId });
+  for (const op of open) opCutOff(context, job, op);
+  keepJob(context, job);
   const how = terminal.type === 'complete' ? terminal.outcome : terminal.code;
   const why = terminal.type === 'fail' ? terminal.message : null;
-  log(turn, 'info', 'job.ending', { jobId: job.jobId, epoch: job.epoch, how, why });
+  log(context, 'info', 'job.ending', { jobId: job.jobId, epoch: job.epoch, how, why });
   if (job.session !== null && isActive)
-    tearDown(turn, job.jobId, job.session.localId, limits.killMs, limits.closeReason);
+    tearDown(context, job.jobId, job.session.localId, limits.killMs, limits.closeReason);
 }
 
-function openOps({ session, op, parked }: Assignment): AskedOp[] {
+function openOps({ session, op, parked }: Assignment): RequestedOp[] {
   const waiting = parked.map(({ sessionId, payload }) => ({ sessionId, opId: payload.opId, op: payload.op }));
   return op === null || session === null
     ? waiting
@@ -84,25 +93,25 @@ function openOps({ session, op, parked }: Assignment): AskedOp[] {
 }
 
 /** An op of a job that is ending. It does not run. */
-export function opCutOff(turn: Turn, job: Assignment, asked: AskedOp): void {
+export function opCutOff(context: StepContext, job: Assignment, requested: RequestedOp): void {
   const { ending } = job;
   if (ending?.terminal == null || isCancelled(ending)) return;
   const { terminal, sent, cutOff = [] } = ending;
-  if (cutOff.some(({ opId }) => opId === asked.opId)) return;
-  if (terminal.type === 'fail' && sent === null && cutOff.length < MAX_CUT_OFF) ending.cutOff = [...cutOff, asked];
-  else expire(turn, job, terminal, asked);
+  if (cutOff.some(({ opId }) => opId === requested.opId)) return;
+  if (terminal.type === 'fail' && sent === null && cutOff.length < MAX_CUT_OFF) ending.cutOff = [...cutOff, requested];
+  else expire(context, job, terminal, requested);
 }
 
-function expire(turn: Turn, job: Assignment, terminal: Terminal, asked: AskedOp): void {
+function expire(context: StepContext, job: Assignment, terminal: Terminal, requested: RequestedOp): void {
   const message = terminal.type === 'fail' ? terminal.message : 'the session is closed';
-  answer(turn, job, asked.sessionId, asked, problem('op_expired', message, false));
+  answer(context, job, requested.sessionId, requested, problem('op_expired', message, false));
 }
 
 /** The answer to `close` was the last message sent. */
-export function closeAnswered(turn: Turn, { ending }: Assignment): void {
+export function closeAnswered(context: StepContext, { ending }: Assignment): void {
   if (ending === null) return;
-  ending.closeAnswer = openLink(turn.state)?.seq;
-  ending.sendBy = turn.now + (isOwnGateway(turn.state) ? 0 : LATE_COMPLETE_MS);
+  ending.closeAnswer = openLink(context.state)?.seq;
+  ending.sendBy = context.now + (isOwnGateway(context.state) ? 0 : LATE_COMPLETE_MS);
 }
 
 export function isCancelled({ terminal }: Ending): boolean {
@@ -119,50 +128,54 @@ function stopOps(job: Assignment, ending: Ending): void {
  * The gateway cancelled the job. `cancel` has no epoch: it means the job as we hold it now. But `lease_lost` is also the
  * answer to a late message of an earlier epoch, so for a job that was just assigned again a heartbeat's reply decides.
  */
-export function cancelled(turn: Turn, jobId: string, cancel: Cancel): void {
+export function cancelled(context: StepContext, jobId: string, cancel: Cancel): void {
   const answerMs = Math.max(0, Math.min(CANCEL_GRACE_SEC, cancel.graceSec) * 1_000 - ANSWER_MARGIN_MS);
   const killMs = Math.max(0, Math.min(MAX_KILL_GRACE_MS, answerMs - CLEAN_MARGIN_MS));
-  const offer = turn.state.offers.get(jobId);
-  const job = offer?.job ?? turn.state.jobs.get(jobId);
-  if (job !== undefined && cancel.reason === 'lease_lost' && openLink(turn.state)?.reassigned.has(job)) {
-    noise(turn, 'info', 'cancel.ambiguous', { jobId, epoch: job.epoch });
-    if (offer === undefined) confirmLease(turn, job);
+  const offer = context.state.offers.get(jobId);
+  const job = offer?.job ?? context.state.jobs.get(jobId);
+  if (job !== undefined && cancel.reason === 'lease_lost' && openLink(context.state)?.reassigned.has(job)) {
+    recordNoise(context, 'info', 'cancel.ambiguous', { jobId, epoch: job.epoch });
+    if (offer === undefined) confirmLease(context, job);
     else offer.needsConfirmation = true;
     return;
   }
   const ending = job?.ending;
   // Each ending is committed, so a repeated cancel must not begin another one.
-  const isRepeated = ending != null && isCancelled(ending) && turn.now + answerMs >= ending.sendBy;
-  const note = job === undefined || isRepeated ? noise : log;
-  note(turn, 'info', 'cancel.received', { jobId, reason: cancel.reason, held: job !== undefined });
-  turn.state.offers.delete(jobId);
-  if (job === undefined || isRepeated || phaseOf(turn.state, job) === 'sent') return;
+  const isRepeated = ending != null && isCancelled(ending) && context.now + answerMs >= ending.sendBy;
+  const note = job === undefined || isRepeated ? recordNoise : log;
+  note(context, 'info', 'cancel.received', { jobId, reason: cancel.reason, held: job !== undefined });
+  context.state.offers.delete(jobId);
+  if (job === undefined || isRepeated || phaseOf(context.state, job) === 'sent') return;
   const isLoss = cancel.reason === 'lease_lost' || cancel.reason === 'revoked';
   const closeReason = isLoss ? lossReasonOf(job, cancel.reason) : undefined;
-  endJob(turn, job, { type: 'complete', outcome: 'cancelled' }, { answerMs, killMs, closeReason });
+  endJob(context, job, { type: 'complete', outcome: 'cancelled' }, { answerMs, killMs, closeReason });
 }
 
-export function deliverEndings(turn: Turn): void {
-  for (const job of turn.state.jobs.values()) {
+export function deliverEndings(context: StepContext): void {
+  for (const job of context.state.jobs.values()) {
     const ending = job.ending;
-    const phase = phaseOf(turn.state, job);
+    const phase = phaseOf(context.state, job);
     if (ending?.terminal == null || phase === 'sent') continue;
-    const due = turn.now >= ending.sendBy || (ending.closeOpId === null && phase === 'owed');
-    const link = openLink(turn.state);
+    const due = context.now >= ending.sendBy || (ending.closeOpId === null && phase === 'owed');
+    const link = openLink(context.state);
     if (!due || link === null) continue;
     if (link.answers.hasWaiting(job) && !isCancelled(ending)) continue;
     const { terminal } = ending;
     const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
     // Our gateway releases the op itself, and would record an `op_expired` as a failure.
-    if (!isHandBack || !isOwnGateway(turn.state)) {
-      const notBefore = Math.max(link.resendsUntil, nextOpBy(turn, job), isHandBack ? choiceCachedUntil(turn) : 0);
-      if (terminal.type === 'fail' && turn.now < notBefore) continue;
-      for (const asked of ending.cutOff ?? []) expire(turn, job, terminal, asked);
+    if (!isHandBack || !isOwnGateway(context.state)) {
+      const notBefore = Math.max(
+        link.resendsUntil,
+        nextOpBy(context, job),
+        isHandBack ? choiceCachedUntil(context) : 0,
+      );
+      if (terminal.type === 'fail' && context.now < notBefore) continue;
+      for (const requested of ending.cutOff ?? []) expire(context, job, terminal, requested);
     }
     ending.cutOff = undefined;
     const mayRun = isHandBack && phase === 'stopping';
     sendTerminal(
-      turn,
+      context,
       job,
       mayRun ? { ...terminal, message: `${terminal.message}; its work may still run` } : terminal,
     );
@@ -170,21 +183,21 @@ export function deliverEndings(turn: Turn): void {
   }
 }
 
-function nextOpBy({ state }: Turn, { ending, lastOpAt }: Assignment): number {
+function nextOpBy({ state }: StepContext, { ending, lastOpAt }: Assignment): number {
   return (ending?.cutOff ?? []).length > 0 || state.drain?.fast === true ? 0 : lastOpAt + NEXT_OP_MS;
 }
 
 /** Until then ReelBolt's engine would queue a replay for this host, in spite of its `drain`. It chose before it assigned. */
-function choiceCachedUntil({ state }: Turn): number {
+function choiceCachedUntil({ state }: StepContext): number {
   if (state.drain?.fast === true) return 0;
   const sessions = [...state.jobs.values()].filter(({ jobType }) => jobType === CONTAINER_JOB_TYPE);
   return Math.max(0, ...sessions.map(({ acceptedAt }) => acceptedAt + CHOICE_CACHE_MS));
 }
 
 /** The connection is lost. Its unconfirmed messages are owed again. A job that is owed nothing is forgotten. */
-export function unsendEndings(turn: Turn): void {
-  for (const job of turn.state.jobs.values()) {
-    if (phaseOf(turn.state, job) === 'silent') loseJob(turn, job, 'not_resumed');
+export function unsendEndings(context: StepContext): void {
+  for (const job of context.state.jobs.values()) {
+    if (phaseOf(context.state, job) === 'silent') loseJob(context, job, 'not_resumed');
     job.lastResponse = null;
     if (job.ending !== null) job.ending = { ...job.ending, sent: null, closeAnswer: undefined };
   }
@@ -194,31 +207,31 @@ export function unsendEndings(turn: Turn): void {
  * After a welcome, the jobs that the gateway kept go on. All others are stopped and wait for the cancel that follows.
  * We answer that cancel even for a finished job; the gateway then discards the answer.
  */
-export function resumed(turn: Turn, link: OpenLink, kept: ReadonlyMap<string, number>): void {
-  for (const job of turn.state.jobs.values()) {
+export function resumed(context: StepContext, link: OpenLink, kept: ReadonlyMap<string, number>): void {
+  for (const job of context.state.jobs.values()) {
     if (kept.get(job.jobId) === job.epoch) {
-      log(turn, 'info', 'job.resumed', { jobId: job.jobId, epoch: job.epoch });
-      job.atOwnGateway ??= isOwnGateway(turn.state);
-      link.resendsUntil = turn.now + REPLAY_MS;
+      log(context, 'info', 'job.resumed', { jobId: job.jobId, epoch: job.epoch });
+      job.atOwnGateway ??= isOwnGateway(context.state);
+      link.resendsUntil = context.now + REPLAY_MS;
       // Another of ReelBolt's replicas may still be ending the job for the answer to `close`.
       if (job.ending?.closeOpId != null)
         job.ending.sendBy = Math.max(link.resendsUntil, job.atOwnGateway ? 0 : job.ending.sendBy);
     } else {
       if (job.ending === null)
-        log(turn, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why: 'not_resumed' });
+        log(context, 'warn', 'lease.lost', { jobId: job.jobId, epoch: job.epoch, why: 'not_resumed' });
       if (job.ending === null && job.session !== null)
-        tearDown(turn, job.jobId, job.session.localId, MAX_KILL_GRACE_MS, lossReasonOf(job, 'not_resumed'));
-      stopOps(job, { terminal: null, sendBy: turn.now, sent: null, closeOpId: null });
-      dropRow(turn, job.jobId);
+        tearDown(context, job.jobId, job.session.localId, MAX_KILL_GRACE_MS, lossReasonOf(job, 'not_resumed'));
+      stopOps(job, { terminal: null, sendBy: context.now, sent: null, closeOpId: null });
+      dropRow(context, job.jobId);
     }
   }
 }
 
 /** Ends sessions over their age or idle limit. */
-export function endOverdue(turn: Turn): void {
-  for (const job of turn.state.jobs.values()) {
-    if (job.ending !== null || turn.now < overdueAt(turn, job)) continue;
-    const idle = turn.now < tooOldAt(job);
+export function endOverdue(context: StepContext): void {
+  for (const job of context.state.jobs.values()) {
+    if (job.ending !== null || context.now < overdueAt(context, job)) continue;
+    const idle = context.now < tooOldAt(job);
     const failsRun = isReplayed(job) === false;
     if (!idle && failsRun && job.wasSuspended === true) {
       const terminal = failure(
@@ -226,13 +239,13 @@ export function endOverdue(turn: Turn): void {
         "the host's owner paused the host for longer than the job can wait",
         true,
       );
-      endJob(turn, job, terminal, { answerMs: 1_500, killMs: 0, closeReason: 'pause_too_long' });
+      endJob(context, job, terminal, { answerMs: 1_500, killMs: 0, closeReason: 'pause_too_long' });
       continue;
     }
     const text = idle ? `no op for ${job.idleTimeoutSec} s` : `the session is older than ${job.timeoutSec} s`;
     const limits = { answerMs: CANCEL_GRACE_SEC * 1_000, killMs: MAX_KILL_GRACE_MS };
-    const workspaceReason = cannotBeRebuilt(turn.state, job) ? 'workspace_timed_out' : undefined;
-    endJob(turn, job, failure('timeout', text, false), {
+    const workspaceReason = cannotBeRebuilt(context.state, job) ? 'workspace_timed_out' : undefined;
+    endJob(context, job, failure('timeout', text, false), {
       ...limits,
       closeReason: failsRun ? 'timed_out' : workspaceReason,
     });
@@ -240,7 +253,7 @@ export function endOverdue(turn: Turn): void {
 }
 
 /** When {@link endOverdue} ends the job. */
-function overdueAt({ state }: Turn, job: Assignment): number {
+function overdueAt({ state }: StepContext, job: Assignment): number {
   const age = tooOldAt(job);
   if (job.op !== null || cannotBeRebuilt(state, job)) return age;
   return Math.min(age, job.lastOpAt + job.idleTimeoutSec * 1_000 + BACKSTOP_MS);
@@ -251,17 +264,17 @@ function tooOldAt(job: Assignment): number {
 }
 
 /** Repeats the requests to close a session whose reply is overdue. `all`: the broker is back. */
-export function retryTeardowns(turn: Turn, all: boolean): void {
-  for (const teardown of turn.state.teardowns.values()) {
-    if (!all && turn.now < teardown.retryAt) continue;
+export function retryTeardowns(context: StepContext, all: boolean): void {
+  for (const teardown of context.state.teardowns.values()) {
+    if (!all && context.now < teardown.retryAt) continue;
     if (!all && teardown.tries >= TEARDOWN_TRIES) {
-      log(turn, 'error', 'session.stuck', { sessionId: teardown.localId, jobId: teardown.jobId });
-      turn.state.teardowns.delete(teardown.localId);
+      log(context, 'error', 'session.stuck', { sessionId: teardown.localId, jobId: teardown.jobId });
+      context.state.teardowns.delete(teardown.localId);
       continue;
     }
     const graceMs = Math.min(teardown.graceMs, CLEAN_MARGIN_MS);
     teardown.tries += 1;
-    teardown.retryAt = turn.now + graceMs + TEARDOWN_RETRY_MS;
-    turn.orders.push({ kind: 'closeSession', localId: teardown.localId, graceMs, reason: teardown.reason });
+    teardown.retryAt = context.now + graceMs + TEARDOWN_RETRY_MS;
+    context.orders.push({ kind: 'closeSession', localId: teardown.localId, graceMs, reason: teardown.reason });
   }
 }

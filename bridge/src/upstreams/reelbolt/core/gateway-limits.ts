@@ -1,6 +1,6 @@
 /** How long the gateway still listens for an op and for its job, less the time that ending the job takes. */
 import type { Assignment, OpRequest } from './state.js';
-import type { Turn } from './turn.js';
+import type { StepContext } from './step-context.js';
 
 /** Time to continue a suspended op before the gateway's timeout for the op. */
 const OP_MARGIN_MS = 3_000;
@@ -19,7 +19,7 @@ export function tokenLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
 }
 
 /** Records how long the gateway waits for this op. A request that it resends after a reconnect has no more time. */
-export function trackWait({ now }: Turn, job: Assignment, { payload }: OpRequest): void {
+export function trackWait({ now }: StepContext, job: Assignment, { payload }: OpRequest): void {
   const { opId, timeoutSec = job.timeoutSec } = payload;
   const isRepeat = job.wait?.opId === opId;
   if (isRepeat && now < (job.wait?.until ?? now)) return;

@@ -205,7 +205,7 @@ describe("at ReelBolt's gateway", () => {
   ] as const)('a cancel for %s between two ops closes the session with the reason %s', (reason, recorded) => {
     const rig = desktop().held().running('op-1').settled('op-1');
     rig.gateway({ type: 'cancel', jobId: JOB, payload: { reason, graceSec: 10 } });
-    expect(rig.did('closeSession').map((order) => order.reason)).toEqual([recorded]);
+    expect(rig.did('closeSession').map((effect) => effect.reason)).toEqual([recorded]);
   });
 
   it('the history learns that a compile was given up for want of an executor', () => {

@@ -13,7 +13,7 @@ import { endJob, failure } from './endings.js';
 import { hasWorkLeft, isReplayed } from './phase.js';
 import { writeCancelledWork } from './records.js';
 import { type Assignment, HANDED_BACK } from './state.js';
-import { dropRow, type Turn } from './turn.js';
+import { dropRow, type StepContext } from './step-context.js';
 
 /** `answerMs`: limit for the work to stop. After it `fail` is sent anyway, and says so. */
 const STOP_LIMITS = { answerMs: 30_000, killMs: 2_000 };
@@ -23,8 +23,8 @@ const REJECT_CANCELLED_MS = 120_000;
 export const OWNER_STOPPED = 'owner_stopped';
 
 /** `reelhost cancel`. A broker client that cancels one op ends only that op. */
-export function ownerCancelled(turn: Turn, jobId: string, epoch: number): void {
-  const { state, now, rows } = turn;
+export function ownerCancelled(context: StepContext, jobId: string, epoch: number): void {
+  const { state, now, rows } = context;
   const job = state.jobs.get(jobId);
   if (job?.epoch !== epoch || !hasWorkLeft(job)) return;
   if (isReplayed(job) !== false) {
@@ -33,33 +33,34 @@ export function ownerCancelled(turn: Turn, jobId: string, epoch: number): void {
     const id = rowIdOf(work.workId);
     rows.push({ id, validUntil: work.rejectUntil, text: writeCancelledWork(id, work) });
     // Before the `fail`, which may leave in this step.
-    announceDrain(turn);
+    announceDrain(context);
   }
-  endForOwner(turn, job, "the host's owner cancelled it there", STOP_LIMITS);
+  endForOwner(context, job, "the host's owner cancelled it there", STOP_LIMITS);
 }
 
-export function forgetCancelledWork(turn: Turn): void {
-  const { cancelledWork } = turn.state;
+export function forgetCancelledWork(context: StepContext): void {
+  const { cancelledWork } = context.state;
   for (const [workId, until] of cancelledWork) {
-    if (turn.now < until) continue;
+    if (context.now < until) continue;
     cancelledWork.delete(workId);
-    dropRow(turn, rowIdOf(workId));
+    dropRow(context, rowIdOf(workId));
   }
 }
 
 /** Runs in every step, so it also covers the jobs that a restarted bridge has restored. */
-export function handBackWhilePaused(turn: Turn): void {
-  if (!turn.state.isPausedNow) return;
-  for (const job of turn.state.jobs.values()) {
-    if (hasWorkLeft(job) && job.atOwnGateway) endForOwner(turn, job, "the host's owner paused the host", STOP_LIMITS);
+export function handBackWhilePaused(context: StepContext): void {
+  if (!context.state.isPausedNow) return;
+  for (const job of context.state.jobs.values()) {
+    if (hasWorkLeft(job) && job.atOwnGateway)
+      endForOwner(context, job, "the host's owner paused the host", STOP_LIMITS);
   }
 }
 
 /** The session's close reason tells the host's history whether the work moves. */
-export function endForOwner(turn: Turn, job: Assignment, message: string, limits: typeof STOP_LIMITS): void {
+export function endForOwner(context: StepContext, job: Assignment, message: string, limits: typeof STOP_LIMITS): void {
   const isLost = isReplayed(job) === false;
   const closeReason = isLost ? OWNER_STOPPED : HANDED_BACK;
-  endJob(turn, job, failure(isLost ? 'shutting_down' : HANDED_BACK, message, true), { ...limits, closeReason });
+  endJob(context, job, failure(isLost ? 'shutting_down' : HANDED_BACK, message, true), { ...limits, closeReason });
 }
 
 function rowIdOf(workId: string): string {

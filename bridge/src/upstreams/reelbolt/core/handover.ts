@@ -18,7 +18,7 @@ import { declineAll } from './offers.js';
 import { answerDeferred } from './ops.js';
 import { isBoundToReplica, isCloseDeferred } from './replica.js';
 import type { OpenLink, Successor } from './state.js';
-import { hasCalls, log, openLink, type Turn } from './turn.js';
+import { hasCalls, log, openLink, type StepContext } from './step-context.js';
 
 const MIN_RETRY_MS = 1_000;
 /** How long a new connection waits for a gap. A gateway wants its `hello` within 10 s. */
@@ -26,8 +26,8 @@ const GAP_TIMEOUT_MS = 7_000;
 /** After this time without a relayed request, the next one is no more likely now than later. */
 const QUIET_MS = 2_000;
 
-export function beginHandover(turn: Turn, link: OpenLink, isOptional: boolean): void {
-  const { state, now, orders } = turn;
+export function beginHandover(context: StepContext, link: OpenLink, isOptional: boolean): void {
+  const { state, now, orders } = context;
   state.dials += 1;
   state.dialledAt = now;
   link.hasMissedReplica = false;
@@ -35,100 +35,105 @@ export function beginHandover(turn: Turn, link: OpenLink, isOptional: boolean): 
   orders.push({ kind: 'dial', generation: state.dials, keep: state.generation });
 }
 
-export function successorUpgraded(turn: Turn, link: OpenLink, skewMs: number | null, auth: Auth | null): void {
+export function successorUpgraded(
+  context: StepContext,
+  link: OpenLink,
+  skewMs: number | null,
+  auth: Auth | null,
+): void {
   if (link.successor === null) return;
-  if (auth === null) return successorFailed(turn, link, 'the identity file cannot be read any more');
-  link.successor.upgrade = { at: turn.now, skewMs, auth };
-  link.successor.giveUpAt = turn.now + GAP_TIMEOUT_MS;
-  handOverWhenDue(turn);
+  if (auth === null) return successorFailed(context, link, 'the identity file cannot be read any more');
+  link.successor.upgrade = { at: context.now, skewMs, auth };
+  link.successor.giveUpAt = context.now + GAP_TIMEOUT_MS;
+  handOverWhenDue(context);
 }
 
-export function handOverWhenDue(turn: Turn): void {
-  const { state, now } = turn;
+export function handOverWhenDue(context: StepContext): void {
+  const { state, now } = context;
   const link = openLink(state);
   if (link?.successor?.declared !== undefined) {
-    if (now >= link.successor.giveUpAt) successorFailed(turn, link, 'the gateway sent no welcome');
+    if (now >= link.successor.giveUpAt) successorFailed(context, link, 'the gateway sent no welcome');
     return;
   }
-  if (link?.successor?.isOptional === true && hasCalls(state)) return dropSuccessor(turn, link, 0);
+  if (link?.successor?.isOptional === true && hasCalls(state)) return dropSuccessor(context, link, 0);
   if (link?.successor?.upgrade === undefined) return;
   const { generation, giveUpAt } = link.successor;
   const { at, auth } = link.successor.upgrade;
-  if (state.drain !== null) return successorFailed(turn, link, 'this runner is shutting down');
-  if (now >= giveUpAt) return dropSuccessor(turn, link, MIN_RETRY_MS);
-  if (!isGap(turn, link.successor, at)) return;
-  declineAll(turn, { reason: 'busy', message: 'this runner reconnects' });
-  const failure = sayHello(turn, auth, generation);
-  if (failure !== null) return successorFailed(turn, link, failure);
+  if (state.drain !== null) return successorFailed(context, link, 'this runner is shutting down');
+  if (now >= giveUpAt) return dropSuccessor(context, link, MIN_RETRY_MS);
+  if (!isGap(context, link.successor, at)) return;
+  declineAll(context, { reason: 'busy', message: 'this runner reconnects' });
+  const failure = sayHello(context, auth, generation);
+  if (failure !== null) return successorFailed(context, link, failure);
   link.successor.declared = declaredOf(state);
   link.unansweredHellos += 1;
   link.successor.giveUpAt = now + WELCOME_MS;
-  if (!isBoundToReplica(state)) retire(turn, link);
+  if (!isBoundToReplica(state)) retire(context, link);
 }
 
 /** Chooses between the two connections after the new one's `hello`. Runs before the input is applied. */
-export function chooseConnection(turn: Turn, input: UpstreamInput): void {
-  const { state, orders } = turn;
+export function chooseConnection(context: StepContext, input: UpstreamInput): void {
+  const { state, orders } = context;
   const link = openLink(state);
   if (link?.successor?.declared === undefined) return;
-  if (input.kind === 'linkClosed' && input.generation === state.generation) return retire(turn, link);
+  if (input.kind === 'linkClosed' && input.generation === state.generation) return retire(context, link);
   if (input.kind !== 'textReceived' || input.generation !== link.successor.generation) return;
   const inbound = readInbound(input.data, 'gatewayToRunner');
   if (inbound.kind !== 'message' || inbound.message.type !== 'welcome') return;
-  if (inbound.message.payload.gatewayInstance === link.gatewayInstance) return retire(turn, link);
+  if (inbound.message.payload.gatewayInstance === link.gatewayInstance) return retire(context, link);
   link.unansweredHellos -= 1;
   if ([...state.jobs.values()].some(({ ending, op }) => ending === null && op?.deferred === undefined)) {
     link.hasMissedReplica = true;
-    if (isCloseDeferred(state)) return dropSuccessor(turn, link, MIN_RETRY_MS);
-    return successorFailed(turn, link, 'the new connection reached another replica than the running job');
+    if (isCloseDeferred(state)) return dropSuccessor(context, link, MIN_RETRY_MS);
+    return successorFailed(context, link, 'the new connection reached another replica than the running job');
   }
-  answerDeferred(turn, true);
+  answerDeferred(context, true);
   // Destroying the old connection could lose those answers.
   orders.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason: 'resumed' });
-  retire(turn, link);
+  retire(context, link);
   state.retired = null;
 }
 
-function retire(turn: Turn, link: OpenLink): void {
-  const { state } = turn;
+function retire(context: StepContext, link: OpenLink): void {
+  const { state } = context;
   const { successor } = link;
   if (successor?.declared === undefined) return;
   link.successor = null;
-  detach(turn);
+  detach(context);
   state.retired = state.generation;
   state.generation = successor.generation;
-  awaitWelcome(turn, successor.upgrade?.skewMs ?? null, successor.declared);
+  awaitWelcome(context, successor.upgrade?.skewMs ?? null, successor.declared);
 }
 
 /**
  * A request that crosses the `hello` is lost. That is least likely right after an answer, once a pong shows that the
  * gateway has read it.
  */
-function isGap({ state, now, orders }: Turn, successor: Successor, upgradedAt: number): boolean {
+function isGap({ state, now, orders }: StepContext, successor: Successor, upgradedAt: number): boolean {
   const { relay, generation } = state;
   if (hasCalls(state)) return false;
   if (relay === null || now >= relay.activeAt + QUIET_MS) return true;
   if (relay.activeAt < upgradedAt) return false;
   // The marks of the send window are positive.
-  const mark = -relay.lastNumber;
-  if (successor.pingMark !== mark) orders.push({ kind: 'ping', generation, mark });
-  successor.pingMark = mark;
-  return successor.pongMark === mark;
+  const sequenceNumber = -relay.lastNumber;
+  if (successor.pingMark !== sequenceNumber) orders.push({ kind: 'ping', generation, mark: sequenceNumber });
+  successor.pingMark = sequenceNumber;
+  return successor.pongMark === sequenceNumber;
 }
 
 /** The old connection goes on, and the next try follows after a back-off of at least `waitSec`. */
-export function successorFailed(turn: Turn, link: OpenLink, reason: string, waitSec = 0): void {
+export function successorFailed(context: StepContext, link: OpenLink, reason: string, waitSec = 0): void {
   if (link.successor === null) return;
-  log(turn, 'warn', 'link.failed', { reason });
+  log(context, 'warn', 'link.failed', { reason });
   link.failedHandovers += 1;
   // Refusing relayed requests would not help this renewal.
   link.renewalWaitsSince = null;
-  const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, backoffMs(link.failedHandovers, turn.random, false));
-  dropSuccessor(turn, link, waitMs);
+  const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, backoffMs(link.failedHandovers, context.random, false));
+  dropSuccessor(context, link, waitMs);
 }
 
-function dropSuccessor(turn: Turn, link: OpenLink, waitMs: number): void {
-  if (link.successor !== null) turn.orders.push({ kind: 'destroyLink', generation: link.successor.generation });
+function dropSuccessor(context: StepContext, link: OpenLink, waitMs: number): void {
+  if (link.successor !== null) context.orders.push({ kind: 'destroyLink', generation: link.successor.generation });
   link.successor = null;
-  link.renewAfter = turn.now + waitMs;
+  link.renewAfter = context.now + waitMs;
 }

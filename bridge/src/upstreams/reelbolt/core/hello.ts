@@ -4,7 +4,7 @@ import { REDIAL } from './close-codes.js';
 import { listedJobs } from './leases.js';
 import { declareModels } from './relay/model-offer.js';
 import type { BridgeState, Declared } from './state.js';
-import { nextId, type Turn } from './turn.js';
+import { nextId, type StepContext } from './step-context.js';
 
 /** What a `hello` that is sent now declares. */
 export function declaredOf({ capabilities, relay }: BridgeState): Declared {
@@ -12,9 +12,9 @@ export function declaredOf({ capabilities, relay }: BridgeState): Declared {
 }
 
 /** Returns why it cannot be sent, or null. `auth` is null when the identity file cannot be read any more. */
-export function sayHello(turn: Turn, auth: Auth | null, generation: number): string | null {
+export function sayHello(context: StepContext, auth: Auth | null, generation: number): string | null {
   if (auth === null) return 'the identity file cannot be read any more';
-  const { settings, supersededAt, relay } = turn.state;
+  const { settings, supersededAt, relay } = context.state;
   const { agentVersion, os, arch, slots, labels } = settings;
   const capabilities = {
     protocolVersion: PROTOCOL_VERSION,
@@ -22,20 +22,20 @@ export function sayHello(turn: Turn, auth: Auth | null, generation: number): str
     os,
     arch,
     slots,
-    ...turn.state.capabilities,
+    ...context.state.capabilities,
     ...(labels.length > 0 && { labels }),
     ...(relay !== null && { localLlm: declareModels(relay) }),
   };
-  const superseded = supersededAt.filter((at) => at > turn.now - REDIAL.conflictWindowMs).length;
+  const superseded = supersededAt.filter((at) => at > context.now - REDIAL.conflictWindowMs).length;
   const payload = {
     protocolVersion: PROTOCOL_VERSION,
     auth,
     capabilities,
-    running: listedJobs(turn, ['held', 'stopping', 'owed', 'sent']),
+    running: listedJobs(context, ['held', 'stopping', 'owed', 'sent']),
     ...(superseded > 0 && { superseded }),
   };
-  const written = writeOutbound({ type: 'hello', id: nextId(turn), payload }, 'runnerToGateway');
+  const written = writeOutbound({ type: 'hello', id: nextId(context), payload }, 'runnerToGateway');
   if (!written.ok) return written.detail;
-  turn.orders.push({ kind: 'send', generation, text: written.text });
+  context.orders.push({ kind: 'send', generation, text: written.text });
   return null;
 }

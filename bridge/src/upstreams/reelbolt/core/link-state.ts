@@ -7,7 +7,7 @@ import type { Relay } from './relay/relay-state.js';
 import { SendWindow } from './relay/send-window.js';
 
 /** A heartbeat without an answer. */
-export type Ask = {
+export type PendingHeartbeat = {
   readonly at: number;
   readonly seq: number;
   /** That of the last large answer before it. */
@@ -47,7 +47,7 @@ export class OpenLink {
   readonly phase = 'open';
   lastHeardAt: number;
   nextBeatAt: number;
-  asks: readonly Ask[] = [];
+  asks: readonly PendingHeartbeat[] = [];
   /** Number of messages sent on this connection. */
   seq = 0;
   /** The free slots that the gateway knows of. Null before the first `ready`. */

@@ -4,7 +4,7 @@
  * connection (connection.ts).
  */
 import type { LogFields } from '../../../core/upstream.js';
-import { log, type Turn } from './turn.js';
+import { log, type StepContext } from './step-context.js';
 
 const WINDOW_MS = 60_000;
 const MAX_LINES = 5;
@@ -12,19 +12,24 @@ const MAX_LINES = 5;
 export const MAX_NOISE = 10_000;
 
 /** Counts a useless message, and logs it if it is among the first of its kind. */
-export function noise(turn: Turn, level: 'debug' | 'info' | 'warn', event: string, fields: LogFields): void {
-  const heard = turn.state.noise;
-  const seen = (heard.byEvent.get(event) ?? 0) + 1;
-  if (seen <= MAX_LINES) log(turn, level, event, fields);
-  if (heard.count === 0) heard.since = turn.now;
-  heard.count += 1;
-  heard.byEvent.set(event, seen);
+export function recordNoise(
+  context: StepContext,
+  level: 'debug' | 'info' | 'warn',
+  event: string,
+  fields: LogFields,
+): void {
+  const received = context.state.noise;
+  const seen = (received.byEvent.get(event) ?? 0) + 1;
+  if (seen <= MAX_LINES) log(context, level, event, fields);
+  if (received.count === 0) received.since = context.now;
+  received.count += 1;
+  received.byEvent.set(event, seen);
 }
 
 /** Logs the numbers of the last window and begins the next. */
-export function sumUpNoise(turn: Turn): void {
-  const { since, count, byEvent } = turn.state.noise;
-  if (count === 0 || turn.now < since + WINDOW_MS) return;
-  for (const [event, seen] of byEvent) if (seen > MAX_LINES) log(turn, 'warn', event, { more: seen - MAX_LINES });
-  turn.state.noise = { since: turn.now, count: 0, byEvent: new Map() };
+export function logNoiseSummary(context: StepContext): void {
+  const { since, count, byEvent } = context.state.noise;
+  if (count === 0 || context.now < since + WINDOW_MS) return;
+  for (const [event, seen] of byEvent) if (seen > MAX_LINES) log(context, 'warn', event, { more: seen - MAX_LINES });
+  context.state.noise = { since: context.now, count: 0, byEvent: new Map() };
 }

@@ -11,13 +11,23 @@ import {
 } from '@reelhost/reelbolt-protocol';
 import { absentTaskOps } from './absent-tasks.js';
 import { answer, problem } from './answers.js';
-import { misfitOf } from './capabilities.js';
+import { mismatchOf } from './capabilities.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { confirmLease, LEASE_MS, loseJob } from './leases.js';
-import { noise } from './noise.js';
+import { recordNoise } from './noise.js';
 import { opRequested } from './ops.js';
 import type { Assignment, Offer } from './state.js';
-import { fenceOf, heldSlots, keepJob, log, openLink, type Refusal, send, stopReasonOf, type Turn } from './turn.js';
+import {
+  fenceOf,
+  heldSlots,
+  keepJob,
+  log,
+  openLink,
+  type Refusal,
+  type StepContext,
+  send,
+  stopReasonOf,
+} from './step-context.js';
 
 /** Limit for the probe of the broker; well within the 10 s of an assign (Job lifecycle, transition 3). */
 const PROBE_MS = 6_000;
@@ -30,8 +40,8 @@ const MAX_WORK_ID_LENGTH = 1_024;
 type AssignMessage = Extract<GatewayMessage, { type: 'assign' }>;
 
 /** Answers an assign, or keeps it as an offer until the broker has answered. */
-export function assigned(turn: Turn, message: AssignMessage): void {
-  const { state, now } = turn;
+export function assigned(context: StepContext, message: AssignMessage): void {
+  const { state, now } = context;
   const { jobId, payload } = message;
   state.assignsNameSessions ||= message.sessionId !== undefined;
   const job = jobOf(message, now, isOwnGateway(state));
@@ -39,103 +49,108 @@ export function assigned(turn: Turn, message: AssignMessage): void {
   const offered = state.offers.get(jobId);
   const known = held ?? offered?.job;
   if (known !== undefined && payload.leaseEpoch < known.epoch)
-    return noise(turn, 'warn', 'assign.stale', { jobId, epoch: payload.leaseEpoch, held: known.epoch });
+    return recordNoise(context, 'warn', 'assign.stale', { jobId, epoch: payload.leaseEpoch, held: known.epoch });
   if (held !== undefined && payload.leaseEpoch === held.epoch) {
-    if (held.ending === null) accept(turn, message.id, held);
+    if (held.ending === null) accept(context, message.id, held);
     return;
   }
   if (offered !== undefined && payload.leaseEpoch === offered.job.epoch) return;
-  if (held !== undefined) loseJob(turn, held, 'replaced');
+  if (held !== undefined) loseJob(context, held, 'replaced');
   state.offers.delete(jobId);
-  if (now < (state.cancelledWork.get(job.workId ?? '') ?? now)) return rejectCancelled(turn, message.id, job);
-  const refusal = refusalOf(turn, payload, known !== undefined);
-  if (refusal !== null) return reject(turn, message.id, job, refusal);
+  if (now < (state.cancelledWork.get(job.workId ?? '') ?? now)) return rejectCancelled(context, message.id, job);
+  const refusal = refusalOf(context, payload, known !== undefined);
+  if (refusal !== null) return reject(context, message.id, job, refusal);
   const link = openLink(state);
   const required: unknown[] = [payload.requires['ops']].flat();
   // A gateway before 0.7.0 ignores `blockedOps`.
   if (link !== null && absentTaskOps(state).some((op) => required.includes(op))) {
     link.hasRejectedTask = true;
-    return reject(turn, message.id, job, { reason: 'busy', message: 'no executor serves the task now' });
+    return reject(context, message.id, job, { reason: 'busy', message: 'no executor serves the task now' });
   }
   if (job.epoch > 1) link?.reassigned.add(job);
   const seq = link?.seq ?? 0;
   state.offers.set(jobId, { assignId: message.id, seq, answerBy: now + PROBE_MS, isProven: false, firstOp: null, job });
-  expectSlots(turn, -1);
-  turn.orders.push({ kind: 'probeBroker', jobId, epoch: job.epoch });
+  expectSlots(context, -1);
+  context.orders.push({ kind: 'probeBroker', jobId, epoch: job.epoch });
 }
 
-export function probed(turn: Turn, jobId: string, epoch: number, alive: boolean): void {
-  const offer = turn.state.offers.get(jobId);
+export function probed(context: StepContext, jobId: string, epoch: number, alive: boolean): void {
+  const offer = context.state.offers.get(jobId);
   if (offer === undefined || offer.job.epoch !== epoch) return;
-  if (!alive) return decline(turn, offer, { reason: 'busy', message: 'the local broker does not answer' });
+  if (!alive) return decline(context, offer, { reason: 'busy', message: 'the local broker does not answer' });
   offer.isProven = true;
   offer.answerBy = offer.job.acceptedAt + SLOT_MS;
 }
 
 /** Accepts the offers whose slot is free. A gateway may assign the next job as soon as it reads `complete`. */
-export function acceptProven(turn: Turn): void {
-  const { offers, settings } = turn.state;
+export function acceptProven(context: StepContext): void {
+  const { offers, settings } = context.state;
   for (const offer of offers.values()) {
     if (!offer.isProven) continue;
     const { job } = offer;
-    const refusal = stopReasonOf(turn.state);
+    const refusal = stopReasonOf(context.state);
     if (refusal !== null) {
-      decline(turn, offer, refusal);
+      decline(context, offer, refusal);
       continue;
     }
-    const cleaned = [...turn.state.teardowns.values()].filter((teardown) => teardown.jobId !== job.jobId);
-    if (heldSlots(turn.state) + cleaned.length >= settings.slots) continue;
+    const cleaned = [...context.state.teardowns.values()].filter((teardown) => teardown.jobId !== job.jobId);
+    if (heldSlots(context.state) + cleaned.length >= settings.slots) continue;
     offers.delete(job.jobId);
-    keepJob(turn, job);
-    accept(turn, offer.assignId, job);
+    keepJob(context, job);
+    accept(context, offer.assignId, job);
     const { jobId, epoch, jobType, display } = job;
-    log(turn, 'info', 'job.accepted', { jobId, epoch, jobType, ...(display?.jobName && { jobName: display.jobName }) });
-    recountSlots(turn, offer);
-    if (offer.needsConfirmation === true) confirmLease(turn, job);
-    if (offer.firstOp !== null) opRequested(turn, offer.firstOp);
+    log(context, 'info', 'job.accepted', {
+      jobId,
+      epoch,
+      jobType,
+      ...(display?.jobName && { jobName: display.jobName }),
+    });
+    recountSlots(context, offer);
+    if (offer.needsConfirmation === true) confirmLease(context, job);
+    if (offer.firstOp !== null) opRequested(context, offer.firstOp);
   }
 }
 
 /** Rejects the offers whose probe or slot took too long. */
-export function expireOffers(turn: Turn): void {
-  for (const offer of turn.state.offers.values()) {
-    if (turn.now < offer.answerBy) continue;
+export function expireOffers(context: StepContext): void {
+  for (const offer of context.state.offers.values()) {
+    if (context.now < offer.answerBy) continue;
     const message = offer.isProven ? 'no free slot' : 'the local broker does not answer';
-    decline(turn, offer, { reason: 'busy', message });
+    decline(context, offer, { reason: 'busy', message });
   }
 }
 
-export function declineAll(turn: Turn, refusal: Refusal): void {
-  for (const offer of turn.state.offers.values()) decline(turn, offer, refusal);
+export function declineAll(context: StepContext, refusal: Refusal): void {
+  for (const offer of context.state.offers.values()) decline(context, offer, refusal);
 }
 
-function decline(turn: Turn, offer: Offer, refusal: Refusal): void {
+function decline(context: StepContext, offer: Offer, refusal: Refusal): void {
   const { job, assignId, firstOp } = offer;
-  turn.state.offers.delete(job.jobId);
-  expectSlots(turn, 1);
-  recountSlots(turn, offer);
-  if (turn.now >= job.acceptedAt + ANSWER_MS) {
-    return log(turn, 'warn', 'assign.late', { jobId: job.jobId, epoch: job.epoch });
+  context.state.offers.delete(job.jobId);
+  expectSlots(context, 1);
+  recountSlots(context, offer);
+  if (context.now >= job.acceptedAt + ANSWER_MS) {
+    return log(context, 'warn', 'assign.late', { jobId: job.jobId, epoch: job.epoch });
   }
   if (firstOp !== null) {
-    answer(turn, job, firstOp.sessionId, firstOp.payload, problem('op_expired', refusal.message, false));
+    answer(context, job, firstOp.sessionId, firstOp.payload, problem('op_expired', refusal.message, false));
   }
-  reject(turn, assignId, job, refusal);
+  reject(context, assignId, job, refusal);
 }
 
 /** `replaces`: we hold the job with a lower epoch. Its new assignment takes over the slot while the old work stops. */
-function refusalOf(turn: Turn, payload: Assign, replaces: boolean): Refusal | null {
-  const stop = stopReasonOf(turn.state);
+function refusalOf(context: StepContext, payload: Assign, replaces: boolean): Refusal | null {
+  const stop = stopReasonOf(context.state);
   if (stop !== null) return stop;
-  const misfit = misfitOf(turn.state.capabilities, payload);
-  if (misfit !== null) return misfit;
-  const isTaken = heldSlots(turn.state) + turn.state.offers.size >= turn.state.settings.slots;
+  const mismatch = mismatchOf(context.state.capabilities, payload);
+  if (mismatch !== null) return mismatch;
+  const isTaken = heldSlots(context.state) + context.state.offers.size >= context.state.settings.slots;
   return isTaken && !replaces ? { reason: 'busy', message: 'no free slot' } : null;
 }
 
-function accept(turn: Turn, assignId: string, job: Assignment): void {
-  send(turn, { type: 'accept', id: assignId, jobId: job.jobId, payload: fenceOf(job) });
-  const link = openLink(turn.state);
+function accept(context: StepContext, assignId: string, job: Assignment): void {
+  send(context, { type: 'accept', id: assignId, jobId: job.jobId, payload: fenceOf(job) });
+  const link = openLink(context.state);
   if (link !== null) link.hasAcceptedSinceBeat = true;
 }
 
@@ -143,27 +158,27 @@ function accept(turn: Turn, assignId: string, job: Assignment): void {
  * The gateway counts too: an assign takes a slot, a reject gives it back. So neither needs a `ready`, and the gateway
  * does not offer a rejected job again at once.
  */
-function expectSlots(turn: Turn, change: number): void {
-  const link = openLink(turn.state);
+function expectSlots(context: StepContext, change: number): void {
+  const link = openLink(context.state);
   if (link !== null && link.announced !== null) link.announced = Math.max(0, link.announced + change);
 }
 
 /** A gateway counts an offer twice if we declared our slots while it was open. So they are declared again. */
-function recountSlots({ state }: Turn, { seq }: Offer): void {
+function recountSlots({ state }: StepContext, { seq }: Offer): void {
   const link = openLink(state);
   if (link !== null && link.announcedSeq > seq && link.announced !== 0) link.announced = null;
 }
 
-function rejectCancelled(turn: Turn, assignId: string, job: Assignment): void {
-  reject(turn, assignId, job, { reason: 'busy', message: "the host's owner has just cancelled this work" });
+function rejectCancelled(context: StepContext, assignId: string, job: Assignment): void {
+  reject(context, assignId, job, { reason: 'busy', message: "the host's owner has just cancelled this work" });
   // The slot is free for other work. A gateway waits 15 s or more before it offers this job here again.
-  const link = openLink(turn.state);
+  const link = openLink(context.state);
   if (link !== null) link.announced = null;
 }
 
-function reject(turn: Turn, assignId: string, job: Assignment, refusal: Refusal): void {
-  noise(turn, 'info', 'job.rejected', { jobId: job.jobId, epoch: job.epoch, reason: refusal.reason });
-  send(turn, { type: 'reject', id: assignId, jobId: job.jobId, payload: { ...fenceOf(job), ...refusal } });
+function reject(context: StepContext, assignId: string, job: Assignment, refusal: Refusal): void {
+  recordNoise(context, 'info', 'job.rejected', { jobId: job.jobId, epoch: job.epoch, reason: refusal.reason });
+  send(context, { type: 'reject', id: assignId, jobId: job.jobId, payload: { ...fenceOf(job), ...refusal } });
 }
 
 function workIdOf({ display, spec }: Assign): string | undefined {

@@ -12,13 +12,13 @@ import type { OpOutcome, OpRef, Progress } from '../../../core/work.js';
 import { answer, problem, tooLarge } from './answers.js';
 import { closeAnswered, endJob, opCutOff } from './endings.js';
 import { trackWait } from './gateway-limits.js';
-import { noise } from './noise.js';
+import { recordNoise } from './noise.js';
 import { isBoundToReplica, isDrainOutdated } from './replica.js';
 import { withholdUrls } from './secret-urls.js';
 import { CLOSE_GRACE_MS, enqueue, localIdOf, loseSession, openSession, recall } from './sessions.js';
-import { hasSleeper } from './standby.js';
+import { hasStandbyExecutor } from './standby.js';
 import type { Assignment, OpRequest, RunningOp, Session } from './state.js';
-import { fenceOf, keepJob, log, nextId, openLink, send, type Turn } from './turn.js';
+import { fenceOf, keepJob, log, nextId, openLink, type StepContext, send } from './step-context.js';
 
 /** The broker settles an op within 10 s of its timeout. After this time the bridge answers `timeout` itself. */
 export const TIMEOUT_BACKSTOP_MS = 15_000;
@@ -44,124 +44,124 @@ const MAX_PARKED_LENGTH = 4 * MAX_PAYLOAD_BYTES;
 const MAX_REFUSED = 1_000;
 
 /** Starts an op, joins the running one, or answers at once. */
-export function opRequested(turn: Turn, message: OpRequest): void {
+export function opRequested(context: StepContext, message: OpRequest): void {
   const { jobId, sessionId, payload } = message;
   const { opId, op } = payload;
-  const job = turn.state.jobs.get(jobId);
-  if (job === undefined) return keepWithOffer(turn, message);
+  const job = context.state.jobs.get(jobId);
+  if (job === undefined) return keepWithOffer(context, message);
   if (job.ending !== null) {
-    if (job.ending.closeOpId !== opId) return opCutOff(turn, job, { sessionId, opId, op });
-    answer(turn, job, sessionId, payload, { ok: true, resultText: '{}' });
-    return closeAnswered(turn, job);
+    if (job.ending.closeOpId !== opId) return opCutOff(context, job, { sessionId, opId, op });
+    answer(context, job, sessionId, payload, { ok: true, resultText: '{}' });
+    return closeAnswered(context, job);
   }
   if (job.session !== null && job.session.sessionId !== sessionId) {
-    answer(turn, job, sessionId, payload, problem('op_expired', 'this job serves another session', false));
+    answer(context, job, sessionId, payload, problem('op_expired', 'this job serves another session', false));
     return;
   }
   if (job.oversized.includes(opId)) {
-    answer(turn, job, sessionId, payload, tooLarge(op));
+    answer(context, job, sessionId, payload, tooLarge(op));
     return;
   }
   if (job.op !== null) {
-    if (job.op.opId === opId) trackWait(turn, job, message);
-    else park(turn, job, message);
+    if (job.op.opId === opId) trackWait(context, job, message);
+    else park(context, job, message);
     return;
   }
-  start(turn, job, message);
+  start(context, job, message);
 }
 
 /** ReelBolt's engine can send an op from the moment of the assignment. */
-function keepWithOffer(turn: Turn, message: OpRequest): void {
+function keepWithOffer(context: StepContext, message: OpRequest): void {
   const { jobId, sessionId, payload } = message;
-  const offer = turn.state.offers.get(jobId);
-  if (offer === undefined) return noise(turn, 'warn', 'op.unheld', { jobId, opId: payload.opId });
+  const offer = context.state.offers.get(jobId);
+  if (offer === undefined) return recordNoise(context, 'warn', 'op.unheld', { jobId, opId: payload.opId });
   offer.firstOp ??= message;
   const first = offer.firstOp.payload.opId;
   if (first === payload.opId) return;
-  noise(turn, 'warn', 'op.crowded', { jobId, opId: first });
-  answer(turn, offer.job, sessionId, payload, problem('op_in_flight', `${first} is still running`, true));
+  recordNoise(context, 'warn', 'op.crowded', { jobId, opId: first });
+  answer(context, offer.job, sessionId, payload, problem('op_in_flight', `${first} is still running`, true));
 }
 
 /**
  * Another op is in progress. Both may be repeats that the broker answers from its journal. So the request waits until
  * the broker has replied about both.
  */
-function park(turn: Turn, job: Assignment, message: OpRequest): void {
+function park(context: StepContext, job: Assignment, message: OpRequest): void {
   const { opId } = message.payload;
   if (job.parked.some((one) => one.payload.opId === opId)) return;
   const length = job.parked.reduce((sum, one) => sum + one.argsText.length, message.argsText.length);
-  if (job.parked.length >= MAX_PARKED || length > MAX_PARKED_LENGTH) return refuseBusy(turn, job, message);
+  if (job.parked.length >= MAX_PARKED || length > MAX_PARKED_LENGTH) return refuseBusy(context, job, message);
   job.parked = [...job.parked, message];
-  if (job.session?.state === 'open') recall(turn, job, job.session, opId);
+  if (job.session?.state === 'open') recall(context, job, job.session, opId);
 }
 
 /** The gateway should refuse these itself. After many of them the rest gets no answer. */
-function refuseBusy(turn: Turn, job: Assignment, message: OpRequest): void {
+function refuseBusy(context: StepContext, job: Assignment, message: OpRequest): void {
   const { jobId, op } = job;
   if (op === null || op.refused > MAX_REFUSED) return;
-  if (op.refused === MAX_REFUSED) log(turn, 'warn', 'op.crowded', { jobId, opId: op.opId, refused: op.refused });
+  if (op.refused === MAX_REFUSED) log(context, 'warn', 'op.crowded', { jobId, opId: op.opId, refused: op.refused });
   op.refused += 1;
   const outcome = problem('op_in_flight', `${op.opId} is still running`, true);
-  answer(turn, job, message.sessionId, message.payload, outcome);
+  answer(context, job, message.sessionId, message.payload, outcome);
 }
 
 /** The broker replied how an earlier op ended, or null. A new op starts if no other is in progress. */
-export function opRecalled(turn: Turn, ref: OpRef, outcome: OpOutcome | null): void {
-  const job = turn.state.jobs.get(ref.jobId);
+export function opRecalled(context: StepContext, ref: OpRef, outcome: OpOutcome | null): void {
+  const job = context.state.jobs.get(ref.jobId);
   const message = job?.parked.find((one) => one.payload.opId === ref.opId);
   if (job === undefined || message === undefined || job.epoch !== ref.epoch) return;
   job.parked = job.parked.filter((one) => one !== message);
-  if (outcome !== null) answer(turn, job, message.sessionId, message.payload, outcome);
-  else if (job.op === null) start(turn, job, message);
-  else refuseBusy(turn, job, message);
+  if (outcome !== null) answer(context, job, message.sessionId, message.payload, outcome);
+  else if (job.op === null) start(context, job, message);
+  else refuseBusy(context, job, message);
 }
 
 /** Answers a request that cannot be read but names a known job and an op. */
-export function malformedOp(turn: Turn, malformed: Malformed): void {
+export function malformedOp(context: StepContext, malformed: Malformed): void {
   const { jobId, opId } = malformed;
-  const { jobs, offers } = turn.state;
+  const { jobs, offers } = context.state;
   const job = jobId === undefined ? undefined : (jobs.get(jobId) ?? offers.get(jobId)?.job);
   if (malformed.type !== 'op.request' || job === undefined || opId === undefined) return;
   if (job.op?.opId === opId) return;
   // A session is one job, so the job id can replace a missing session id.
   const sessionId = malformed.sessionId ?? job.session?.sessionId ?? job.jobId;
-  if (job.ending !== null) return opCutOff(turn, job, { sessionId, opId, op: '' });
-  answer(turn, job, sessionId, { opId, op: '' }, problem('invalid_request', malformed.detail, false));
+  if (job.ending !== null) return opCutOff(context, job, { sessionId, opId, op: '' });
+  answer(context, job, sessionId, { opId, op: '' }, problem('invalid_request', malformed.detail, false));
 }
 
-function start(turn: Turn, job: Assignment, message: OpRequest): void {
+function start(context: StepContext, job: Assignment, message: OpRequest): void {
   const { opId, op } = message.payload;
   const withheld = withholdUrls(message.argsText);
   if (withheld === null) {
     const text = `payload.args: more than ${MAX_SECRETS} URLs`;
-    answer(turn, job, message.sessionId, message.payload, problem('invalid_request', text, false));
+    answer(context, job, message.sessionId, message.payload, problem('invalid_request', text, false));
     return;
   }
   const { text, secrets } = withheld;
   const timeoutMs = timeoutOf(job, message);
-  const wakeMs = hasSleeper(turn.state.sleepers, job.jobType, 'standby') ? WAKE_MS : 0;
+  const wakeMs = hasStandbyExecutor(context.state.sleepers, job.jobType, 'standby') ? WAKE_MS : 0;
   const running: RunningOp = {
     opId,
     op,
     argsText: text,
-    mayRunTask: op.startsWith(TASK_OP_PREFIX) && openLink(turn.state)?.gatewayKind === 'own',
+    mayRunTask: op.startsWith(TASK_OP_PREFIX) && openLink(context.state)?.gatewayKind === 'own',
     secrets,
     timeoutMs,
-    backstopAt: turn.now + wakeMs + timeoutMs + TIMEOUT_BACKSTOP_MS,
+    backstopAt: context.now + wakeMs + timeoutMs + TIMEOUT_BACKSTOP_MS,
     refused: 0,
     pending: null,
-    progressSentAt: turn.now - PROGRESS_INTERVAL_MS,
+    progressSentAt: context.now - PROGRESS_INTERVAL_MS,
   };
-  log(turn, 'info', 'op.started', { jobId: job.jobId, opId, op: op.slice(0, 64), timeoutMs });
+  log(context, 'info', 'op.started', { jobId: job.jobId, opId, op: op.slice(0, 64), timeoutMs });
   job.op = running;
-  trackWait(turn, job, message);
-  if (job.session?.state === 'open') return enqueue(turn, job, job.session, running);
+  trackWait(context, job, message);
+  if (job.session?.state === 'open') return enqueue(context, job, job.session, running);
   if (job.session === null) {
     const { sessionId } = message;
     job.session = { sessionId, localId: localIdOf(sessionId), state: 'opening', dir: '' };
-    keepJob(turn, job);
+    keepJob(context, job);
   }
-  openSession(turn, job, job.session.localId);
+  openSession(context, job, job.session.localId);
 }
 
 function timeoutOf(job: Assignment, message: OpRequest): number {
@@ -173,44 +173,44 @@ function timeoutOf(job: Assignment, message: OpRequest): number {
   return message.payload.op === 'close' ? Math.min(ms, CLOSE_TIMEOUT_MS) : ms;
 }
 
-export function opSettled(turn: Turn, ref: OpRef, local: OpOutcome, conflict: boolean): void {
-  const job = turn.state.jobs.get(ref.jobId);
+export function opSettled(context: StepContext, ref: OpRef, local: OpOutcome, conflict: boolean): void {
+  const job = context.state.jobs.get(ref.jobId);
   if (job === undefined || job.epoch !== ref.epoch || job.op?.opId !== ref.opId || job.session === null) return;
   const { op, session } = job;
   if (op.deferred !== undefined) return;
-  if (conflict) log(turn, 'warn', 'op.conflict', { jobId: job.jobId, opId: op.opId });
+  if (conflict) log(context, 'warn', 'op.conflict', { jobId: job.jobId, opId: op.opId });
   const outcome = op.op === 'close' ? closeOutcome(local) : local;
   // The executor's `op.settled` has the exit code of the program. Here an answer is an answer.
   const code = outcome.ok ? {} : { code: outcome.code };
-  log(turn, 'info', 'op.answered', { jobId: job.jobId, opId: op.opId, ...code });
-  if (!outcome.ok && outcome.code === 'session_lost') return loseSession(turn, job, outcome.message);
-  if (op.pending !== null && maySendProgress(turn, job)) sendProgress(turn, job, op, op.pending);
-  const link = openLink(turn.state);
-  if (op.op === 'close' && link !== null && isDrainOutdated(turn.state) && isBoundToReplica(turn.state)) {
-    op.deferred = { outcome, until: turn.now + DEFER_CLOSE_MS };
+  log(context, 'info', 'op.answered', { jobId: job.jobId, opId: op.opId, ...code });
+  if (!outcome.ok && outcome.code === 'session_lost') return loseSession(context, job, outcome.message);
+  if (op.pending !== null && maySendProgress(context, job)) sendProgress(context, job, op, op.pending);
+  const link = openLink(context.state);
+  if (op.op === 'close' && link !== null && isDrainOutdated(context.state) && isBoundToReplica(context.state)) {
+    op.deferred = { outcome, until: context.now + DEFER_CLOSE_MS };
     link.renewAfter = 0;
-  } else finish(turn, job, session, op, outcome);
+  } else finish(context, job, session, op, outcome);
 }
 
 /** Answers each `close` that need not wait for a new connection any longer, or `all`. */
-export function answerDeferred(turn: Turn, all: boolean): void {
-  const isOver = all || (openLink(turn.state) !== null && !isDrainOutdated(turn.state));
-  for (const job of turn.state.jobs.values()) {
+export function answerDeferred(context: StepContext, all: boolean): void {
+  const isOver = all || (openLink(context.state) !== null && !isDrainOutdated(context.state));
+  for (const job of context.state.jobs.values()) {
     const { op, session } = job;
     if (op?.deferred === undefined || session === null) continue;
-    if (isOver || turn.now >= op.deferred.until) finish(turn, job, session, op, op.deferred.outcome);
+    if (isOver || context.now >= op.deferred.until) finish(context, job, session, op, op.deferred.outcome);
   }
 }
 
-function finish(turn: Turn, job: Assignment, session: Session, op: RunningOp, outcome: OpOutcome): void {
+function finish(context: StepContext, job: Assignment, session: Session, op: RunningOp, outcome: OpOutcome): void {
   job.op = null;
   job.wait = undefined;
-  job.lastOpAt = turn.now;
-  const isSent = answer(turn, job, session.sessionId, op, outcome);
+  job.lastOpAt = context.now;
+  const isSent = answer(context, job, session.sessionId, op, outcome);
   if (op.op !== 'close' || !outcome.ok) return;
   const limits = { answerMs: CLOSE_GRACE_MS, killMs: CLOSE_GRACE_MS, closeOpId: op.opId };
-  endJob(turn, job, { type: 'complete', outcome: 'succeeded' }, limits);
-  if (isSent) closeAnswered(turn, job);
+  endJob(context, job, { type: 'complete', outcome: 'succeeded' }, limits);
+  if (isSent) closeAnswered(context, job);
 }
 
 /** The bridge closes the session itself. So `close` succeeds even when its executor died or hung. */
@@ -221,47 +221,52 @@ function closeOutcome(outcome: OpOutcome): OpOutcome {
 }
 
 /** Answers `timeout` for ops that the broker did not settle in time. */
-export function expireOps(turn: Turn): void {
-  for (const job of turn.state.jobs.values()) {
-    if (job.op === null || job.session === null || turn.now < job.op.backstopAt) continue;
+export function expireOps(context: StepContext): void {
+  for (const job of context.state.jobs.values()) {
+    if (job.op === null || job.session === null || context.now < job.op.backstopAt) continue;
     const { jobId, epoch } = job;
     const { opId, op } = job.op;
     const ref = { jobId, epoch, localId: job.session.localId, opId };
-    turn.orders.push({ kind: 'cancelOp', ref });
-    opSettled(turn, ref, { ok: false, code: 'timeout', message: 'the op took too long', retryable: true }, false);
-    log(turn, 'warn', 'op.backstop', { jobId, opId, op: op.slice(0, 64) });
+    context.orders.push({ kind: 'cancelOp', ref });
+    opSettled(context, ref, { ok: false, code: 'timeout', message: 'the op took too long', retryable: true }, false);
+    log(context, 'warn', 'op.backstop', { jobId, opId, op: op.slice(0, 64) });
   }
 }
 
-export function opProgressed(turn: Turn, ref: OpRef, progress: Progress): void {
-  const job = turn.state.jobs.get(ref.jobId);
+export function opProgressed(context: StepContext, ref: OpRef, progress: Progress): void {
+  const job = context.state.jobs.get(ref.jobId);
   if (job === undefined || job.epoch !== ref.epoch || job.op?.opId !== ref.opId) return;
   job.op.pending = progress;
   // An executor that stops gracefully withdraws its tasks, but finishes this op.
-  turn.state.unserved.delete(job);
+  context.state.unserved.delete(job);
 }
 
 /** Sends waiting progress, at most four times a second per op, and none while the line is full. */
-export function flushProgress(turn: Turn): void {
-  for (const job of turn.state.jobs.values()) {
+export function flushProgress(context: StepContext): void {
+  for (const job of context.state.jobs.values()) {
     const op = job.op;
-    if (op?.pending == null || turn.now < op.progressSentAt + PROGRESS_INTERVAL_MS) continue;
-    if (maySendProgress(turn, job)) sendProgress(turn, job, op, op.pending);
+    if (op?.pending == null || context.now < op.progressSentAt + PROGRESS_INTERVAL_MS) continue;
+    if (maySendProgress(context, job)) sendProgress(context, job, op, op.pending);
   }
 }
 
-function maySendProgress(turn: Turn, job: Assignment): boolean {
-  const link = openLink(turn.state);
+function maySendProgress(context: StepContext, job: Assignment): boolean {
+  const link = openLink(context.state);
   return link !== null && !link.pressed && !link.answers.isFull && !link.answers.hasWaiting(job);
 }
 
-function sendProgress(turn: Turn, job: Assignment, op: RunningOp, { stage, percent, detail }: Progress): void {
+function sendProgress(
+  context: StepContext,
+  job: Assignment,
+  op: RunningOp,
+  { stage, percent, detail }: Progress,
+): void {
   if (job.session === null) return;
   op.pending = null;
-  op.progressSentAt = turn.now;
-  send(turn, {
+  op.progressSentAt = context.now;
+  send(context, {
     type: 'progress',
-    id: nextId(turn),
+    id: nextId(context),
     jobId: job.jobId,
     sessionId: job.session.sessionId,
     payload: {

@@ -1,7 +1,7 @@
 /** Large messages on a slow line. The tests play the line: they choose when the gateway has read what was sent. */
 import { expect, test } from 'vitest';
 import { Rig } from './rig.test-kit.js';
-import { openLink } from './turn.js';
+import { openLink } from './step-context.js';
 
 const LARGE = JSON.stringify({ content: 'x'.repeat(200_000) });
 const MEGABYTE = JSON.stringify({ content: 'x'.repeat(1_000_000) });

@@ -7,13 +7,13 @@ import { LARGE_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol/internal';
 import { writeAnswer } from './answers.js';
 import { isCancelled } from './endings.js';
 import { isOwnGateway } from './gateway-kind.js';
-import { beat } from './leases.js';
+import { sendHeartbeat } from './leases.js';
 import { phaseOf } from './phase.js';
 import type { BridgeState, OpenLink } from './state.js';
-import { keepJob, log, openLink, type Turn } from './turn.js';
+import { keepJob, log, openLink, type StepContext } from './step-context.js';
 
 /** Around large messages, heartbeats are at most this many times as frequent. */
-const BEATS_PER_INTERVAL = 4;
+const HEARTBEATS_PER_INTERVAL = 4;
 /** What must be left of a lease to renew it on a new connection. */
 const RECONNECT_MS = 5_000;
 /** 0.8 Mbit/s, which leaves a margin on the slowest supported line. */
@@ -25,11 +25,11 @@ const SPARE_ANSWERS = 8;
 const MAX_WAITING_PER_SLOT = 2_000;
 
 /** Sends the answers whose turn has come, and the heartbeats that large messages need. */
-export function pace(turn: Turn, link: OpenLink): void {
-  const { state, now } = turn;
+export function pace(context: StepContext, link: OpenLink): void {
+  const { state, now } = context;
   const { answers } = link;
   // The replies wait behind the arriving message, and give the next one its time.
-  if (link.receivingSince !== null && state.jobs.size > 0) refreshLeases(turn, link);
+  if (link.receivingSince !== null && state.jobs.size > 0) refreshLeases(context, link);
   // A session is not idle while its engine waits for an answer.
   for (const { message } of answers.unread) message.job.lastOpAt = now;
   if (answers.waiting.length === 0) return;
@@ -38,21 +38,22 @@ export function pace(turn: Turn, link: OpenLink): void {
   answers.flush(
     now,
     () => {
-      if (!link.pressed) refreshLeases(turn, link);
+      if (!link.pressed) refreshLeases(context, link);
       return !link.pressed;
     },
-    (message, mark) => {
-      writeAnswer(turn, link, message);
-      if (mark !== undefined) askForReceipt(turn, mark);
+    (message, sequenceNumber) => {
+      writeAnswer(context, link, message);
+      if (sequenceNumber !== undefined) requestReceipt(context, sequenceNumber);
     },
     areReceiptsHeld(link, now),
   );
 }
 
 /** ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. A heartbeat's reply may wait. */
-function askForReceipt(turn: Turn, mark: number): void {
-  if (isOwnGateway(turn.state)) turn.orders.push({ kind: 'ping', generation: turn.state.generation, mark });
-  else beat(turn);
+function requestReceipt(context: StepContext, sequenceNumber: number): void {
+  if (isOwnGateway(context.state))
+    context.orders.push({ kind: 'ping', generation: context.state.generation, mark: sequenceNumber });
+  else sendHeartbeat(context);
 }
 
 /**
@@ -71,23 +72,23 @@ function areReceiptsHeld({ receivingSince, heartbeatMs }: OpenLink, now: number)
   return receivingSince !== null && now >= receivingSince + SLOW_ARRIVAL_MS && now <= receivingSince + heartbeatMs;
 }
 
-function refreshLeases(turn: Turn, link: OpenLink): void {
-  const lastBeatAt = link.nextBeatAt - link.heartbeatMs;
-  if (turn.now >= lastBeatAt + link.heartbeatMs / BEATS_PER_INTERVAL) beat(turn);
+function refreshLeases(context: StepContext, link: OpenLink): void {
+  const lastHeartbeatAt = link.nextBeatAt - link.heartbeatMs;
+  if (context.now >= lastHeartbeatAt + link.heartbeatMs / HEARTBEATS_PER_INTERVAL) sendHeartbeat(context);
 }
 
 /**
- * How much further silence the large messages on the line explain. Only {@link crossingDeadline} bounds a request, whose
+ * How much further silence the large messages on the line explain. Only {@link transferDeadline} bounds a request, whose
  * size is unknown until it has arrived, and an answer that was interrupted before, whose line may be slower still.
  */
-export function crossingAllowanceMs({ answers: { unread }, receivingSince }: OpenLink): number {
+export function transferAllowanceMs({ answers: { unread }, receivingSince }: OpenLink): number {
   const isRepeat = unread.some(({ message }) => message.job.interrupted?.opId === message.opId);
   if (receivingSince !== null || isRepeat) return Infinity;
   return unread.reduce((sum, { message }) => sum + message.bytes, 0) / SLOW_LINE_BYTES_PER_MS;
 }
 
 /** When a silent connection is given up at the latest during a large message. Null without such a message. */
-export function crossingDeadline(state: BridgeState, link: OpenLink): number | null {
+export function transferDeadline(state: BridgeState, link: OpenLink): number | null {
   const since = Math.min(link.answers.crossing?.since ?? Infinity, link.receivingSince ?? Infinity);
   if (since === Infinity) return null;
   const running = [...state.jobs.values()].filter((job) => ['held', 'stopping', 'owed'].includes(phaseOf(state, job)));
@@ -104,13 +105,13 @@ export function isOverrun({ settings: { slots } }: BridgeState, { answers: { wai
 }
 
 /** The connection is lost. Records how long its large answer was on the line in vain. */
-export function noteInterruptedAnswer(turn: Turn): void {
-  const crossing = openLink(turn.state)?.answers.crossing;
+export function noteInterruptedAnswer(context: StepContext): void {
+  const crossing = openLink(context.state)?.answers.crossing;
   if (crossing === undefined) return;
   const { job, opId, bytes } = crossing.message;
-  if (turn.state.jobs.get(job.jobId) !== job) return;
+  if (context.state.jobs.get(job.jobId) !== job) return;
   const earlierMs = job.interrupted?.opId === opId ? job.interrupted.lostMs : 0;
-  job.interrupted = { opId, bytes, lostMs: earlierMs + Math.round(turn.now - crossing.since) };
-  log(turn, 'warn', 'answer.interrupted', { jobId: job.jobId, ...job.interrupted });
-  keepJob(turn, job);
+  job.interrupted = { opId, bytes, lostMs: earlierMs + Math.round(context.now - crossing.since) };
+  log(context, 'warn', 'answer.interrupted', { jobId: job.jobId, ...job.interrupted });
+  keepJob(context, job);
 }

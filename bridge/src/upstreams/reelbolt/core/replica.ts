@@ -8,7 +8,7 @@
  */
 import { isOwnGateway } from './gateway-kind.js';
 import type { BridgeState } from './state.js';
-import { openLink } from './turn.js';
+import { openLink } from './step-context.js';
 
 /** The host can work again, but its connection still carries a `drain`. */
 export function isDrainOutdated(state: BridgeState): boolean {

@@ -10,7 +10,7 @@ import {
   readInbound,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
-import type { JournalRow, UpstreamInput, UpstreamOrder } from '../../../core/upstream.js';
+import type { JournalRow, UpstreamEffect, UpstreamInput } from '../../../core/upstream.js';
 import type { OpOutcome, OpRef, RegisteredRuntime } from '../../../core/work.js';
 import { BridgeState, DEFAULT_SETTINGS, readRow, type Settings, step } from './index.js';
 
@@ -45,7 +45,7 @@ export class Rig {
   random = 0.5;
   auth: Auth | null = { kind: 'pool', credential: 'FIXTURE-credential', workerName: 'w' };
   readonly state: BridgeState;
-  readonly effects: UpstreamOrder[] = [];
+  readonly effects: UpstreamEffect[] = [];
   readonly records: JournalRow[] = [];
   readonly sent: { message: RunnerMessage; at: number; generation: number }[] = [];
   #ids = 0;
@@ -299,10 +299,10 @@ export class Rig {
   #effectMark = 0;
 
   /** Effects of one kind since `mark`. */
-  did<K extends UpstreamOrder['kind']>(kind: K): Extract<UpstreamOrder, { kind: K }>[] {
+  did<K extends UpstreamEffect['kind']>(kind: K): Extract<UpstreamEffect, { kind: K }>[] {
     return this.effects
       .slice(this.#effectMark)
-      .filter((effect): effect is Extract<UpstreamOrder, { kind: K }> => effect.kind === kind);
+      .filter((effect): effect is Extract<UpstreamEffect, { kind: K }> => effect.kind === kind);
   }
 
   /** Milliseconds until the next dial; 0 when it is being dialled. */

@@ -106,7 +106,7 @@ describe('assign', () => {
     const [first] = rig.did('openSession');
     const ref = { jobId: JOB, epoch: 1, localId: first?.ref.localId ?? '' };
     rig.input({ kind: 'sessionRefused', ref, why: 'used', message: '' });
-    const ids = rig.did('openSession').map((order) => order.ref.localId);
+    const ids = rig.did('openSession').map((effect) => effect.ref.localId);
     expect(new Set(ids).size).toBe(2);
     for (const id of ids) expect(id).toMatch(SESSION_ID);
     rig.sessionOpened(JOB, 1, ids[1]);

@@ -8,7 +8,7 @@ import { answer, problem } from './answers.js';
 import { endJob, failure } from './endings.js';
 import { namesOf } from './job-names.js';
 import type { Assignment, RunningOp, Session } from './state.js';
-import { keepJob, type Turn } from './turn.js';
+import { keepJob, type StepContext } from './step-context.js';
 
 /** How long the session of a finished job may take to close. */
 export const CLOSE_GRACE_MS = 8_000;
@@ -23,13 +23,13 @@ export function localIdOf(sessionId: string, suffix = ''): string {
 
 type SessionRefused = Extract<WorkEvent, { kind: 'sessionRefused' }>;
 
-export function openSession(turn: Turn, job: Assignment, localId: string): void {
+export function openSession(context: StepContext, job: Assignment, localId: string): void {
   const { jobId, epoch, jobType } = job;
   const ref = { jobId, epoch, localId };
-  turn.orders.push({ kind: 'openSession', ref, task: sessionTaskKey(jobType), names: namesOf(job) });
+  context.orders.push({ kind: 'openSession', ref, task: sessionTaskKey(jobType), names: namesOf(job) });
 }
 
-export function enqueue(turn: Turn, job: Assignment, session: Session, op: RunningOp): void {
+export function enqueue(context: StepContext, job: Assignment, session: Session, op: RunningOp): void {
   const { jobId, epoch, jobType, specText, maxOutputBytes, idleTimeoutSec } = job;
   const { localId, dir } = session;
   const { opId, secrets, timeoutMs } = op;
@@ -43,55 +43,55 @@ export function enqueue(turn: Turn, job: Assignment, session: Session, op: Runni
     session: { id: localId, dir, specText, maxOutputBytes: maxOutputBytes || null, idleTimeoutSec },
   });
   const ref = { jobId, epoch, localId, opId };
-  turn.orders.push({ kind: 'enqueueOp', ref, task: sessionTaskKey(jobType), argsText, secrets, timeoutMs });
+  context.orders.push({ kind: 'enqueueOp', ref, task: sessionTaskKey(jobType), argsText, secrets, timeoutMs });
 }
 
-export function recall(turn: Turn, { jobId, epoch }: Assignment, { localId }: Session, opId: string): void {
-  turn.orders.push({ kind: 'recallOp', ref: { jobId, epoch, localId, opId } });
+export function recall(context: StepContext, { jobId, epoch }: Assignment, { localId }: Session, opId: string): void {
+  context.orders.push({ kind: 'recallOp', ref: { jobId, epoch, localId, opId } });
 }
 
 /** The broker opened the session, or found it open. */
-export function sessionOpened(turn: Turn, ref: SessionRef, dir: string): void {
-  const job = turn.state.jobs.get(ref.jobId);
+export function sessionOpened(context: StepContext, ref: SessionRef, dir: string): void {
+  const job = context.state.jobs.get(ref.jobId);
   if (job?.session?.localId !== ref.localId || job.epoch !== ref.epoch || job.ending !== null) return;
   const { session } = job;
   session.state = 'open';
   session.dir = dir;
-  if (job.op !== null) enqueue(turn, job, session, job.op);
-  for (const { payload } of job.parked) recall(turn, job, session, payload.opId);
+  if (job.op !== null) enqueue(context, job, session, job.op);
+  for (const { payload } of job.parked) recall(context, job, session, payload.opId);
 }
 
-export function sessionRefused(turn: Turn, { ref, why, message }: SessionRefused): void {
-  const job = turn.state.jobs.get(ref.jobId);
+export function sessionRefused(context: StepContext, { ref, why, message }: SessionRefused): void {
+  const job = context.state.jobs.get(ref.jobId);
   if (job?.session?.localId !== ref.localId || job.epoch !== ref.epoch || job.ending !== null) return;
   if (why === 'full' && job.op !== null) {
     const { sessionId } = job.session;
-    const asked = [job.op, ...job.parked.map((one) => one.payload)];
+    const requested = [job.op, ...job.parked.map((one) => one.payload)];
     job.op = null;
     job.parked = [];
-    job.lastOpAt = turn.now;
-    for (const op of asked) answer(turn, job, sessionId, op, problem('disk_full', message, true));
+    job.lastOpAt = context.now;
+    for (const op of requested) answer(context, job, sessionId, op, problem('disk_full', message, true));
     return;
   }
   const second = localIdOf(job.session.sessionId, `.e${job.epoch}`);
   if (why === 'used' && job.session.localId !== second && job.session.state === 'opening') {
     job.session.localId = second;
-    keepJob(turn, job);
-    return openSession(turn, job, second);
+    keepJob(context, job);
+    return openSession(context, job, second);
   }
-  loseSession(turn, job, message);
+  loseSession(context, job, message);
 }
 
 /** The workspace is lost. The running op and then the job fail. */
-export function loseSession(turn: Turn, job: Assignment, message: string): void {
-  endJob(turn, job, failure('session_lost', message, true), { answerMs: CLOSE_GRACE_MS, killMs: 0 });
+export function loseSession(context: StepContext, job: Assignment, message: string): void {
+  endJob(context, job, failure('session_lost', message, true), { answerMs: CLOSE_GRACE_MS, killMs: 0 });
 }
 
 /** The broker is back. Repeats all orders that are not settled; a repeat changes nothing. */
-export function resubmit(turn: Turn): void {
-  for (const job of turn.state.jobs.values()) {
+export function resubmit(context: StepContext): void {
+  for (const job of context.state.jobs.values()) {
     if (job.ending !== null || job.session === null || job.op === null) continue;
-    if (job.session.state === 'open') enqueue(turn, job, job.session, job.op);
-    else openSession(turn, job, job.session.localId);
+    if (job.session.state === 'open') enqueue(context, job, job.session, job.op);
+    else openSession(context, job, job.session.localId);
   }
 }

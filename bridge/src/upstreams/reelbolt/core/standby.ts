@@ -4,7 +4,7 @@ import { jobTypeOfTask } from '@reelhost/protocol';
 import type { RegisteredRuntime } from '../../../core/work.js';
 
 /** An executor on standby, or one that has had a fault ever since it left standby. */
-export interface Sleeper {
+export interface StandbyExecutor {
   readonly name: string | undefined;
   readonly jobTypes: readonly string[];
   /** A probe can time out on a busy host, so a start has only `failed` once its repetition has failed too. */
@@ -13,8 +13,11 @@ export interface Sleeper {
   readonly firstTriedAt?: unknown;
 }
 
-export function sleepersOf(runtimes: readonly RegisteredRuntime[], before: readonly Sleeper[]): Sleeper[] {
-  return runtimes.flatMap(({ name, standby, tasks }): Sleeper | [] => {
+export function standbyExecutorsOf(
+  runtimes: readonly RegisteredRuntime[],
+  before: readonly StandbyExecutor[],
+): StandbyExecutor[] {
+  return runtimes.flatMap(({ name, standby, tasks }): StandbyExecutor | [] => {
     if (standby !== undefined)
       return { name, jobTypes: Object.keys(tasks).flatMap((key) => jobTypeOfTask(key) ?? []), phase: 'standby' };
     const known = before.find((each) => each.name === name);
@@ -26,6 +29,10 @@ export function sleepersOf(runtimes: readonly RegisteredRuntime[], before: reado
   });
 }
 
-export function hasSleeper(sleepers: readonly Sleeper[], jobType: string, phase: Sleeper['phase']): boolean {
+export function hasStandbyExecutor(
+  sleepers: readonly StandbyExecutor[],
+  jobType: string,
+  phase: StandbyExecutor['phase'],
+): boolean {
   return sleepers.some((each) => each.phase === phase && each.jobTypes.includes(jobType));
 }

@@ -10,7 +10,7 @@ import type { Assignment, OpRequest } from './assignment.js';
 import { NO_CAPABILITIES } from './capabilities.js';
 import type { Link } from './link-state.js';
 import { Relay, type RelaySettings } from './relay/relay-state.js';
-import type { Sleeper } from './standby.js';
+import type { StandbyExecutor } from './standby.js';
 
 export * from './assignment.js';
 export * from './link-state.js';
@@ -79,7 +79,7 @@ export type Teardown = {
 };
 
 /** Why the bridge is not connected. `reelhost status` shows it. */
-export type Trouble = {
+export type Problem = {
   readonly code:
     | 'unreachable'
     | 'clock_skew'
@@ -104,7 +104,7 @@ export type Drain = {
 };
 
 /** Why this host cannot take work, as the reason of its `drain`. */
-export type Obstacle =
+export type Blocker =
   | 'paused_by_user'
   | 'update_required'
   | 'disk_full'
@@ -113,14 +113,14 @@ export type Obstacle =
   | 'work_cancelled';
 
 export type Availability = {
-  obstacle: Obstacle | null;
+  obstacle: Blocker | null;
   /** When the host last became able or unable. */
   since: number;
   /** When each present cause began. One may hide behind another, like a full disk behind a pause. */
   causes: ReadonlyMap<string, number>;
   pause: PauseDetails | undefined;
   /** The last obstacle that was announced. It must be absent for `calmMs` before a renewal; that began at `overAt`. */
-  last: { readonly obstacle: Obstacle; readonly calmMs: number; overAt: number } | null;
+  last: { readonly obstacle: Blocker; readonly calmMs: number; overAt: number } | null;
 };
 
 /** The first dial waits this long for executors, so that `hello` can announce them. */
@@ -153,7 +153,7 @@ export class BridgeState {
   skewMs: number | null = null;
   /** When another connection took over this identity, within the last ten minutes. Pauses do not count as time. */
   supersededAt: readonly number[] = [];
-  trouble: Trouble | null = null;
+  trouble: Problem | null = null;
   broker: 'absent' | 'ready' | 'wedged' | 'full' = 'absent';
   /** Free bytes on the disk of the state directory while they are below the host's reserve, else null. */
   lowSpace: number | null = null;
@@ -162,7 +162,7 @@ export class BridgeState {
   /** Those in the last `hello`, to compare them with the present ones. */
   declared = NO_CAPABILITIES;
   capabilitiesSince: number;
-  sleepers: readonly Sleeper[] = [];
+  sleepers: readonly StandbyExecutor[] = [];
   /** Held jobs that nothing serves now. See unserved.ts. */
   readonly unserved = new WeakMap<
     Assignment,

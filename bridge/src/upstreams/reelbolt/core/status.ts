@@ -7,9 +7,9 @@ import { namesOf } from './job-names.js';
 import { isReplayed } from './phase.js';
 import { relayView } from './relay/relay-state.js';
 import { isBoundToReplica, isDrainOutdated } from './replica.js';
-import type { BridgeState, Trouble } from './state.js';
+import type { BridgeState, Problem } from './state.js';
+import { freeSlots, lowSpaceText } from './step-context.js';
 import { pauseLimitsOf, runsOn } from './suspension.js';
-import { freeSlots, lowSpaceText } from './turn.js';
 
 /** `state` of the status file. Stable: other programs read it. */
 type StatusName =
@@ -22,7 +22,7 @@ type StatusName =
   | 'update_required'
   | 'broker_unavailable'
   | 'disk_low'
-  | Exclude<Trouble['code'], 'unreachable'>
+  | Exclude<Problem['code'], 'unreachable'>
   | 'stopped';
 
 export function statusOf(state: BridgeState, now: number): StatusView {

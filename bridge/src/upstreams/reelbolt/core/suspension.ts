@@ -16,7 +16,7 @@ import { ageLimitOf, tokenLimitOf } from './gateway-limits.js';
 import { TIMEOUT_BACKSTOP_MS } from './ops.js';
 import { cannotBeRebuilt, hasWorkLeft } from './phase.js';
 import type { Assignment, BridgeState } from './state.js';
-import { keepJob, log, type Turn } from './turn.js';
+import { keepJob, log, type StepContext } from './step-context.js';
 
 /** Ops that need little CPU time, and so are never suspended. */
 const LIGHT_OPS: ReadonlySet<string> = new Set(['stage', 'publish', 'stat', 'read', 'list', 'close', 'ffprobe']);
@@ -48,8 +48,8 @@ export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number):
 }
 
 /** Runs in every step, before the bridge's own timeouts. */
-export function trackSuspensions(turn: Turn): void {
-  const { state, now } = turn;
+export function trackSuspensions(context: StepContext): void {
+  const { state, now } = context;
   for (const job of state.jobs.values()) {
     const { op, suspendedAt } = job;
     if (suspendedAt !== undefined) job.suspendedMs = (job.suspendedMs ?? 0) + now - suspendedAt;
@@ -58,14 +58,14 @@ export function trackSuspensions(turn: Turn): void {
     const isExtended = state.isPausedNow || cannotBeRebuilt(state, job);
     if (isExtended && job.wasSuspended !== true && pauseLimitsOf(state, job, now) !== undefined) {
       job.wasSuspended = true;
-      keepJob(turn, job);
+      keepJob(context, job);
     }
     if (!state.holdsRunning || op === null || runsOn(state, job, now)) continue;
     job.suspendedAt = now;
     op.backstopAt = now + op.timeoutMs + TIMEOUT_BACKSTOP_MS;
     if (suspendedAt !== undefined) continue;
     job.suspendedMs ??= 0;
-    keepJob(turn, job);
-    log(turn, 'info', 'job.suspended', { jobId: job.jobId, epoch: job.epoch });
+    keepJob(context, job);
+    log(context, 'info', 'job.suspended', { jobId: job.jobId, epoch: job.epoch });
   }
 }

@@ -4,18 +4,18 @@ import { problem } from './answers.js';
 import { endJob, failure } from './endings.js';
 import { opSettled } from './ops.js';
 import { isReplayed } from './phase.js';
-import { hasSleeper } from './standby.js';
+import { hasStandbyExecutor } from './standby.js';
 import type { Assignment } from './state.js';
-import type { Turn } from './turn.js';
+import type { StepContext } from './step-context.js';
 
 /** Long enough for an executor to restart. */
-const EXECUTOR_AWAY_MS = 30_000;
+const EXECUTOR_RECONNECT_MS = 30_000;
 /** Executors keep working while their broker is away, so this wait can save an encode. */
-const BROKER_AWAY_MS = 120_000;
+const BROKER_RECONNECT_MS = 120_000;
 const ANSWER_MS = 2_000;
 
-export function endUnserved(turn: Turn): void {
-  const { state, now } = turn;
+export function endUnserved(context: StepContext): void {
+  const { state, now } = context;
   const broker = state.broker === 'absent' || state.broker === 'full' ? 'away' : state.broker;
   for (const job of state.jobs.values()) {
     if (job.ending !== null || (broker === 'ready' && state.capabilities.jobTypes.includes(job.jobType))) {
@@ -25,39 +25,43 @@ export function endUnserved(turn: Turn): void {
     const known = state.unserved.get(job);
     // After the broker's return, executors need time to register again. So does the successor of a wedged broker to start.
     if (known?.broker !== broker) state.unserved.set(job, { since: now, broker });
-    else if (now >= known.since + limitOf(turn, job).ms) giveUp(turn, job);
+    else if (now >= known.since + limitOf(context, job).ms) giveUp(context, job);
   }
 }
 
 /** How long an unserved job waits, and its error after that. */
-function limitOf({ state }: Turn, { jobType }: Assignment): { ms: number; code: string; what: string } {
+function limitOf({ state }: StepContext, { jobType }: Assignment): { ms: number; code: string; what: string } {
   if (state.broker !== 'ready') {
     // A broker that is connected but late may only wait for its disk.
-    const ms = state.broker === 'wedged' ? MAX_DISK_WAIT_MS : BROKER_AWAY_MS;
+    const ms = state.broker === 'wedged' ? MAX_DISK_WAIT_MS : BROKER_RECONNECT_MS;
     const what = `the broker has been ${state.broker} for ${ms / 1_000} s`;
     return { ms, code: 'broker_unavailable', what };
   }
   const code = 'executor_unavailable';
   // An executor that cannot start after standby has done nothing for the job.
-  return hasSleeper(state.sleepers, jobType, 'failed')
+  return hasStandbyExecutor(state.sleepers, jobType, 'failed')
     ? { ms: 0, code, what: `the executor of ${jobType} could not start after standby` }
-    : { ms: EXECUTOR_AWAY_MS, code, what: `no executor has served ${jobType} for ${EXECUTOR_AWAY_MS / 1_000} s` };
+    : {
+        ms: EXECUTOR_RECONNECT_MS,
+        code,
+        what: `no executor has served ${jobType} for ${EXECUTOR_RECONNECT_MS / 1_000} s`,
+      };
 }
 
-function giveUp(turn: Turn, job: Assignment): void {
-  const { code, what } = limitOf(turn, job);
+function giveUp(context: StepContext, job: Assignment): void {
+  const { code, what } = limitOf(context, job);
   const message = `${what}; see "reelhost health" on this host`;
   const { jobId, epoch, op, session } = job;
   // The work is done, and the bridge can close a session without an executor.
   if (op?.op === 'close' && session !== null) {
     opSettled(
-      turn,
+      context,
       { jobId, epoch, localId: session.localId, opId: op.opId },
       problem('executor_lost', message, true),
       false,
     );
   } else {
     const closeReason = isReplayed(job) === false ? 'unserved' : undefined;
-    endJob(turn, job, failure(code, message, true), { answerMs: ANSWER_MS, killMs: 0, closeReason });
+    endJob(context, job, failure(code, message, true), { answerMs: ANSWER_MS, killMs: 0, closeReason });
   }
 }

@@ -1,7 +1,7 @@
 /** The last message of a request. The log gets its id, sizes and outcome, never a prompt or an answer. */
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { LlmErrorCode } from '@reelhost/reelbolt-protocol/internal';
-import { log, nextId, send, type Turn } from '../turn.js';
+import { log, nextId, type StepContext, send } from '../step-context.js';
 import { type Call, callsIn, hasUses, type Relay } from './relay-state.js';
 
 /** Both texts are our own. `cause` may name files of this host, so only the log gets it. */
@@ -13,67 +13,72 @@ const ABORT_HOLD_MS = 1_000;
 export const SERVER_STOP_MS = 120_000;
 
 /** Answers a request that has not reached the server. */
-export function refuseRequest(turn: Turn, requestId: string, fault: Fault): void {
-  if (turn.state.relay !== null) turn.state.relay.counts.refused += 1;
-  log(turn, 'debug', 'model.refused', { requestId: printable(requestId), code: fault.code, reason: fault.message });
-  sendError(turn, requestId, fault);
+export function refuseRequest(context: StepContext, requestId: string, fault: Fault): void {
+  if (context.state.relay !== null) context.state.relay.counts.refused += 1;
+  log(context, 'debug', 'model.refused', { requestId: printable(requestId), code: fault.code, reason: fault.message });
+  sendError(context, requestId, fault);
 }
 
-export function completeCall(turn: Turn, relay: Relay, call: Call): void {
+export function completeCall(context: StepContext, relay: Relay, call: Call): void {
   const { requestId, bytes } = call;
-  send(turn, { type: 'llm.response.end', id: nextId(turn), payload: { requestId, bytes } });
-  forget(turn, relay, call, null);
+  send(context, { type: 'llm.response.end', id: nextId(context), payload: { requestId, bytes } });
+  forget(context, relay, call, null);
 }
 
 /** Ends a call at once, without its unsent text. If its connection is gone, nothing is sent. */
-export function failCall(turn: Turn, relay: Relay, call: Call, fault: Fault): void {
+export function failCall(context: StepContext, relay: Relay, call: Call, fault: Fault): void {
   const { requestId, phase } = call;
-  const isHeard = call.generation === turn.state.generation;
-  if (phase === 'running') stopServer(turn, relay, call);
-  if (isHeard) sendError(turn, requestId, fault);
-  forget(turn, relay, call, fault);
+  const isSameConnection = call.generation === context.state.generation;
+  if (phase === 'running') stopServer(context, relay, call);
+  if (isSameConnection) sendError(context, requestId, fault);
+  forget(context, relay, call, fault);
 }
 
 /**
  * A closed connection does not tell when the server has stopped, but the first output does. Without a stream that comes
  * only with the whole answer, which is worth waiting for only if jobs share a resource with the server.
  */
-function stopServer(turn: Turn, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
-  if (route.method === 'GET') turn.orders.push({ kind: 'abortCall', call: number });
-  else if (hasOutput || !(isStream || hasUses(relay))) closeCall(turn, relay, number);
-  else relay.abandoned.set(number, turn.now + SERVER_STOP_MS);
+function stopServer(context: StepContext, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
+  if (route.method === 'GET') context.orders.push({ kind: 'abortCall', call: number });
+  else if (hasOutput || !(isStream || hasUses(relay))) closeCall(context, relay, number);
+  else relay.abandoned.set(number, context.now + SERVER_STOP_MS);
 }
 
 /** Closes the connection to the server. */
-export function closeCall({ now, orders }: Turn, relay: Relay, call: number): void {
+export function closeCall({ now, orders }: StepContext, relay: Relay, call: number): void {
   orders.push({ kind: 'abortCall', call });
   relay.abandoned.delete(call);
   relay.hold.keepUntil = now + ABORT_HOLD_MS;
 }
 
 /** Closes the abandoned calls whose limit is not after `until`; by default all. */
-export function closeAbandoned(turn: Turn, relay: Relay, until = Number.POSITIVE_INFINITY): void {
-  for (const [call, limit] of relay.abandoned) if (limit <= until) closeCall(turn, relay, call);
+export function closeAbandoned(context: StepContext, relay: Relay, until = Number.POSITIVE_INFINITY): void {
+  for (const [call, limit] of relay.abandoned) if (limit <= until) closeCall(context, relay, call);
 }
 
 /** Refuses the calls that have not reached the server. */
-export function refuseWaiting(turn: Turn, relay: Relay, fault: Fault): void {
+export function refuseWaiting(context: StepContext, relay: Relay, fault: Fault): void {
   for (const { requestId } of callsIn(relay, 'waiting')) {
     relay.calls.delete(requestId);
-    refuseRequest(turn, requestId, fault);
+    refuseRequest(context, requestId, fault);
   }
 }
 
-function sendError(turn: Turn, requestId: string, { code, message }: Fault): void {
-  send(turn, { type: 'llm.error', id: nextId(turn), payload: { requestId, code, message } });
+function sendError(context: StepContext, requestId: string, { code, message }: Fault): void {
+  send(context, { type: 'llm.error', id: nextId(context), payload: { requestId, code, message } });
 }
 
-function forget(turn: Turn, relay: Relay, { requestId, route, status, bytes, since }: Call, fault: Fault | null): void {
+function forget(
+  context: StepContext,
+  relay: Relay,
+  { requestId, route, status, bytes, since }: Call,
+  fault: Fault | null,
+): void {
   relay.calls.delete(requestId);
   relay.counts[fault === null && (status ?? 0) < 400 ? 'served' : 'failed'] += 1;
-  const ms = Math.round(turn.now - since);
+  const ms = Math.round(context.now - since);
   const fields = { requestId: printable(requestId), path: route.path, status, bytes, ms };
-  if (fault === null) return log(turn, 'info', 'model.answered', fields);
+  if (fault === null) return log(context, 'info', 'model.answered', fields);
   const reason = `a model request ended: ${fault.message}${fault.cause === undefined ? '' : `: ${fault.cause}`}`;
-  log(turn, 'info', 'model.failed', { ...fields, code: fault.code, reason });
+  log(context, 'info', 'model.failed', { ...fields, code: fault.code, reason });
 }

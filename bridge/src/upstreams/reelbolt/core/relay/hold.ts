@@ -7,7 +7,7 @@
  * and polls while the model may be loaded, and runs the command before it releases the hold.
  */
 import type { HoldState } from '../../../../core/work.js';
-import { log, type Turn } from '../turn.js';
+import { log, type StepContext } from '../step-context.js';
 import { closeAbandoned, closeCall, failCall, SERVER_STOP_MS } from './call-ends.js';
 import { type Call, callsIn, hasUses, modelCalls, type Relay, serverLoad } from './relay-state.js';
 
@@ -20,8 +20,8 @@ const UNLOAD_TIMEOUT_MS = 30_000;
 const UNLOAD_IDLE_MS = 300_000;
 
 /** Unloads the model, releases the hold or asks for it, whichever is due. */
-export function holdOn(turn: Turn, relay: Relay): void {
-  const { state, now, orders } = turn;
+export function reconcileHold(context: StepContext, relay: Relay): void {
+  const { state, now, orders } = context;
   const { hold } = relay;
   const isIdle = serverLoad(relay) === 0 && now >= hold.keepUntil;
   const isNeeded = callsIn(relay, 'waiting').length > 0;
@@ -36,13 +36,13 @@ export function holdOn(turn: Turn, relay: Relay): void {
     hold.mayExist = false;
     orders.push({ kind: 'releaseHold' });
   }
-  const isUrgent = isNeeded && hold.obstacle === null && hasRoom(relay);
+  const isUrgent = isNeeded && hold.obstacle === null && hasCapacity(relay);
   const isDue = now >= hold.askAt && (isNeeded || isKept || hold.mustAsk);
-  if (state.broker === 'ready' && (isUrgent || isDue)) ask(turn, relay);
+  if (state.broker === 'ready' && (isUrgent || isDue)) requestHold(context, relay);
 }
 
 /** An abandoned call takes no room: it is closed for the next one. */
-function hasRoom(relay: Relay): boolean {
+function hasCapacity(relay: Relay): boolean {
   return relay.model !== 'unloading' && modelCalls(relay).length < relay.settings.concurrency;
 }
 
@@ -50,7 +50,7 @@ function waitersOf(relay: Relay): number[] {
   return callsIn(relay, 'waiting').map(({ number }) => number);
 }
 
-function ask({ now, orders }: Turn, relay: Relay): void {
+function requestHold({ now, orders }: StepContext, relay: Relay): void {
   const { hold, settings } = relay;
   const { uses, units } = settings;
   const deadlines = [...relay.calls.values()].map(({ deadline }) => deadline);
@@ -64,7 +64,13 @@ function ask({ now, orders }: Turn, relay: Relay): void {
   orders.push({ kind: 'takeHold', ticket: hold.tickets, request });
 }
 
-export function holdAnswered(turn: Turn, relay: Relay, ticket: number, state: HoldState, message: string): void {
+export function holdAnswered(
+  context: StepContext,
+  relay: Relay,
+  ticket: number,
+  state: HoldState,
+  message: string,
+): void {
   const { hold } = relay;
   if (hold.question === null || ticket !== hold.tickets) return;
   const { waiters } = hold.question;
@@ -76,45 +82,45 @@ export function holdAnswered(turn: Turn, relay: Relay, ticket: number, state: Ho
   if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
   if (state === 'refused') {
     // The broker counts no hold of ours, so a job may have the resources.
-    for (const call of modelCalls(relay)) failCall(turn, relay, call, { code: 'busy', message });
-    closeAbandoned(turn, relay);
+    for (const call of modelCalls(relay)) failCall(context, relay, call, { code: 'busy', message });
+    closeAbandoned(context, relay);
     hold.mayExist = false;
   }
   for (const call of callsIn(relay, 'waiting')) {
     if (isGranted) {
-      if (call.number === waiters[0] && mayStart(turn, relay, call)) startCall(turn, relay, call);
+      if (call.number === waiters[0] && mayStart(context, relay, call)) startCall(context, relay, call);
     } else if (state === 'unsupported') {
-      log(turn, 'error', 'model.hold_failed', { reason: message });
-      failCall(turn, relay, call, { code: 'disabled', message });
+      log(context, 'error', 'model.hold_failed', { reason: message });
+      failCall(context, relay, call, { code: 'disabled', message });
     }
   }
-  const hasNews = state !== 'unknown' && waitersOf(relay).join() !== waiters.join();
-  hold.askAt = turn.now + (hasNews ? 0 : POLL_MS);
+  const haveWaitersChanged = state !== 'unknown' && waitersOf(relay).join() !== waiters.join();
+  hold.askAt = context.now + (haveWaitersChanged ? 0 : POLL_MS);
 }
 
-function mayStart(turn: Turn, relay: Relay, call: Call): boolean {
-  const { state, now } = turn;
+function mayStart(context: StepContext, relay: Relay, call: Call): boolean {
+  const { state, now } = context;
   const isWanted = state.link.phase === 'open' && state.generation === call.generation && now < call.deadline;
-  return isWanted && hasRoom(relay);
+  return isWanted && hasCapacity(relay);
 }
 
-export function startCall(turn: Turn, relay: Relay, call: Call): void {
+export function startCall(context: StepContext, relay: Relay, call: Call): void {
   const { number, route, body, isStream } = call;
   const [abandoned] = relay.abandoned.keys();
   const isFull = route.method === 'POST' && serverLoad(relay) >= relay.settings.concurrency;
-  if (isFull && abandoned !== undefined) closeCall(turn, relay, abandoned);
-  turn.orders.push({ kind: 'callModel', call: number, path: route.path, body, isStream });
+  if (isFull && abandoned !== undefined) closeCall(context, relay, abandoned);
+  context.orders.push({ kind: 'callModel', call: number, path: route.path, body, isStream });
   call.phase = 'running';
   call.body = null;
   if (route.method === 'POST' && relay.settings.canUnload) relay.model = 'loaded';
 }
 
 /** The job starts even if the command failed: it may well fit beside the model. */
-export function unloaded(turn: Turn, relay: Relay, problem: string | null): void {
+export function unloaded(context: StepContext, relay: Relay, problem: string | null): void {
   relay.model = 'unloaded';
   relay.unloadProblem = problem;
-  if (problem === null) log(turn, 'info', 'model.unloaded');
-  else log(turn, 'warn', 'model.unload_failed', { reason: `the unload command of [model] ${problem}` });
+  if (problem === null) log(context, 'info', 'model.unloaded');
+  else log(context, 'warn', 'model.unload_failed', { reason: `the unload command of [model] ${problem}` });
 }
 
 /** A restarted broker counts the hold until it hears from us, whether we had it or not. */

@@ -5,7 +5,7 @@
 import { printable } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
 import { type ModelEvent, type ModelList, UNKNOWN_SERVER } from '../../../../core/model-server.js';
-import { log, type TurnOf } from '../../../../core/turn.js';
+import { log, type StepContextOf } from '../../../../core/step-context.js';
 import type { Relay } from './relay-state.js';
 
 const LIST_EVERY_MS = 30_000;
@@ -14,31 +14,31 @@ const RETRY_MS = 3_000;
 /** The gateway relays any model name, so a new list can wait until no request has come for this long. */
 const QUIET_MS = 60_000;
 
-export function listWhenDue({ now, orders }: TurnOf<unknown>, relay: Relay): void {
+export function listWhenDue({ now, orders }: StepContextOf<unknown>, relay: Relay): void {
   if (now < relay.listAt) return;
   relay.listAt = Number.POSITIVE_INFINITY;
   orders.push({ kind: 'listModels' });
 }
 
 /** A request has failed, so the server may be down. */
-export function listSoon({ now }: TurnOf<unknown>, relay: Relay): void {
+export function listSoon({ now }: StepContextOf<unknown>, relay: Relay): void {
   if (Number.isFinite(relay.listAt) && relay.problem === null) relay.listAt = now;
 }
 
-export function listed(turn: TurnOf<unknown>, relay: Relay, { serverKind: shown, models }: ModelList): void {
+export function listed(context: StepContextOf<unknown>, relay: Relay, { serverKind: shown, models }: ModelList): void {
   // Only the owners of its models reveal the kind of a server, and the telling ones may have been removed.
   const serverKind = shown === UNKNOWN_SERVER ? (relay.list?.serverKind ?? shown) : shown;
   // Sorted, because some servers list the last used model first.
   const list = { serverKind, models: [...new Set(models.filter(isOfferable))].sort().slice(0, LLM_LIMITS.models) };
   const isNew = JSON.stringify(list) !== JSON.stringify(relay.list);
-  if (isNew || relay.problem !== null) log(turn, 'info', 'model.listed', { serverKind, models: list.models.length });
+  if (isNew || relay.problem !== null) log(context, 'info', 'model.listed', { serverKind, models: list.models.length });
   // Some servers list their models without a key, so a list refutes only the failure of a listing.
   if (relay.problem !== null) relay.isKeyRejected = false;
   relay.problem = null;
-  relay.listAt = turn.now + (models.length === 0 ? RETRY_MS : LIST_EVERY_MS);
+  relay.listAt = context.now + (models.length === 0 ? RETRY_MS : LIST_EVERY_MS);
   if (!isNew) return;
   relay.list = list;
-  relay.listedAt = turn.now;
+  relay.listedAt = context.now;
 }
 
 /** A cut or cleaned name would name no model, so such a name is left out. */
@@ -48,15 +48,15 @@ function isOfferable(name: string): boolean {
 }
 
 export function listingFailed(
-  turn: TurnOf<unknown>,
+  context: StepContextOf<unknown>,
   relay: Relay,
   failure: ModelEvent & { kind: 'listingFailed' },
 ): void {
   const { reason, isKeyRejected } = failure;
-  if (relay.problem !== reason) log(turn, 'warn', 'model.unreachable', { reason: `the model server: ${reason}` });
+  if (relay.problem !== reason) log(context, 'warn', 'model.unreachable', { reason: `the model server: ${reason}` });
   relay.problem = reason;
   relay.isKeyRejected = isKeyRejected;
-  relay.listAt = turn.now + RETRY_MS;
+  relay.listAt = context.now + RETRY_MS;
 }
 
 /** `hello.capabilities.localLlm`. */

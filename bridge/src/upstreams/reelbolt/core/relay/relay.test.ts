@@ -7,7 +7,7 @@ function relaying(uses = { gpu: 1 }, welcome = {}, settings = {}) {
   rig.gatewayKind = 'reelbolt';
   rig.answering = true;
   rig.brokerUp().welcome([], welcome);
-  const orders = (kind) => rig.effects.filter((order) => order.kind === kind);
+  const orders = (kind) => rig.effects.filter((effect) => effect.kind === kind);
   const answerOnce = (state) =>
     rig.input({ kind: 'holdAnswered', ticket: orders('takeHold').at(-1).ticket, state, message: state });
   /** After a start the relay asks again, to give up that request's place. */

@@ -6,48 +6,48 @@
  * connection.
  */
 import type { UpstreamInput } from '../../../../core/upstream.js';
-import { openLink, type Turn } from '../turn.js';
+import { openLink, type StepContext } from '../step-context.js';
 import { closeAbandoned, closeCall, type Fault, failCall, refuseWaiting } from './call-ends.js';
-import { brokerReturned, holdAnswered, holdOn, unloaded } from './hold.js';
+import { brokerReturned, holdAnswered, reconcileHold, unloaded } from './hold.js';
 import { listed, listingFailed, listSoon, listWhenDue } from './model-offer.js';
 import { type Call, callOf, callsIn, type Relay } from './relay-state.js';
 import { disabledFault, PAUSED } from './requests.js';
-import { answered, continued, flush, isOutput } from './responses.js';
+import { bodyReceived, flush, headReceived, isOutput } from './responses.js';
 
 /** Takes the inputs that concern the relay, and ignores the others. */
-export function relayInput(turn: Turn, relay: Relay, input: UpstreamInput): void {
+export function relayInput(context: StepContext, relay: Relay, input: UpstreamInput): void {
   switch (input.kind) {
     case 'modelsListed':
-      return listed(turn, relay, input);
+      return listed(context, relay, input);
     case 'listingFailed':
-      return listingFailed(turn, relay, input);
+      return listingFailed(context, relay, input);
     case 'holdAnswered':
-      return holdAnswered(turn, relay, input.ticket, input.state, input.message);
+      return holdAnswered(context, relay, input.ticket, input.state, input.message);
     case 'brokerConnected':
       return brokerReturned(relay);
     case 'modelUnloaded':
-      return unloaded(turn, relay, input.problem);
+      return unloaded(context, relay, input.problem);
     case 'pongReceived':
-      if (input.mark !== undefined) openLink(turn.state)?.relayWindow.acknowledge(input.mark, turn.now);
+      if (input.mark !== undefined) openLink(context.state)?.relayWindow.acknowledge(input.mark, context.now);
       return;
     case 'pauseChanged':
       // The server cannot be frozen like a job's program, so its work is ended.
       if (input.holdsRunning !== true) return;
-      for (const call of callsIn(relay, 'running')) failCall(turn, relay, call, PAUSED);
-      return closeAbandoned(turn, relay);
+      for (const call of callsIn(relay, 'running')) failCall(context, relay, call, PAUSED);
+      return closeAbandoned(context, relay);
   }
   if (!('call' in input)) return;
   if (relay.abandoned.has(input.call)) {
     if (input.kind === 'callEnded' || input.kind === 'callFailed') relay.abandoned.delete(input.call);
-    else if (input.kind === 'callContinued' && isOutput(input.text)) closeCall(turn, relay, input.call);
+    else if (input.kind === 'callContinued' && isOutput(input.text)) closeCall(context, relay, input.call);
   }
   const call = callOf(relay, input.call);
   if (call === undefined) return;
   switch (input.kind) {
     case 'callAnswered':
-      return answered(turn, relay, call, input);
+      return headReceived(context, relay, call, input);
     case 'callContinued':
-      return continued(turn, relay, call, input.text);
+      return bodyReceived(context, relay, call, input.text);
     case 'callEnded':
       call.phase = 'flushing';
       call.failure = call.completion?.fault() ?? null;
@@ -55,46 +55,46 @@ export function relayInput(turn: Turn, relay: Relay, input: UpstreamInput): void
     case 'callFailed':
       call.phase = 'flushing';
       call.failure = input.reason;
-      return listSoon(turn, relay);
+      return listSoon(context, relay);
   }
 }
 
 /** Runs at the end of every step, after heartbeats and the messages of jobs. */
-export function relayOn(turn: Turn, relay: Relay): void {
-  const { state, now } = turn;
+export function advanceRelay(context: StepContext, relay: Relay): void {
+  const { state, now } = context;
   if (relay.calls.size > 0) relay.activeAt = now;
   for (const call of relay.calls.values()) {
-    const fault = overdue(turn, relay, call);
-    if (fault !== null) failCall(turn, relay, call, fault);
+    const fault = overdue(context, relay, call);
+    if (fault !== null) failCall(context, relay, call, fault);
   }
   const disabled = disabledFault(state);
-  if (disabled !== null) refuseWaiting(turn, relay, disabled);
-  closeAbandoned(turn, relay, isDrained(turn) ? Number.POSITIVE_INFINITY : now);
+  if (disabled !== null) refuseWaiting(context, relay, disabled);
+  closeAbandoned(context, relay, isDrained(context) ? Number.POSITIVE_INFINITY : now);
   const link = openLink(state);
-  if (link !== null) flush(turn, relay, link);
-  holdOn(turn, relay);
-  listWhenDue(turn, relay);
+  if (link !== null) flush(context, relay, link);
+  reconcileHold(context, relay);
+  listWhenDue(context, relay);
 }
 
-function overdue(turn: Turn, relay: Relay, call: Call): Fault | null {
-  const { state, now } = turn;
+function overdue(context: StepContext, relay: Relay, call: Call): Fault | null {
+  const { state, now } = context;
   if (state.link.phase !== 'open' || state.generation !== call.generation) {
     return { code: 'cancelled', message: 'the connection to the gateway ended' };
   }
   if (now >= call.deadline) {
     const message =
       call.phase === 'waiting'
-        ? `it waited too long to start: ${obstacleOf(state, relay)}`
+        ? `it waited too long to start: ${blockerOf(state, relay)}`
         : 'the response was not complete in time';
     return { code: 'timeout', message };
   }
-  return isDrained(turn) ? { code: 'cancelled', message: 'this runner is shutting down' } : null;
+  return isDrained(context) ? { code: 'cancelled', message: 'this runner is shutting down' } : null;
 }
 
-function isDrained({ state: { drain }, now }: Turn): boolean {
+function isDrained({ state: { drain }, now }: StepContext): boolean {
   return drain !== null && now >= drain.deadline;
 }
 
-function obstacleOf({ broker }: Turn['state'], { hold }: Relay): string {
+function blockerOf({ broker }: StepContext['state'], { hold }: Relay): string {
   return broker === 'ready' ? (hold.obstacle ?? 'the model server was busy') : 'the local broker is not available';
 }

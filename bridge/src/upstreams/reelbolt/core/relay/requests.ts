@@ -2,7 +2,7 @@
 import { isJsonObject, type Malformed } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, LLM_ROUTES, type LlmRequest, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
 import type { BridgeState, OpenLink } from '../state.js';
-import type { Turn } from '../turn.js';
+import type { StepContext } from '../step-context.js';
 import { type Fault, failCall, refuseRequest } from './call-ends.js';
 import { startCall } from './hold.js';
 import type { Call, Relay } from './relay-state.js';
@@ -15,16 +15,16 @@ const MAX_WAITING = 64;
 const DRAINING: Fault = { code: 'disabled', message: 'this runner is draining' };
 export const PAUSED: Fault = { code: 'disabled', message: 'this runner is paused' };
 
-export function requested(turn: Turn, link: OpenLink, request: LlmRequest): void {
-  const { state, now } = turn;
+export function requested(context: StepContext, link: OpenLink, request: LlmRequest): void {
+  const { state, now } = context;
   const { relay } = state;
   const { requestId, method, path, body = '', timeoutSec } = request;
-  const refuse = (fault: Fault): void => refuseRequest(turn, requestId, fault);
+  const refuse = (fault: Fault): void => refuseRequest(context, requestId, fault);
   if (relay === null) return refuse({ code: 'disabled', message: 'this runner shares no model' });
   const route = LLM_ROUTES.find((each) => each.method === method && each.path === path);
   if (route === undefined) return refuse({ code: 'unsupported_path', message: 'this method and path are not served' });
   if (relay.calls.has(requestId)) return refuse({ code: 'bad_request', message: 'this requestId is in use' });
-  const fault = (method === 'POST' ? bodyFault(body) : null) ?? hostFault(turn, link, relay);
+  const fault = (method === 'POST' ? bodyFault(body) : null) ?? hostFault(context, link, relay);
   if (fault !== null) return refuse(fault);
   relay.lastNumber += 1;
   const call: Call = {
@@ -48,7 +48,7 @@ export function requested(turn: Turn, link: OpenLink, request: LlmRequest): void
   };
   relay.calls.set(requestId, call);
   if (method === 'POST') relay.hold.askAt = now;
-  else startCall(turn, relay, call);
+  else startCall(context, relay, call);
 }
 
 function bodyFault(body: string): Fault | null {
@@ -64,7 +64,7 @@ function bodyFault(body: string): Fault | null {
   return { code: 'bad_request', message: 'the body is not a JSON object' };
 }
 
-function hostFault({ state, now }: Turn, link: OpenLink, { calls, settings }: Relay): Fault | null {
+function hostFault({ state, now }: StepContext, link: OpenLink, { calls, settings }: Relay): Fault | null {
   const fault = link.gatewayDrains ? DRAINING : disabledFault(state);
   if (fault !== null) return fault;
   if (now > (link.renewalWaitsSince ?? now) + RENEWAL_TIMEOUT_MS) {
@@ -81,15 +81,15 @@ export function disabledFault({ drain, paused, isPausedByGateway }: BridgeState)
 }
 
 /** Without an answer the gateway would wait for its whole timeout. `detail` holds no value of the message. */
-export function malformedRequest(turn: Turn, { type, requestId, detail }: Malformed): void {
+export function malformedRequest(context: StepContext, { type, requestId, detail }: Malformed): void {
   if (type !== 'llm.request' || requestId === undefined) return;
-  refuseRequest(turn, requestId, { code: 'bad_request', message: detail });
+  refuseRequest(context, requestId, { code: 'bad_request', message: detail });
 }
 
 /** A cancel may cross the end of its request, so an unknown id is no fault. */
-export function cancelled(turn: Turn, requestId: string): void {
-  const { relay } = turn.state;
+export function cancelled(context: StepContext, requestId: string): void {
+  const { relay } = context.state;
   const call = relay?.calls.get(requestId);
   if (relay === null || call === undefined) return;
-  failCall(turn, relay, call, { code: 'cancelled', message: 'the gateway cancelled the request' });
+  failCall(context, relay, call, { code: 'cancelled', message: 'the gateway cancelled the request' });
 }

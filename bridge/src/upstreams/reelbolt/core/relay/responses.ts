@@ -6,7 +6,7 @@ import type { RunnerDraft } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
 import { type ModelEvent, rejectsKey } from '../../../../core/model-server.js';
 import type { OpenLink } from '../state.js';
-import { nextId, openLink, send, type Turn } from '../turn.js';
+import { nextId, openLink, type StepContext, send } from '../step-context.js';
 import { completeCall, failCall } from './call-ends.js';
 import { Completion } from './completion.js';
 import type { Call, Relay } from './relay-state.js';
@@ -19,12 +19,17 @@ const MAX_PIECE_BYTES = 32 * 1024;
 /** A chunk's payload without its text, if every byte of the request id is escaped. */
 const MAX_FIELDS_BYTES = 1024;
 
-export function answered(turn: Turn, relay: Relay, call: Call, head: ModelEvent & { kind: 'callAnswered' }): void {
-  const link = openLink(turn.state);
+export function headReceived(
+  context: StepContext,
+  relay: Relay,
+  call: Call,
+  head: ModelEvent & { kind: 'callAnswered' },
+): void {
+  const link = openLink(context.state);
   if (link === null) return;
   // A server knows the size only when it has finished.
   call.hasOutput = head.bytes !== null;
-  if ((head.bytes ?? 0) > call.route.responseBytes) return failTooLarge(turn, relay, call);
+  if ((head.bytes ?? 0) > call.route.responseBytes) return failTooLarge(context, relay, call);
   const { status, contentType: given } = head;
   const isUsable = given !== null && given.length <= LLM_LIMITS.contentTypeBytes && /^[\x20-\x7e]+$/.test(given);
   const payload = { requestId: call.requestId, status, contentType: isUsable ? given : undefined };
@@ -32,13 +37,13 @@ export function answered(turn: Turn, relay: Relay, call: Call, head: ModelEvent 
   if (rejectsKey(status)) relay.isKeyRejected = true;
   else if (status < 300 && call.route.method === 'POST') relay.isKeyRejected = false;
   if (status < 300) call.completion = Completion.of(given, call.isStream && call.route.path === '/v1/chat/completions');
-  sendCounted(turn, link, { type: 'llm.response.start', id: nextId(turn), payload });
+  sendCounted(context, link, { type: 'llm.response.start', id: nextId(context), payload });
 }
 
-export function continued(turn: Turn, relay: Relay, call: Call, text: string): void {
+export function bodyReceived(context: StepContext, relay: Relay, call: Call, text: string): void {
   call.bytes += utf8Bytes(text);
   call.hasOutput ||= isOutput(text);
-  if (call.bytes > call.route.responseBytes) return failTooLarge(turn, relay, call);
+  if (call.bytes > call.route.responseBytes) return failTooLarge(context, relay, call);
   call.unsent += text;
   call.completion?.add(text);
 }
@@ -48,41 +53,42 @@ export function isOutput(text: string): boolean {
   return /^[ \t]*[^:\s]/m.test(text);
 }
 
-function failTooLarge(turn: Turn, relay: Relay, call: Call): void {
+function failTooLarge(context: StepContext, relay: Relay, call: Call): void {
   const message = `the response has more than ${call.route.responseBytes} bytes`;
-  failCall(turn, relay, call, { code: 'too_large', message });
+  failCall(context, relay, call, { code: 'too_large', message });
 }
 
 /** Sends what the window allows, and ends the calls that have nothing left. */
-export function flush(turn: Turn, relay: Relay, link: OpenLink): void {
+export function flush(context: StepContext, relay: Relay, link: OpenLink): void {
   // A call that has sent goes to the end of the map, where this loop meets it again.
   for (const call of relay.calls.values()) {
     if (call.unsent === '') continue;
-    const room = link.relayWindow.room(turn.now);
-    if (room <= 0) break;
+    const capacity = link.relayWindow.room(context.now);
+    if (capacity <= 0) break;
     relay.calls.delete(call.requestId);
     relay.calls.set(call.requestId, call);
-    sendChunk(turn, relay, link, call, room);
+    sendChunk(context, relay, link, call, capacity);
   }
-  pingWhenDue(turn, link);
+  pingWhenDue(context, link);
   for (const call of relay.calls.values()) {
     const isFull = call.unsent.length > MAX_UNSENT_CHARS;
-    if (isFull !== call.isPaused) turn.orders.push({ kind: isFull ? 'pauseCall' : 'resumeCall', call: call.number });
+    if (isFull !== call.isPaused) context.orders.push({ kind: isFull ? 'pauseCall' : 'resumeCall', call: call.number });
     call.isPaused = isFull;
     if (call.phase !== 'flushing' || call.unsent !== '') continue;
-    if (call.failure === null) completeCall(turn, relay, call);
-    else failCall(turn, relay, call, { code: 'server_unreachable', message: 'the server failed', cause: call.failure });
+    if (call.failure === null) completeCall(context, relay, call);
+    else
+      failCall(context, relay, call, { code: 'server_unreachable', message: 'the server failed', cause: call.failure });
   }
 }
 
-function sendChunk(turn: Turn, relay: Relay, link: OpenLink, call: Call, room: number): void {
-  const most = Math.min(Math.max(room, MIN_PIECE_BYTES), MAX_PIECE_BYTES, link.maxPayloadBytes - MAX_FIELDS_BYTES);
+function sendChunk(context: StepContext, relay: Relay, link: OpenLink, call: Call, capacity: number): void {
+  const most = Math.min(Math.max(capacity, MIN_PIECE_BYTES), MAX_PIECE_BYTES, link.maxPayloadBytes - MAX_FIELDS_BYTES);
   const data = call.unsent.slice(0, fittingLength(call.unsent, most));
   const payload = { requestId: call.requestId, seq: call.seq, data };
   call.unsent = call.unsent.slice(data.length);
   call.seq += 1;
-  if (data !== '' && sendCounted(turn, link, { type: 'llm.response.chunk', id: nextId(turn), payload })) return;
-  failCall(turn, relay, call, { code: 'too_large', message: 'the gateway takes no message of this size' });
+  if (data !== '' && sendCounted(context, link, { type: 'llm.response.chunk', id: nextId(context), payload })) return;
+  failCall(context, relay, call, { code: 'too_large', message: 'the gateway takes no message of this size' });
 }
 
 /** The length of the longest prefix of whole characters that has at most `maxBytes` in a JSON string. */
@@ -104,11 +110,11 @@ function jsonBytes(point: number): number {
   return point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
 }
 
-function sendCounted(turn: Turn, link: OpenLink, draft: RunnerDraft): boolean {
-  const written = send(turn, draft);
+function sendCounted(context: StepContext, link: OpenLink, draft: RunnerDraft): boolean {
+  const written = send(context, draft);
   if (written?.ok !== true) return false;
-  link.relayWindow.count(Math.max(written.text.length, written.payloadBytes), turn.now);
-  pingWhenDue(turn, link);
+  link.relayWindow.count(Math.max(written.text.length, written.payloadBytes), context.now);
+  pingWhenDue(context, link);
   return true;
 }
 
@@ -116,8 +122,8 @@ function sendCounted(turn: Turn, link: OpenLink, draft: RunnerDraft): boolean {
  * ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. Heartbeats cannot replace these
  * frequent pings, because each one costs it work in its database.
  */
-function pingWhenDue({ state, now, orders }: Turn, link: OpenLink): void {
+function pingWhenDue({ state, now, orders }: StepContext, link: OpenLink): void {
   if (link.receivingSince !== null) return;
-  const mark = link.relayWindow.duePing(now);
-  if (mark !== null) orders.push({ kind: 'ping', generation: state.generation, mark });
+  const sequenceNumber = link.relayWindow.duePing(now);
+  if (sequenceNumber !== null) orders.push({ kind: 'ping', generation: state.generation, mark: sequenceNumber });
 }

@@ -51,16 +51,16 @@ export class SendWindow {
   }
 
   /** A peer may answer only the latest of several pings, and may send pongs unasked. */
-  acknowledge(mark: number, now: number): void {
-    const ping = this.#pings.find((each) => each.mark === mark);
+  acknowledge(sequenceNumber: number, now: number): void {
+    const ping = this.#pings.find((each) => each.mark === sequenceNumber);
     if (ping === undefined) return;
-    this.#pings = this.#pings.filter((each) => each.mark > mark);
+    this.#pings = this.#pings.filter((each) => each.mark > sequenceNumber);
     const wasFilled = 2 * (this.#sent - this.#acknowledged) >= this.#size;
-    const bytes = mark - this.#acknowledged;
-    this.#acknowledged = mark;
+    const bytes = sequenceNumber - this.#acknowledged;
+    this.#acknowledged = sequenceNumber;
     this.#shortestMs = Math.min(this.#shortestMs, now - ping.at);
     const delayMs = now - ping.at - this.#shortestMs;
-    if (delayMs > TARGET_DELAY_MS && mark > this.#shrunkAt) {
+    if (delayMs > TARGET_DELAY_MS && sequenceNumber > this.#shrunkAt) {
       const share = (this.#shortestMs + TARGET_DELAY_MS / 2) / (this.#shortestMs + delayMs);
       this.#size = Math.max(MIN_BYTES, Math.floor(this.#size * share));
       this.#shrunkAt = this.#sent;

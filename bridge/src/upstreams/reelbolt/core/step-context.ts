@@ -8,14 +8,14 @@ import {
   type Written,
   writeOutbound,
 } from '@reelhost/reelbolt-protocol';
-import { log, type TurnOf } from '../../../core/turn.js';
+import { log, type StepContextOf } from '../../../core/step-context.js';
 import { phaseOf } from './phase.js';
 import { writeAssignment } from './records.js';
 import { type Assignment, type BridgeState, HANDED_BACK, type OpenLink, type Terminal } from './state.js';
 
 export { log };
 
-export type Turn = TurnOf<BridgeState>;
+export type StepContext = StepContextOf<BridgeState>;
 
 /** What every message about a job carries, so that the gateway refuses an old assignment. */
 export function fenceOf({ epoch, token }: Assignment): Fence {
@@ -23,18 +23,18 @@ export function fenceOf({ epoch, token }: Assignment): Fence {
 }
 
 /** Keeps the job, and commits it as it is now before any order. */
-export function keepJob({ state, rows }: Turn, job: Assignment): void {
+export function keepJob({ state, rows }: StepContext, job: Assignment): void {
   state.jobs.set(job.jobId, job);
   rows.push({ id: job.jobId, validUntil: job.leaseUntil, text: writeAssignment(job) });
 }
 
 /** Removes the job from memory and journal. */
-export function dropJob(turn: Turn, jobId: string): void {
-  if (turn.state.jobs.delete(jobId)) dropRow(turn, jobId);
+export function dropJob(context: StepContext, jobId: string): void {
+  if (context.state.jobs.delete(jobId)) dropRow(context, jobId);
 }
 
-export function dropRow(turn: Turn, jobId: string): void {
-  turn.rows.push({ id: jobId, validUntil: 0, text: null });
+export function dropRow(context: StepContext, jobId: string): void {
+  context.rows.push({ id: jobId, validUntil: 0, text: null });
 }
 
 /** The connection after `welcome`, or null. */
@@ -43,55 +43,55 @@ export function openLink(state: BridgeState): OpenLink | null {
 }
 
 /** A unique message id: the random UUID of this process with a counter in its last twelve digits. */
-export function nextId({ state }: Turn): string {
+export function nextId({ state }: StepContext): string {
   state.messages += 1;
   return `${state.settings.instance.slice(0, 24)}${state.messages.toString(16).padStart(12, '0').slice(-12)}`;
 }
 
 /** Refuses a message that breaks the specification. Returns null when there is no connection. */
-export function send(turn: Turn, draft: RunnerDraft): Written | null {
-  const link = openLink(turn.state);
+export function send(context: StepContext, draft: RunnerDraft): Written | null {
+  const link = openLink(context.state);
   if (link === null) return null;
-  const written = encode(turn, link, draft);
-  if (written.ok) sendText(turn, link, written.text);
+  const written = encode(context, link, draft);
+  if (written.ok) sendText(context, link, written.text);
   return written;
 }
 
 /** The text of a message, or why this gateway would not take it. */
-export function encode(turn: Turn, link: OpenLink, draft: RunnerDraft): Written {
+export function encode(context: StepContext, link: OpenLink, draft: RunnerDraft): Written {
   const written = writeOutbound(draft, 'runnerToGateway');
   if (written.ok && written.payloadBytes > link.maxPayloadBytes) {
     const detail = `payload: the gateway takes ${link.maxPayloadBytes} bytes`;
     return { ok: false, reason: 'payload_too_large', payloadBytes: written.payloadBytes, detail };
   }
   if (!written.ok) {
-    log(turn, 'error', 'message.refused', { type: draft.type, messageId: draft.id, detail: written.detail });
+    log(context, 'error', 'message.refused', { type: draft.type, messageId: draft.id, detail: written.detail });
   }
   return written;
 }
 
-export function sendText(turn: Turn, link: OpenLink, text: string): void {
+export function sendText(context: StepContext, link: OpenLink, text: string): void {
   link.seq += 1;
-  turn.orders.push({ kind: 'send', generation: turn.state.generation, text });
+  context.orders.push({ kind: 'send', generation: context.state.generation, text });
 }
 
-export function sendTerminal(turn: Turn, job: Assignment, terminal: Terminal): void {
-  const ids = { id: nextId(turn), jobId: job.jobId, sessionId: job.session?.sessionId };
+export function sendTerminal(context: StepContext, job: Assignment, terminal: Terminal): void {
+  const ids = { id: nextId(context), jobId: job.jobId, sessionId: job.session?.sessionId };
   const fence = fenceOf(job);
   if (terminal.type === 'complete') {
-    send(turn, { type: 'complete', ...ids, payload: { ...fence, outcome: terminal.outcome } });
+    send(context, { type: 'complete', ...ids, payload: { ...fence, outcome: terminal.outcome } });
   } else {
     const { failClass, message, retryable } = terminal;
     // Gateways up to 0.3.0 would count an unknown code towards a quarantine.
-    const isUnknown = terminal.code === HANDED_BACK && openLink(turn.state)?.gatewayKind !== 'own';
+    const isUnknown = terminal.code === HANDED_BACK && openLink(context.state)?.gatewayKind !== 'own';
     const code = isUnknown ? 'shutting_down' : terminal.code;
-    send(turn, { type: 'fail', ...ids, payload: { ...fence, class: failClass, code, message, retryable } });
+    send(context, { type: 'fail', ...ids, payload: { ...fence, class: failClass, code, message, retryable } });
   }
 }
 
 /** Closes a session at the broker with its op and its directory. Of two requests the shorter grace wins. */
 export function tearDown(
-  { state, now, orders }: Turn,
+  { state, now, orders }: StepContext,
   jobId: string,
   localId: string,
   graceMs: number,
