@@ -8,8 +8,8 @@ test('a durable row that cannot be written holds back its message and later inpu
   const onExit = vi.fn();
   const step = ({ text }) =>
     text
-      ? { rows: [{ id: text, validUntil: FOREVER, text }], orders: [{ kind: 'send', text }] }
-      : { rows: [], orders: [] };
+      ? { rows: [{ id: text, validUntil: FOREVER, text }], effects: [{ kind: 'send', text }] }
+      : { rows: [], effects: [] };
   const commit = () => {
     if (isFull) throw new Error('full');
   };
@@ -34,7 +34,7 @@ test('a durable row that cannot be written holds back its message and later inpu
 test('ticks once a second while idle, and four times for a while after an input', () => {
   vi.useFakeTimers();
   const afterTick = vi.fn(() => true);
-  const step = () => ({ rows: [], orders: [] });
+  const step = () => ({ rows: [], effects: [] });
   const driver = new Driver({ upstream: { step }, now: () => 0, journal: { commit: vi.fn() }, afterTick });
   const ticksIn = (ms) => {
     afterTick.mockClear();

@@ -114,7 +114,7 @@ export class Driver {
       }
     }
     this.#held = null;
-    for (const effect of step.orders) this.#perform(effect);
+    for (const effect of step.effects) this.#perform(effect);
   }
 
   #logAll(): void {

@@ -20,8 +20,8 @@ export type LinkEvent = {
       readonly isUpgradeStripped?: boolean;
     }
   | { readonly kind: 'linkClosed'; readonly code: number; readonly reason: string }
-  /** `pressed`: much data is waiting to be sent. Send nothing that can be left out. */
-  | { readonly kind: 'linkPressed'; readonly pressed: boolean }
+  /** `hasBackpressure`: much data is waiting to be sent. Send nothing that can be left out. */
+  | { readonly kind: 'linkPressed'; readonly hasBackpressure: boolean }
   /** A large message has begun to arrive. The end of that is reported after the message. */
   | { readonly kind: 'linkReceiving'; readonly isReceiving: boolean }
   | { readonly kind: 'textReceived'; readonly data: Uint8Array }

@@ -6,7 +6,7 @@ export type StepContextOf<State> = {
   readonly now: number;
   readonly random: number;
   readonly rows: JournalRow[];
-  readonly orders: UpstreamEffect[];
+  readonly effects: UpstreamEffect[];
 };
 
 /** `lowSpace` is the free bytes while they are below the host's reserve. */
@@ -18,7 +18,7 @@ export function log(
   event: string,
   fields: LogFields = {},
 ): void {
-  context.orders.push({ kind: 'log', level, event, fields });
+  context.effects.push({ kind: 'log', level, event, fields });
 }
 
 /** Records and logs a change of the broker, the free space or the pause. Ignores other inputs. */

@@ -64,7 +64,7 @@ export const FOREVER = Number.MAX_SAFE_INTEGER;
 /** A row of the journal. It means nothing after `validUntil` or a reboot. `text` null: the row is removed. */
 export type JournalRow = { readonly id: string; readonly validUntil: number; readonly text: string | null };
 
-export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly orders: readonly UpstreamEffect[] };
+export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly effects: readonly UpstreamEffect[] };
 
 /** `pauseLimits`: its `finishBy` and `continuesAt` on the core's clock. */
 export type JobView = BridgeJob & {

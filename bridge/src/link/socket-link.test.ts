@@ -187,10 +187,10 @@ describe('socket', () => {
     made.send(1, text);
     made.send(1, text);
     made.send(1, text);
-    expect(await got('linkPressed')).toMatchObject({ pressed: true });
+    expect(await got('linkPressed')).toMatchObject({ hasBackpressure: true });
     sockets[0]?.send('{"v":1,"type":"hint","id":"1","payload":{}}', () => sockets[0]?.resume());
     await vi.waitFor(() => {
-      const pressed = inputs.filter((input) => input.kind === 'linkPressed').map((input) => input.pressed);
+      const pressed = inputs.filter((input) => input.kind === 'linkPressed').map((input) => input.hasBackpressure);
       expect(pressed).toEqual([true, false]);
       expect(inputs.some((input) => input.kind === 'textReceived')).toBe(true);
     }, 30_000);

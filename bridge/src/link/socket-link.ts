@@ -42,7 +42,7 @@ type TrackedSocket = {
   readonly socket: WebSocket;
   /** The plain requests that have no answer yet. */
   readonly requests: Set<AbortController>;
-  pressed: boolean;
+  hasBackpressure: boolean;
 };
 
 export class SocketLink {
@@ -77,7 +77,7 @@ export class SocketLink {
       queueMicrotask(() => this.emit(failed(causeOf(error, url, route))));
       return;
     }
-    const current: TrackedSocket = { generation, socket, requests: new Set(), pressed: false };
+    const current: TrackedSocket = { generation, socket, requests: new Set(), hasBackpressure: false };
     this.#open.set(generation, current);
     let skewMs: number | null = null;
     let failure: LinkEvent | null = null;
@@ -185,10 +185,10 @@ export class SocketLink {
     const { socket } = current;
     if (socket.bufferedAmount > PAUSE_BYTES && !socket.isPaused) socket.pause();
     else if (socket.bufferedAmount <= BACKPRESSURE_BYTES && socket.isPaused) socket.resume();
-    const pressed = socket.bufferedAmount > BACKPRESSURE_BYTES;
-    if (pressed === current.pressed) return;
-    current.pressed = pressed;
-    queueMicrotask(() => this.emit({ kind: 'linkPressed', generation: current.generation, pressed }));
+    const hasBackpressure = socket.bufferedAmount > BACKPRESSURE_BYTES;
+    if (hasBackpressure === current.hasBackpressure) return;
+    current.hasBackpressure = hasBackpressure;
+    queueMicrotask(() => this.emit({ kind: 'linkPressed', generation: current.generation, hasBackpressure }));
   }
 }
 

@@ -56,13 +56,13 @@ describe.each(UPSTREAMS)('$protocol', ({ protocol, files }) => {
     let now = 0;
     const upstream = options().create({ rows: saved, paused, now, version: '9.0.0' });
     const rows = new Map();
-    const orders = [];
-    const all = (kind) => orders.filter((effect) => effect.kind === kind);
+    const effects = [];
+    const all = (kind) => effects.filter((effect) => effect.kind === kind);
     const feed = (input) => {
       const step = upstream.step(input, now, 0.5);
       for (const { id, text } of step.rows) rows.set(id, text);
-      orders.push(...step.orders);
-      for (const effect of step.orders) {
+      effects.push(...step.effects);
+      for (const effect of step.effects) {
         if (effect.kind === 'probeBroker') feed({ ...effect, kind: 'brokerProbed', alive: true });
         if (effect.kind === 'probeHost') feed({ kind: 'hostProbed', isBusy: false });
       }

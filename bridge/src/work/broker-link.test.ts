@@ -39,8 +39,8 @@ async function connected(replies = {}) {
   const emit = (event) => events.push(event);
   link = new BrokerLink({ owner: 'us', earlierOwner: 'old', emit, log() {}, ownsSession: (id) => id === 'held' });
   link.start();
-  const perform = async (...orders) => {
-    for (const effect of orders) link.perform(effect);
+  const perform = async (...effects) => {
+    for (const effect of effects) link.perform(effect);
     await settled();
     return events.splice(0);
   };

@@ -27,7 +27,7 @@ export function received(context: StepContext, link: OpenLink, message: ServerMe
   }
   link.phase = 'executing';
   link.claimedJob = message.uuid;
-  link.beatAt = context.now + HEARTBEAT_MS;
+  link.nextHeartbeatAt = context.now + HEARTBEAT_MS;
   link.polledAt = Number.NEGATIVE_INFINITY;
   if (message.event === 'job') claimed(context, message);
   else addToOutbox(context, failed(message.uuid, `this runner cannot read the job: ${message.problem}`));
@@ -63,10 +63,10 @@ export function sendWhenDue(context: StepContext, link: OpenLink): void {
   if (reason !== null) return closeGracefully(context, reason);
   if (deliver(context, link)) return;
   pollWhenDue(context, link);
-  if (now < link.beatAt) return;
-  link.beatAt = now + (link.phase === 'executing' ? HEARTBEAT_MS : PING_MS);
+  if (now < link.nextHeartbeatAt) return;
+  link.nextHeartbeatAt = now + (link.phase === 'executing' ? HEARTBEAT_MS : PING_MS);
   if (link.phase === 'executing') signal(context, link.claimedJob, 'heartbeat');
-  else context.orders.push({ kind: 'ping', generation: state.generation });
+  else context.effects.push({ kind: 'ping', generation: state.generation });
 }
 
 function deliver(context: StepContext, link: OpenLink): boolean {

@@ -20,28 +20,28 @@ export const REFUSAL =
 export const REFUSAL_FIX = 'check the runner name and its key; a changed key file needs no restart';
 
 export function send(context: StepContext, message: RunnerMessage): void {
-  context.orders.push({ kind: 'send', generation: context.state.generation, text: writeRunnerMessage(message) });
+  context.effects.push({ kind: 'send', generation: context.state.generation, text: writeRunnerMessage(message) });
 }
 
-export function dialWhenDue({ state, now, orders }: StepContext): void {
+export function dialWhenDue({ state, now, effects }: StepContext): void {
   if (state.link.phase !== 'down' || now < state.link.dialAt) return;
   state.generation += 1;
   state.link = { phase: 'dialling', by: now + CONNECT_MS };
-  orders.push({ kind: 'dial', generation: state.generation });
+  effects.push({ kind: 'dial', generation: state.generation });
 }
 
-export function upgraded({ state, now, orders }: StepContext, skewMs: number | null): void {
+export function upgraded({ state, now, effects }: StepContext, skewMs: number | null): void {
   state.skewMs = skewMs;
   state.budgetAt = Math.max(state.budgetAt, now) + BUDGET.everyMs;
   state.link = { phase: 'proving', by: now + CONNECT_MS };
-  orders.push({ kind: 'ping', generation: state.generation });
+  effects.push({ kind: 'ping', generation: state.generation });
 }
 
 /** A frame has arrived. */
 export function frameReceived(context: StepContext): void {
   const { state, now } = context;
   const link = openLink(state);
-  if (link !== null) link.heardAt = now;
+  if (link !== null) link.lastSeenAt = now;
   if (state.link.phase !== 'proving') return;
   state.link = {
     phase: 'idle',
@@ -50,8 +50,8 @@ export function frameReceived(context: StepContext): void {
     lookup: { requests: 0, dueAt: now },
     pending: [],
     claimedJob: '',
-    heardAt: now,
-    beatAt: now,
+    lastSeenAt: now,
+    nextHeartbeatAt: now,
     polledAt: Number.NEGATIVE_INFINITY,
   };
   state.problem = null;
@@ -83,8 +83,8 @@ export function updateOffered(context: StepContext, version: string): void {
 }
 
 /** Closes an open connection in an orderly way. */
-export function closeGracefully({ state, now, orders }: StepContext, reason: string): void {
-  orders.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason });
+export function closeGracefully({ state, now, effects }: StepContext, reason: string): void {
+  effects.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason });
   state.link = { phase: 'closing', by: now + CLOSE_MS };
 }
 
@@ -100,9 +100,9 @@ function deadlineOf({ state: { link, settings } }: StepContext): number {
   if ('by' in link) return link.by;
   const [oldest] = link.pending;
   if (oldest !== undefined) return oldest.sentAt + REPLY_MS;
-  if (link.phase === 'executing') return link.heardAt + REPLY_MS;
-  const pollEnd = isInPoll(link) ? link.polledAt + settings.pollTimeoutSec * 1_000 : link.heardAt;
-  return Math.min(link.heardAt, pollEnd) + SILENCE_MS;
+  if (link.phase === 'executing') return link.lastSeenAt + REPLY_MS;
+  const pollEnd = isInPoll(link) ? link.polledAt + settings.pollTimeoutSec * 1_000 : link.lastSeenAt;
+  return Math.min(link.lastSeenAt, pollEnd) + SILENCE_MS;
 }
 
 function disconnect(context: StepContext, problem: Problem | null, waitMs: number): void {
@@ -115,7 +115,7 @@ function disconnect(context: StepContext, problem: Problem | null, waitMs: numbe
   for (const pending of openLink(state)?.pending ?? [])
     if (pending.kind !== 'liveness') dropped(context, pending.delivery, now - pending.sentAt);
   if (problem !== null) log(context, 'info', 'link.redial', { waitMs: Math.round(dialAt - now) });
-  context.orders.push({ kind: 'destroyLink', generation: state.generation });
+  context.effects.push({ kind: 'destroyLink', generation: state.generation });
   state.problem = problem;
   state.link = { phase: 'down', dialAt };
 }

@@ -14,10 +14,10 @@ const DELIVER_MS = 4_000;
 
 export function stopRequested(context: StepContext, reason: string): void {
   const { state, now } = context;
-  const isHurried = state.drain !== null;
-  const limitMs = isHurried ? 0 : state.settings.drainLimitMs;
-  log(context, 'info', isHurried ? 'drain.hurried' : 'drain.began', { reason, limitMs });
-  state.drain = { stopAt: now + limitMs, leaveAt: Number.POSITIVE_INFINITY, isHurried };
+  const isForced = state.drain !== null;
+  const limitMs = isForced ? 0 : state.settings.drainLimitMs;
+  log(context, 'info', isForced ? 'drain.hurried' : 'drain.began', { reason, limitMs });
+  state.drain = { stopAt: now + limitMs, leaveAt: Number.POSITIVE_INFINITY, isForced };
 }
 
 export function advanceDrain(context: StepContext): void {
@@ -34,5 +34,5 @@ export function advanceDrain(context: StepContext): void {
   if ((isDelivering(state) && now < drain.leaveAt) || state.link.phase === 'closing') return;
   if (openLink(state) !== null) return closeGracefully(context, 'shutdown');
   state.ended = true;
-  context.orders.push({ kind: 'exit', code: drain.isHurried ? ExitCode.tryAgain : ExitCode.done });
+  context.effects.push({ kind: 'exit', code: drain.isForced ? ExitCode.tryAgain : ExitCode.done });
 }

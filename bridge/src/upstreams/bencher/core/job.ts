@@ -42,12 +42,12 @@ export function claimed(context: StepContext, claim: ClaimedJob): void {
 /** Gives the broker its orders. Repeated for each new connection to it. */
 export function submit(context: StepContext): void {
   const { job, cancelling } = context.state;
-  for (const id of cancelling) context.orders.push({ kind: 'cancelTask', id });
+  for (const id of cancelling) context.effects.push({ kind: 'cancelTask', id });
   if (job === null || job.stop !== null) return;
   const { claim, stage } = job;
   if (claim === null && stage === 'pulling') return stop(context, failed(job.uuid, RESTARTED));
   const request = claim === null || stage === 'running' ? null : requestOf(claim, stage === 'pulling');
-  context.orders.push({ kind: 'followTask', id: taskIdOf(job), request });
+  context.effects.push({ kind: 'followTask', id: taskIdOf(job), request });
 }
 
 export function progressed(context: StepContext, id: string, stage: string): void {
@@ -80,7 +80,7 @@ export function stop(context: StepContext, terminal: Terminal, isFinal = false):
   if (job === null || job.stop !== null) return;
   job.stop = { terminal, by: context.now + STOP_MS, isFinal };
   cancelling.add(taskIdOf(job));
-  context.orders.push({ kind: 'cancelTask', id: taskIdOf(job) });
+  context.effects.push({ kind: 'cancelTask', id: taskIdOf(job) });
 }
 
 export function expire(context: StepContext): void {

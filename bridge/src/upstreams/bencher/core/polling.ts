@@ -60,8 +60,8 @@ function hasLongPoll({ state: { settings }, now }: StepContext, link: OpenLink):
   return link.phase === 'polling' && !settings.claimsWhileBusy && leftMs > SHORT_POLL_SEC * 1_000;
 }
 
-function probeHost({ state: { host }, now, orders }: StepContext): void {
+function probeHost({ state: { host }, now, effects }: StepContext): void {
   if (now < host.probeAt) return;
   host.probeAt = now + PROBE_MS;
-  orders.push({ kind: 'probeHost' });
+  effects.push({ kind: 'probeHost' });
 }

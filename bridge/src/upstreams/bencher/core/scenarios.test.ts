@@ -31,7 +31,7 @@ test('pause --now stops a running benchmark and reports it as failed; a plain pa
   expect(job.status).toBe('running');
   world.input({ kind: 'pauseChanged', paused: true, holdsRunning: true, isPausedNow: true });
   reach(job, 'failed', 1);
-  expect(world.orders.filter(({ kind }) => kind === 'cancelTask')).toHaveLength(1);
+  expect(world.effects.filter(({ kind }) => kind === 'cancelTask')).toHaveLength(1);
 });
 
 describe('a result arrives once', () => {
@@ -224,7 +224,7 @@ describe('a job', () => {
   test('whose canceled the server rejects does not block the next one', () => {
     const job = running();
     job.status = 'canceled';
-    world.until(() => world.orders.some(({ kind }) => kind === 'cancelTask'));
+    world.until(() => world.effects.some(({ kind }) => kind === 'cancelTask'));
     job.status = 'failed';
     running();
     expect([world.count('canceled'), world.journal.has(job.uuid)]).toEqual([3, false]);
@@ -275,7 +275,7 @@ describe('the connection', () => {
     world.key = 'wrong';
     world.pass(3_600);
     expect(world.status).toMatchObject({ state: 'refused', healthy: false, reason: expect.stringContaining('key') });
-    expect(world.orders.filter(({ level }) => level === 'error')).toHaveLength(1);
+    expect(world.effects.filter(({ level }) => level === 'error')).toHaveLength(1);
     expect(connections()).toBeLessThan(25);
     world.key = world.server.key;
     expectDelivered(world.submit(), ['running'], 310);
@@ -302,7 +302,7 @@ describe('the connection', () => {
     world.pass(290);
     expect(world.status).toMatchObject({ state: 'update_offered', reason: expect.stringContaining('0.6.12') });
     expect(connections()).toBe(1);
-    expect(JSON.stringify(world.orders)).not.toContain('update.invalid');
+    expect(JSON.stringify(world.effects)).not.toContain('update.invalid');
   });
 
   test('withdraws its poll for a pause and then stays open', () => {
@@ -328,5 +328,5 @@ test.each([
   for (let sent = 0; sent < signals; sent += 1) signal();
   world.until(() => world.status.state === 'stopped', withinSec);
   expect([job.status, next.status, world.journal.size]).toEqual([status, 'pending', 0]);
-  expect(world.orders.filter((effect) => 'code' in effect).map((effect) => effect.code)).toEqual([1000, code]);
+  expect(world.effects.filter((effect) => 'code' in effect).map((effect) => effect.code)).toEqual([1000, code]);
 });

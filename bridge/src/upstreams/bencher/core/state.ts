@@ -74,9 +74,9 @@ export type OpenLink = {
   pending: Pending[];
   /** While `executing`: the job's UUID. */
   claimedJob: string;
-  heardAt: number;
+  lastSeenAt: number;
   /** When the next heartbeat or ping is due. */
-  beatAt: number;
+  nextHeartbeatAt: number;
   polledAt: number;
 };
 
@@ -112,7 +112,7 @@ export type State = HostState & {
   /** Broker jobs whose cancel is not confirmed. */
   readonly cancelling: Set<string>;
   readonly outbox: Map<string, Delivery>;
-  drain: { stopAt: number; leaveAt: number; isHurried: boolean } | null;
+  drain: { stopAt: number; leaveAt: number; isForced: boolean } | null;
   ended: boolean;
 };
 

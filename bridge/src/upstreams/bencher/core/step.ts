@@ -15,7 +15,7 @@ import { versionAnswered } from './version.js';
 
 /** `now` never goes back; `random` is in [0, 1). */
 export function step(state: State, input: UpstreamInput, now: number, random: number): UpstreamStep {
-  const context: StepContext = { state, now, random, rows: [], orders: [] };
+  const context: StepContext = { state, now, random, rows: [], effects: [] };
   if (state.ended) return context;
   if (!('generation' in input)) applyLocal(context, input);
   else if (input.generation === state.generation && state.link.phase !== 'down') applyLink(context, input);

@@ -9,12 +9,12 @@ import { log, type OpenLink, type StepContext } from './state.js';
 /** Without an answer the request is repeated, and the wait doubles between these bounds. */
 const RETRY_MS = { first: 30_000, last: 3_600_000 };
 
-export function requestVersionWhenDue({ state, now, orders }: StepContext, link: OpenLink): void {
+export function requestVersionWhenDue({ state, now, effects }: StepContext, link: OpenLink): void {
   const { lookup } = link;
   if (link.server !== null || now < lookup.dueAt) return;
   lookup.dueAt = now + Math.min(RETRY_MS.first * 2 ** lookup.requests, RETRY_MS.last);
   lookup.requests += 1;
-  orders.push({ kind: 'httpGet', generation: state.generation, path: VERSION_PATH });
+  effects.push({ kind: 'httpGet', generation: state.generation, path: VERSION_PATH });
 }
 
 export function versionAnswered(context: StepContext, link: OpenLink, reply: HttpReply, wallMs: number): void {

@@ -25,7 +25,7 @@ function pause(code = 'owner', holdsRunning = false, since: number | null = null
 }
 
 const resume = () => world.input({ kind: 'pauseChanged', paused: false });
-const logged = (event) => world.orders.filter((effect) => effect.event === event);
+const logged = (event) => world.effects.filter((effect) => effect.event === event);
 
 describe('a result whose running never arrived', () => {
   test.each([
@@ -338,7 +338,7 @@ test.each([
     world.versionReply = reply;
     reach(world.submit(), 'processed', 7);
     world.pass(300);
-    expect(world.orders.filter(({ kind }) => kind === 'httpGet')).toHaveLength(4);
+    expect(world.effects.filter(({ kind }) => kind === 'httpGet')).toHaveLength(4);
     expect(logged('server.version_unknown').filter(({ level }) => level === 'warn')).toHaveLength(warnings);
     pause();
     world.pass(10);

@@ -32,7 +32,7 @@ export class World {
   runSec = 3;
   result = { iterations: [iteration()] };
   readonly journal = new Map<string, string>();
-  readonly orders = [];
+  readonly effects = [];
   /** The broker's jobs. */
   readonly tasks = new Map();
   runs = 0;
@@ -105,9 +105,9 @@ export class World {
     while (this.#replies[0]?.at <= this.now) this.input(this.#replies.shift().event);
     for (const [id, task] of this.tasks) this.#advance(id, task);
     for (const input of [...this.#inputs.splice(0), { kind: 'timePassed' }]) {
-      const { rows, orders } = step(this.#state, input, this.now, 0.5);
+      const { rows, effects } = step(this.#state, input, this.now, 0.5);
       for (const { id, text } of rows) text === null ? this.journal.delete(id) : this.journal.set(id, text);
-      for (const effect of orders) this.#perform(effect);
+      for (const effect of effects) this.#perform(effect);
     }
   }
 
@@ -123,7 +123,7 @@ export class World {
   }
 
   #perform(effect) {
-    this.orders.push(effect);
+    this.effects.push(effect);
     const { kind, id, generation } = effect;
     const reply = (event) => this.#replies.push({ at: this.now + this.replyDelayMs, event: { ...event, generation } });
     if (kind === 'dial') this.#dial(reply);

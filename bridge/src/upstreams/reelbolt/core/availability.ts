@@ -41,25 +41,27 @@ export function announceDrain(context: StepContext): void {
   const { state, now } = context;
   const { drain, availability } = state;
   const blockers = blockersOf(state);
-  const [obstacle = null] = blockers;
+  const [blocker = null] = blockers;
   trackCauses(context, blockers);
-  if ((obstacle === null) !== (availability.obstacle === null)) availability.since = now;
-  availability.obstacle = obstacle;
+  if ((blocker === null) !== (availability.blocker === null)) availability.since = now;
+  availability.blocker = blocker;
   const link = openLink(state);
   if (link === null) return;
-  if (link.drainSent && !hasNewCause(state, link, drain?.reason ?? obstacle)) return;
+  if (link.drainSent && !hasNewCause(state, link, drain?.reason ?? blocker)) return;
   if (drain !== null) {
     const deadlineSec = Math.max(0, Math.ceil((drain.deadline - now) / 1_000));
     sendDrain(context, link, { reason: drain.reason, deadlineSec });
-  } else if (obstacle !== null && link.drainSent) {
-    sendDrain(context, link, { reason: obstacle });
-  } else if (obstacle !== null && now >= availability.since + GRACE_MS[obstacle]) {
+  } else if (blocker !== null && link.drainSent) {
+    sendDrain(context, link, { reason: blocker });
+  } else if (blocker !== null && now >= availability.since + GRACE_MS[blocker]) {
     const { last } = availability;
-    const isFlapping = obstacle !== 'paused_by_user' && last?.obstacle === obstacle && now < last.overAt + FLAPPING_MS;
-    const calmMs = isFlapping ? Math.min(MAX_STABILIZATION_MS, 2 * last.calmMs || FIRST_STABILIZATION_MS) : 0;
-    availability.last = { obstacle, calmMs, overAt: Number.NEGATIVE_INFINITY };
-    log(context, 'info', 'drain.announced', { reason: obstacle });
-    sendDrain(context, link, { reason: obstacle });
+    const isFlapping = blocker !== 'paused_by_user' && last?.blocker === blocker && now < last.overAt + FLAPPING_MS;
+    const stabilizationMs = isFlapping
+      ? Math.min(MAX_STABILIZATION_MS, 2 * last.stabilizationMs || FIRST_STABILIZATION_MS)
+      : 0;
+    availability.last = { blocker, stabilizationMs, overAt: Number.NEGATIVE_INFINITY };
+    log(context, 'info', 'drain.announced', { reason: blocker });
+    sendDrain(context, link, { reason: blocker });
   }
 }
 
@@ -107,17 +109,17 @@ export function renewWhenDue(context: StepContext, link: OpenLink): void {
   link.renewalWaitsSince ??= now;
   if (hasCalls(state) && now < link.renewalWaitsSince + EARLY_DIAL_MS) return;
   if (!isRecovered) log(context, 'info', 'capabilities.changed', { jobTypes: state.capabilities.jobTypes.join(' ') });
-  const { obstacle, last } = state.availability;
-  if (link.drainSent && obstacle === null && last !== null) last.overAt = now;
+  const { blocker, last } = state.availability;
+  if (link.drainSent && blocker === null && last !== null) last.overAt = now;
   const isInUse = state.jobs.size + usedSlots(state) > 0 || isRelaying(state) || link.hasRejectedTask;
   if (isInUse) beginHandover(context, link, !isNeeded);
   else closeGracefully(context, isRecovered ? 'resumed' : 'capabilities_changed', 0);
 }
 
 function recoveredAt({ availability, capabilities }: BridgeState, link: OpenLink): number {
-  const { obstacle, since, last } = availability;
-  const canTakeWork = obstacle === null && capabilities.jobTypes.length > 0;
-  return link.drainSent && canTakeWork ? since + (last?.calmMs ?? 0) : Number.POSITIVE_INFINITY;
+  const { blocker, since, last } = availability;
+  const canTakeWork = blocker === null && capabilities.jobTypes.length > 0;
+  return link.drainSent && canTakeWork ? since + (last?.stabilizationMs ?? 0) : Number.POSITIVE_INFINITY;
 }
 
 function outdatedAt(context: StepContext, link: OpenLink): number {
@@ -150,7 +152,7 @@ export function announceSlots(context: StepContext): void {
   const blockedOps = absent.length === 0 ? reported : [...absent, ...(reported ?? [])].slice(0, MAX_BLOCKED_OPS);
   if (link === null || (link.announced === free && link.announcedBlocked === blockedOps?.join())) return;
   // ReelBolt's gateway subtracts from `ready` each job accepted since the last heartbeat, even a closed one.
-  if (free > 0 && link.hasAcceptedSinceBeat && !isOwnGateway(context.state)) return sendHeartbeat(context);
+  if (free > 0 && link.hasAcceptedSinceHeartbeat && !isOwnGateway(context.state)) return sendHeartbeat(context);
   send(context, {
     type: 'ready',
     id: nextId(context),

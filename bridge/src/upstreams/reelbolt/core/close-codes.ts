@@ -33,7 +33,7 @@ const HELLO_TIMEOUT_MS = 10_000;
 export type Verdict = {
   /** Milliseconds until the next dial. Null: the ordinary back-off. */
   readonly waitMs: number | null;
-  readonly trouble: Pick<Problem, 'code' | 'message'>;
+  readonly problem: Pick<Problem, 'code' | 'message'>;
   /** We do not hold the jobs any more. Stop them at once. */
   readonly dropJobs: boolean;
 };
@@ -84,7 +84,7 @@ export function verdictOf(code: number, facts: CloseFacts): Verdict {
   const quotedReason = quoted(facts);
   return {
     waitMs: wait(facts),
-    trouble: {
+    problem: {
       code: problemCode,
       message: quotedReason === null || code === CLOSE_CODES.superseded ? message : `${message}; ${quotedReason}`,
     },
@@ -110,9 +110,9 @@ function unauthenticated(facts: CloseFacts): Verdict {
   if (skewMs === null || Math.abs(skewMs) <= REDIAL.skewMs) {
     const why = quoted(facts) ?? 'it was revoked there, or one of them is mistyped here';
     const message = `the gateway does not accept ${identity}: ${why}`;
-    return { waitMs: refusedWait(facts), trouble: { code: 'revoked', message }, dropJobs: true };
+    return { waitMs: refusedWait(facts), problem: { code: 'revoked', message }, dropJobs: true };
   }
   const skew = `${Math.round(Math.abs(skewMs) / 1000)} s ${skewMs < 0 ? 'behind' : 'ahead of'}`;
   const message = `this host's clock is ${skew} the gateway's: check time synchronisation, the pairing is fine`;
-  return { waitMs: null, trouble: { code: 'clock_skew', message }, dropJobs: false };
+  return { waitMs: null, problem: { code: 'clock_skew', message }, dropJobs: false };
 }

@@ -16,7 +16,7 @@ describe('greeting', () => {
   it('gives up a connection without a welcome after 10 s', () => {
     const rig = new Rig().brokerUp().input({ kind: 'linkUpgraded', generation: 1, skewMs: 0 }).advance(10_000);
     expect(rig.did('destroyLink')).toMatchObject([{ generation: 1 }]);
-    expect(rig.state.trouble).toMatchObject({ code: 'unreachable' });
+    expect(rig.state.problem).toMatchObject({ code: 'unreachable' });
   });
 
   it('waits a moment for executors before the first dial, but not for ever', () => {
@@ -182,7 +182,7 @@ describe('close codes', () => {
       rig.closed(code);
       expect(rig.redialIn).toBeGreaterThanOrEqual(low);
       expect(rig.redialIn).toBeLessThanOrEqual(high);
-      expect(rig.state.trouble?.code).toBe(trouble);
+      expect(rig.state.problem?.code).toBe(trouble);
     }
   });
 
@@ -200,12 +200,12 @@ describe('close codes', () => {
     it('means an incompatible gateway within the 10 s that a hello may take', () => {
       const rig = closedAfter(9_900);
       expect(rig.redialIn).toBeGreaterThanOrEqual(300_000);
-      expect(rig.state.trouble?.code).toBe('incompatible');
+      expect(rig.state.problem?.code).toBe('incompatible');
     });
 
     it('is retried after those 10 s, so that a late hello costs no lease', () => {
       const rig = closedAfter(10_000);
-      expect(rig.state.trouble?.code).toBe('unreachable');
+      expect(rig.state.problem?.code).toBe('unreachable');
       const running = [{ jobId: JOB, leaseEpoch: 1 }];
       rig.advance(2_000).welcome(running).advance(60_000);
       expect(rig.of('heartbeat').at(-1)?.payload.running).toEqual(running);
@@ -228,10 +228,10 @@ describe('close codes', () => {
   it('4401 with a wrong clock is reported as clock_skew and retried at the ordinary pace', () => {
     const rig = new Rig().brokerUp();
     rig.input({ kind: 'linkUpgraded', generation: 1, skewMs: -17 * 60_000 }).closed(4401);
-    expect(rig.state.trouble).toMatchObject({ code: 'clock_skew', message: expect.stringContaining('1020 s behind') });
+    expect(rig.state.problem).toMatchObject({ code: 'clock_skew', message: expect.stringContaining('1020 s behind') });
     expect(rig.redialIn).toBeLessThanOrEqual(1_000);
     rig.advance(1_000).welcome();
-    expect(rig.state.trouble).toBeNull();
+    expect(rig.state.problem).toBeNull();
   });
 
   it('the bridge stops dialling after another connection took over three times in ten minutes', () => {
@@ -242,7 +242,7 @@ describe('close codes', () => {
     }
     rig.closed(4409);
     expect(rig.state.link.phase).toBe('halted');
-    expect(rig.state.trouble).toMatchObject({
+    expect(rig.state.problem).toMatchObject({
       code: 'identity_conflict',
       message: expect.stringContaining('device init'),
     });
@@ -308,7 +308,7 @@ describe('useless messages', () => {
     expect(rig.did('closeLink')).toMatchObject([{ code: 1008, reason: 'too many invalid messages' }]);
     rig.closed(1008);
     expect(rig.redialIn).toBeGreaterThanOrEqual(60_000);
-    expect(rig.state.trouble?.message).toMatch(/invalid messages/);
+    expect(rig.state.problem?.message).toMatch(/invalid messages/);
   });
 
   it('repeated cancels of one job commit its end once', () => {

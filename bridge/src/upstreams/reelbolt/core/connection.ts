@@ -54,7 +54,7 @@ export function dialWhenDue(context: StepContext): void {
   state.generation = state.dials;
   state.link = { phase: 'dialling', giveUpAt: now + (isHeld ? DIAL_HELD_MS : DIAL_MS) };
   const keep = isHeld && state.retired !== null ? { keep: state.retired } : {};
-  context.orders.push({ kind: 'dial', generation: state.generation, ...keep });
+  context.effects.push({ kind: 'dial', generation: state.generation, ...keep });
 }
 
 /** The WebSocket is open. Sends `hello` with every job that can still be resumed. */
@@ -85,7 +85,7 @@ export function welcomed(context: StepContext, welcome: Welcome): void {
   const { minAgentVersion } = welcome;
   const isTooOld = minAgentVersion !== undefined && compareVersions(state.settings.agentVersion, minAgentVersion) < 0;
   const heartbeatMs = Math.min(welcome.heartbeatSec * 1_000, MAX_HEARTBEAT_MS);
-  state.trouble = null;
+  state.problem = null;
   state.link = new OpenLink(
     context.now,
     heartbeatMs,
@@ -96,7 +96,7 @@ export function welcomed(context: StepContext, welcome: Welcome): void {
   );
   state.link.gatewayKind = gatewayKindOf(welcome);
   state.link.gatewayInstance = welcome.gatewayInstance;
-  if (state.retired !== null) context.orders.push({ kind: 'destroyLink', generation: state.retired });
+  if (state.retired !== null) context.effects.push({ kind: 'destroyLink', generation: state.retired });
   state.retired = null;
   log(context, 'info', 'link.open', { runnerId: welcome.runnerId, gatewayInstance: welcome.gatewayInstance });
   if (!sameMajor(welcome.protocolVersion, PROTOCOL_VERSION)) {
@@ -139,10 +139,10 @@ export function closed(context: StepContext, code: number, given: string): void 
   const isByOurHello = code === CLOSE_CODES.superseded && link.phase === 'open' && link.unansweredHellos > 0;
   const handshakeMs = link.phase === 'greeting' ? context.now - state.dialledAt : undefined;
   const verdict = verdictOf(isByOurHello ? 1006 : code, { ...factsOf(context, attempt), reason, handshakeMs });
-  setProblem(context, verdict.trouble.code, verdict.trouble.message);
-  log(context, 'warn', 'link.lost', { code, trouble: verdict.trouble.code, reason: verdict.trouble.message });
-  if (verdict.dropJobs) for (const job of state.jobs.values()) loseJob(context, job, verdict.trouble.code);
-  if (verdict.trouble.code === 'superseded') backOffAfterTakeover(context, verdict.waitMs ?? 0);
+  setProblem(context, verdict.problem.code, verdict.problem.message);
+  log(context, 'warn', 'link.lost', { code, trouble: verdict.problem.code, reason: verdict.problem.message });
+  if (verdict.dropJobs) for (const job of state.jobs.values()) loseJob(context, job, verdict.problem.code);
+  if (verdict.problem.code === 'superseded') backOffAfterTakeover(context, verdict.waitMs ?? 0);
   else goDown(context, verdict.waitMs);
 }
 
@@ -174,8 +174,8 @@ function backOffAfterTakeover(context: StepContext, firstPauseMs: number): void 
  * unanswered heartbeat it also leaves when the first lease is about to end. A large message gets more time (pacing.ts).
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
-  const { deadAfterMs, lastHeardAt } = link;
-  if (!holdsLease(state, state.lastStepAt)) return Math.max(lastHeardAt, link.receivingSince ?? 0) + deadAfterMs;
+  const { deadAfterMs, lastSeenAt } = link;
+  if (!holdsLease(state, state.lastStepAt)) return Math.max(lastSeenAt, link.receivingSince ?? 0) + deadAfterMs;
   const transferBy = transferDeadline(state, link);
   const usualAt = silentWithJobsAt(state, link);
   if (transferBy === null) return usualAt;
@@ -183,12 +183,12 @@ function silentAt(state: BridgeState, link: OpenLink): number {
 }
 
 function silentWithJobsAt(state: BridgeState, link: OpenLink): number {
-  const { deadAfterMs, heartbeatMs, lastHeardAt } = link;
-  const withJobs = lastHeardAt + Math.min(deadAfterMs, Math.max(2 * heartbeatMs, MIN_SILENCE_MS));
+  const { deadAfterMs, heartbeatMs, lastSeenAt } = link;
+  const withJobs = lastSeenAt + Math.min(deadAfterMs, Math.max(2 * heartbeatMs, MIN_SILENCE_MS));
   const [unanswered] = link.asks;
   if (unanswered === undefined) return withJobs;
   const firstLeaseEnd = Math.min(...[...state.jobs.values()].map(({ leaseUntil }) => leaseUntil));
-  const earliestTimeoutAt = Math.max(lastHeardAt, unanswered.at) + MIN_SILENCE_MS;
+  const earliestTimeoutAt = Math.max(lastSeenAt, unanswered.at) + MIN_SILENCE_MS;
   return Math.min(withJobs, Math.max(earliestTimeoutAt, firstLeaseEnd - MOVE_MS));
 }
 
@@ -209,11 +209,11 @@ export function expireLink(context: StepContext, wasStalled: boolean): void {
       return goDown(context, wasStalled ? 0 : null);
     case 'open':
       if (now < silentAt(state, link)) {
-        if (wasStalled) link.nextBeatAt = now;
+        if (wasStalled) link.nextHeartbeatAt = now;
         return;
       }
       destroy(context);
-      log(context, 'warn', 'link.silent', { silentMs: now - link.lastHeardAt, napped: wasStalled });
+      log(context, 'warn', 'link.silent', { silentMs: now - link.lastSeenAt, napped: wasStalled });
       setProblem(
         context,
         'unreachable',
@@ -230,7 +230,7 @@ export function expireLink(context: StepContext, wasStalled: boolean): void {
       state.link = { phase: 'down', redialAt: link.redialAt };
       return;
     case 'down':
-      if (wasStalled && (state.trouble === null || state.trouble.code === 'unreachable')) {
+      if (wasStalled && (state.problem === null || state.problem.code === 'unreachable')) {
         state.attempt = 0;
         state.link = { phase: 'down', redialAt: Math.min(link.redialAt, now) };
       }
@@ -284,13 +284,13 @@ export function closeIfOverrun(context: StepContext): void {
 
 function close(context: StepContext, code: number, reason: string, waitMs: number): void {
   const { state, now } = context;
-  context.orders.push({ kind: 'closeLink', generation: state.generation, code, reason });
+  context.effects.push({ kind: 'closeLink', generation: state.generation, code, reason });
   detach(context);
   state.link = { phase: 'closing', giveUpAt: now + CLOSE_MS, redialAt: now + waitMs };
 }
 
-function destroy({ state, orders }: StepContext): void {
-  orders.push({ kind: 'destroyLink', generation: state.generation });
+function destroy({ state, effects }: StepContext): void {
+  effects.push({ kind: 'destroyLink', generation: state.generation });
 }
 
 /** Every loss of a connection ends here. `waitMs` null: the ordinary back-off. */
@@ -308,7 +308,7 @@ function goDown(context: StepContext, waitMs: number | null): void {
 /** Offers, unconfirmed messages and a handover end with their connection. */
 export function detach(context: StepContext): void {
   const successor = openLink(context.state)?.successor;
-  if (successor != null) context.orders.push({ kind: 'destroyLink', generation: successor.generation });
+  if (successor != null) context.effects.push({ kind: 'destroyLink', generation: successor.generation });
   context.state.offers.clear();
   unsendEndings(context);
 }
@@ -319,5 +319,5 @@ function isProven(link: Link): boolean {
 
 function setProblem(context: StepContext, code: Problem['code'], message: string): void {
   const { state, now } = context;
-  state.trouble = { code, message, since: state.trouble?.code === code ? state.trouble.since : now };
+  state.problem = { code, message, since: state.problem?.code === code ? state.problem.since : now };
 }

@@ -12,7 +12,7 @@ type DrainDetails = { cause?: string; ageSec?: number; remainingSec?: number; no
 export function trackCauses({ state, now }: StepContext, blockers: readonly Blocker[]): void {
   const { availability } = state;
   if (blockers.length === 0 && availability.causes.size === 0) return;
-  const codes = blockers.map((obstacle) => pauseOf(state, obstacle)?.code ?? obstacle);
+  const codes = blockers.map((blocker) => pauseOf(state, blocker)?.code ?? blocker);
   availability.causes = new Map(codes.map((code) => [code, availability.causes.get(code) ?? now]));
 }
 

@@ -134,7 +134,7 @@ function hardEndOf(drain: Drain): number {
 
 function exit(context: StepContext, { fast }: Drain): void {
   context.state.ended = true;
-  context.orders.push({ kind: 'exit', code: fast ? ExitCode.tryAgain : ExitCode.done });
+  context.effects.push({ kind: 'exit', code: fast ? ExitCode.tryAgain : ExitCode.done });
 }
 
 function closeIfDrained(context: StepContext, link: OpenLink): void {

@@ -275,6 +275,6 @@ export function retryTeardowns(context: StepContext, all: boolean): void {
     const graceMs = Math.min(teardown.graceMs, CLEAN_MARGIN_MS);
     teardown.tries += 1;
     teardown.retryAt = context.now + graceMs + TEARDOWN_RETRY_MS;
-    context.orders.push({ kind: 'closeSession', localId: teardown.localId, graceMs, reason: teardown.reason });
+    context.effects.push({ kind: 'closeSession', localId: teardown.localId, graceMs, reason: teardown.reason });
   }
 }

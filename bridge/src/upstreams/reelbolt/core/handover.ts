@@ -27,12 +27,12 @@ const GAP_TIMEOUT_MS = 7_000;
 const QUIET_MS = 2_000;
 
 export function beginHandover(context: StepContext, link: OpenLink, isOptional: boolean): void {
-  const { state, now, orders } = context;
+  const { state, now, effects } = context;
   state.dials += 1;
   state.dialledAt = now;
   link.hasMissedReplica = false;
   link.successor = { generation: state.dials, isOptional, giveUpAt: now + DIAL_MS };
-  orders.push({ kind: 'dial', generation: state.dials, keep: state.generation });
+  effects.push({ kind: 'dial', generation: state.dials, keep: state.generation });
 }
 
 export function successorUpgraded(
@@ -73,7 +73,7 @@ export function handOverWhenDue(context: StepContext): void {
 
 /** Chooses between the two connections after the new one's `hello`. Runs before the input is applied. */
 export function chooseConnection(context: StepContext, input: UpstreamInput): void {
-  const { state, orders } = context;
+  const { state, effects } = context;
   const link = openLink(state);
   if (link?.successor?.declared === undefined) return;
   if (input.kind === 'linkClosed' && input.generation === state.generation) return retire(context, link);
@@ -89,7 +89,7 @@ export function chooseConnection(context: StepContext, input: UpstreamInput): vo
   }
   answerDeferred(context, true);
   // Destroying the old connection could lose those answers.
-  orders.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason: 'resumed' });
+  effects.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason: 'resumed' });
   retire(context, link);
   state.retired = null;
 }
@@ -109,14 +109,14 @@ function retire(context: StepContext, link: OpenLink): void {
  * A request that crosses the `hello` is lost. That is least likely right after an answer, once a pong shows that the
  * gateway has read it.
  */
-function isGap({ state, now, orders }: StepContext, successor: Successor, upgradedAt: number): boolean {
+function isGap({ state, now, effects }: StepContext, successor: Successor, upgradedAt: number): boolean {
   const { relay, generation } = state;
   if (hasCalls(state)) return false;
   if (relay === null || now >= relay.activeAt + QUIET_MS) return true;
   if (relay.activeAt < upgradedAt) return false;
   // The marks of the send window are positive.
   const sequenceNumber = -relay.lastNumber;
-  if (successor.pingMark !== sequenceNumber) orders.push({ kind: 'ping', generation, mark: sequenceNumber });
+  if (successor.pingMark !== sequenceNumber) effects.push({ kind: 'ping', generation, mark: sequenceNumber });
   successor.pingMark = sequenceNumber;
   return successor.pongMark === sequenceNumber;
 }
@@ -133,7 +133,7 @@ export function successorFailed(context: StepContext, link: OpenLink, reason: st
 }
 
 function dropSuccessor(context: StepContext, link: OpenLink, waitMs: number): void {
-  if (link.successor !== null) context.orders.push({ kind: 'destroyLink', generation: link.successor.generation });
+  if (link.successor !== null) context.effects.push({ kind: 'destroyLink', generation: link.successor.generation });
   link.successor = null;
   link.renewAfter = context.now + waitMs;
 }

@@ -36,6 +36,6 @@ export function sayHello(context: StepContext, auth: Auth | null, generation: nu
   };
   const written = writeOutbound({ type: 'hello', id: nextId(context), payload }, 'runnerToGateway');
   if (!written.ok) return written.detail;
-  context.orders.push({ kind: 'send', generation, text: written.text });
+  context.effects.push({ kind: 'send', generation, text: written.text });
   return null;
 }

@@ -68,8 +68,8 @@ export function sendHeartbeat(context: StepContext): void {
   link.asks = [...link.asks, pending].filter((old) => old.at > now - LEASE_MS);
   link.announced = free;
   link.announcedSeq = link.seq;
-  link.hasAcceptedSinceBeat = false;
-  link.nextBeatAt = now + link.heartbeatMs;
+  link.hasAcceptedSinceHeartbeat = false;
+  link.nextHeartbeatAt = now + link.heartbeatMs;
 }
 
 /** Asks whether the gateway still gives us this epoch, unless a heartbeat that lists it awaits its answer. */

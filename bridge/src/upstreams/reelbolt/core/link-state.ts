@@ -45,8 +45,8 @@ export type Successor = {
 /** A connection after `welcome`. */
 export class OpenLink {
   readonly phase = 'open';
-  lastHeardAt: number;
-  nextBeatAt: number;
+  lastSeenAt: number;
+  nextHeartbeatAt: number;
   asks: readonly PendingHeartbeat[] = [];
   /** Number of messages sent on this connection. */
   seq = 0;
@@ -58,7 +58,7 @@ export class OpenLink {
   announcedBlocked: string | undefined;
   /** A gateway keeps a rejected job from this connection for 15 s, so the absent task's return needs a new one. */
   hasRejectedTask = false;
-  hasAcceptedSinceBeat = false;
+  hasAcceptedSinceHeartbeat = false;
   drainSent = false;
   /** Identifies the cause in the latest `drain`, so that our own gateway learns of a new one. */
   drainCause = '';
@@ -71,7 +71,7 @@ export class OpenLink {
   /** A heartbeat was answered that left at least one period after the opening. The back-off then begins again. */
   proven = false;
   /** The socket is full. No progress is sent until it drains. */
-  pressed = false;
+  hasBackpressure = false;
   readonly relayWindow = new SendWindow();
   readonly answers = new SendQueue<Answer>();
   /** The jobs whose latest request was large and came unpaced. */
@@ -108,8 +108,8 @@ export class OpenLink {
     readonly runnerId: string,
     readonly updateRequired: string | null,
   ) {
-    this.lastHeardAt = openedAt;
-    this.nextBeatAt = openedAt + heartbeatMs;
+    this.lastSeenAt = openedAt;
+    this.nextHeartbeatAt = openedAt + heartbeatMs;
   }
 }
 

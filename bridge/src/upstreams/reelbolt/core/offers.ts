@@ -71,7 +71,7 @@ export function assigned(context: StepContext, message: AssignMessage): void {
   const seq = link?.seq ?? 0;
   state.offers.set(jobId, { assignId: message.id, seq, answerBy: now + PROBE_MS, isProven: false, firstOp: null, job });
   expectSlots(context, -1);
-  context.orders.push({ kind: 'probeBroker', jobId, epoch: job.epoch });
+  context.effects.push({ kind: 'probeBroker', jobId, epoch: job.epoch });
 }
 
 export function probed(context: StepContext, jobId: string, epoch: number, alive: boolean): void {
@@ -151,7 +151,7 @@ function refusalOf(context: StepContext, payload: Assign, replaces: boolean): Re
 function accept(context: StepContext, assignId: string, job: Assignment): void {
   send(context, { type: 'accept', id: assignId, jobId: job.jobId, payload: fenceOf(job) });
   const link = openLink(context.state);
-  if (link !== null) link.hasAcceptedSinceBeat = true;
+  if (link !== null) link.hasAcceptedSinceHeartbeat = true;
 }
 
 /**

@@ -139,7 +139,7 @@ function start(context: StepContext, job: Assignment, message: OpRequest): void 
   }
   const { text, secrets } = withheld;
   const timeoutMs = timeoutOf(job, message);
-  const wakeMs = hasStandbyExecutor(context.state.sleepers, job.jobType, 'standby') ? WAKE_MS : 0;
+  const wakeMs = hasStandbyExecutor(context.state.standbyExecutors, job.jobType, 'standby') ? WAKE_MS : 0;
   const running: RunningOp = {
     opId,
     op,
@@ -227,7 +227,7 @@ export function expireOps(context: StepContext): void {
     const { jobId, epoch } = job;
     const { opId, op } = job.op;
     const ref = { jobId, epoch, localId: job.session.localId, opId };
-    context.orders.push({ kind: 'cancelOp', ref });
+    context.effects.push({ kind: 'cancelOp', ref });
     opSettled(context, ref, { ok: false, code: 'timeout', message: 'the op took too long', retryable: true }, false);
     log(context, 'warn', 'op.backstop', { jobId, opId, op: op.slice(0, 64) });
   }
@@ -252,7 +252,7 @@ export function flushProgress(context: StepContext): void {
 
 function maySendProgress(context: StepContext, job: Assignment): boolean {
   const link = openLink(context.state);
-  return link !== null && !link.pressed && !link.answers.isFull && !link.answers.hasWaiting(job);
+  return link !== null && !link.hasBackpressure && !link.answers.isFull && !link.answers.hasWaiting(job);
 }
 
 function sendProgress(

@@ -38,8 +38,8 @@ export function pace(context: StepContext, link: OpenLink): void {
   answers.flush(
     now,
     () => {
-      if (!link.pressed) refreshLeases(context, link);
-      return !link.pressed;
+      if (!link.hasBackpressure) refreshLeases(context, link);
+      return !link.hasBackpressure;
     },
     (message, sequenceNumber) => {
       writeAnswer(context, link, message);
@@ -52,7 +52,7 @@ export function pace(context: StepContext, link: OpenLink): void {
 /** ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. A heartbeat's reply may wait. */
 function requestReceipt(context: StepContext, sequenceNumber: number): void {
   if (isOwnGateway(context.state))
-    context.orders.push({ kind: 'ping', generation: context.state.generation, mark: sequenceNumber });
+    context.effects.push({ kind: 'ping', generation: context.state.generation, mark: sequenceNumber });
   else sendHeartbeat(context);
 }
 
@@ -73,7 +73,7 @@ function areReceiptsHeld({ receivingSince, heartbeatMs }: OpenLink, now: number)
 }
 
 function refreshLeases(context: StepContext, link: OpenLink): void {
-  const lastHeartbeatAt = link.nextBeatAt - link.heartbeatMs;
+  const lastHeartbeatAt = link.nextHeartbeatAt - link.heartbeatMs;
   if (context.now >= lastHeartbeatAt + link.heartbeatMs / HEARTBEATS_PER_INTERVAL) sendHeartbeat(context);
 }
 

@@ -12,7 +12,7 @@ import { openLink } from './step-context.js';
 
 /** The host can work again, but its connection still carries a `drain`. */
 export function isDrainOutdated(state: BridgeState): boolean {
-  return openLink(state)?.drainSent === true && state.availability.obstacle === null && state.drain === null;
+  return openLink(state)?.drainSent === true && state.availability.blocker === null && state.drain === null;
 }
 
 export function isBoundToReplica(state: BridgeState): boolean {

@@ -66,16 +66,16 @@ export class Rig {
 
   input(input: UpstreamInput): this {
     const proven = input.kind === 'linkUpgraded' ? { ...input, auth: this.auth } : input;
-    const { rows, orders } = step(this.state, proven, this.now, this.random);
+    const { rows, effects } = step(this.state, proven, this.now, this.random);
     this.records.push(...rows);
-    for (const effect of orders) {
+    for (const effect of effects) {
       this.effects.push(effect);
       if (effect.kind !== 'send') continue;
       const inbound = readInbound(effect.text, 'runnerToGateway');
       if (inbound.kind !== 'message') throw new Error(`a gateway could not read ${effect.text.slice(0, 200)}`);
       this.sent.push({ message: inbound.message, at: this.now, generation: effect.generation });
     }
-    const hasBeaten = orders.some((effect) => effect.kind === 'send' && effect.text.includes('"type":"heartbeat"'));
+    const hasBeaten = effects.some((effect) => effect.kind === 'send' && effect.text.includes('"type":"heartbeat"'));
     return hasBeaten && this.answering ? this.answer() : this;
   }
 

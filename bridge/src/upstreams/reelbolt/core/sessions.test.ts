@@ -538,7 +538,7 @@ describe('ops', () => {
       .connected()
       .held()
       .running('op-1')
-      .input({ kind: 'linkPressed', generation: 1, pressed: true })
+      .input({ kind: 'linkPressed', generation: 1, hasBackpressure: true })
       .mark();
     for (let at = 0; at < 10_000; at += 1) {
       rig.input({ kind: 'opProgressed', ref: refOf('op-1'), progress: { stage: 'x', percent: 1 } });

@@ -26,7 +26,7 @@ type SessionRefused = Extract<WorkEvent, { kind: 'sessionRefused' }>;
 export function openSession(context: StepContext, job: Assignment, localId: string): void {
   const { jobId, epoch, jobType } = job;
   const ref = { jobId, epoch, localId };
-  context.orders.push({ kind: 'openSession', ref, task: sessionTaskKey(jobType), names: namesOf(job) });
+  context.effects.push({ kind: 'openSession', ref, task: sessionTaskKey(jobType), names: namesOf(job) });
 }
 
 export function enqueue(context: StepContext, job: Assignment, session: Session, op: RunningOp): void {
@@ -43,11 +43,11 @@ export function enqueue(context: StepContext, job: Assignment, session: Session,
     session: { id: localId, dir, specText, maxOutputBytes: maxOutputBytes || null, idleTimeoutSec },
   });
   const ref = { jobId, epoch, localId, opId };
-  context.orders.push({ kind: 'enqueueOp', ref, task: sessionTaskKey(jobType), argsText, secrets, timeoutMs });
+  context.effects.push({ kind: 'enqueueOp', ref, task: sessionTaskKey(jobType), argsText, secrets, timeoutMs });
 }
 
 export function recall(context: StepContext, { jobId, epoch }: Assignment, { localId }: Session, opId: string): void {
-  context.orders.push({ kind: 'recallOp', ref: { jobId, epoch, localId, opId } });
+  context.effects.push({ kind: 'recallOp', ref: { jobId, epoch, localId, opId } });
 }
 
 /** The broker opened the session, or found it open. */

@@ -30,9 +30,9 @@ export function standbyExecutorsOf(
 }
 
 export function hasStandbyExecutor(
-  sleepers: readonly StandbyExecutor[],
+  standbyExecutors: readonly StandbyExecutor[],
   jobType: string,
   phase: StandbyExecutor['phase'],
 ): boolean {
-  return sleepers.some((each) => each.phase === phase && each.jobTypes.includes(jobType));
+  return standbyExecutors.some((each) => each.phase === phase && each.jobTypes.includes(jobType));
 }

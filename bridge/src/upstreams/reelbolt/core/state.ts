@@ -113,14 +113,14 @@ export type Blocker =
   | 'work_cancelled';
 
 export type Availability = {
-  obstacle: Blocker | null;
+  blocker: Blocker | null;
   /** When the host last became able or unable. */
   since: number;
   /** When each present cause began. One may hide behind another, like a full disk behind a pause. */
   causes: ReadonlyMap<string, number>;
   pause: PauseDetails | undefined;
-  /** The last obstacle that was announced. It must be absent for `calmMs` before a renewal; that began at `overAt`. */
-  last: { readonly obstacle: Blocker; readonly calmMs: number; overAt: number } | null;
+  /** The last obstacle that was announced. It must be absent for `stabilizationMs` before a renewal; that began at `overAt`. */
+  last: { readonly blocker: Blocker; readonly stabilizationMs: number; overAt: number } | null;
 };
 
 /** The first dial waits this long for executors, so that `hello` can announce them. */
@@ -153,7 +153,7 @@ export class BridgeState {
   skewMs: number | null = null;
   /** When another connection took over this identity, within the last ten minutes. Pauses do not count as time. */
   supersededAt: readonly number[] = [];
-  trouble: Problem | null = null;
+  problem: Problem | null = null;
   broker: 'absent' | 'ready' | 'wedged' | 'full' = 'absent';
   /** Free bytes on the disk of the state directory while they are below the host's reserve, else null. */
   lowSpace: number | null = null;
@@ -162,7 +162,7 @@ export class BridgeState {
   /** Those in the last `hello`, to compare them with the present ones. */
   declared = NO_CAPABILITIES;
   capabilitiesSince: number;
-  sleepers: readonly StandbyExecutor[] = [];
+  standbyExecutors: readonly StandbyExecutor[] = [];
   /** Held jobs that nothing serves now. See unserved.ts. */
   readonly unserved = new WeakMap<
     Assignment,
@@ -194,7 +194,7 @@ export class BridgeState {
     this.link = { phase: 'down', redialAt: lastStepAt + FIRST_DIAL_MS };
     this.capabilitiesSince = lastStepAt;
     this.relay = settings.relay === undefined ? null : new Relay(settings.relay);
-    this.availability = { obstacle: null, since: lastStepAt, causes: new Map(), pause: undefined, last: null };
+    this.availability = { blocker: null, since: lastStepAt, causes: new Map(), pause: undefined, last: null };
     for (const row of rows) {
       if ('rejectUntil' in row) this.cancelledWork.set(row.workId, row.rejectUntil);
       // Idle time counts from now: an op may have run in a restored session all the time.

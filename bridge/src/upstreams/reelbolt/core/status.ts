@@ -65,13 +65,13 @@ export function statusOf(state: BridgeState, now: number): StatusView {
 }
 
 function nameOf(state: BridgeState): [StatusName, string | null] {
-  const { link, trouble } = state;
+  const { link, problem } = state;
   if (state.ended) return ['stopped', null];
   if (state.drain !== null) return ['draining', `ending: ${state.drain.reason}`];
-  if (trouble !== null && trouble.code !== 'unreachable') return [trouble.code, trouble.message];
+  if (problem !== null && problem.code !== 'unreachable') return [problem.code, problem.message];
   if (link.phase !== 'open') {
     if (state.generation === 0) return ['starting', null];
-    return trouble === null ? ['connecting', null] : ['reconnecting', trouble.message];
+    return problem === null ? ['connecting', null] : ['reconnecting', problem.message];
   }
   if (link.updateRequired !== null) {
     const wanted = `the gateway wants at least version ${link.updateRequired}, this is ${state.settings.agentVersion}`;

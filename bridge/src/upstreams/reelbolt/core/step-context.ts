@@ -72,7 +72,7 @@ export function encode(context: StepContext, link: OpenLink, draft: RunnerDraft)
 
 export function sendText(context: StepContext, link: OpenLink, text: string): void {
   link.seq += 1;
-  context.orders.push({ kind: 'send', generation: context.state.generation, text });
+  context.effects.push({ kind: 'send', generation: context.state.generation, text });
 }
 
 export function sendTerminal(context: StepContext, job: Assignment, terminal: Terminal): void {
@@ -91,7 +91,7 @@ export function sendTerminal(context: StepContext, job: Assignment, terminal: Te
 
 /** Closes a session at the broker with its op and its directory. Of two requests the shorter grace wins. */
 export function tearDown(
-  { state, now, orders }: StepContext,
+  { state, now, effects }: StepContext,
   jobId: string,
   localId: string,
   graceMs: number,
@@ -107,7 +107,7 @@ export function tearDown(
     tries: 0,
     retryAt: now + graceMs + TEARDOWN_RETRY_MS,
   });
-  orders.push({ kind: 'closeSession', localId, graceMs, reason });
+  effects.push({ kind: 'closeSession', localId, graceMs, reason });
 }
 
 /** A request to close a session is repeated after this time without success. */

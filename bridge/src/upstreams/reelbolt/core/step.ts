@@ -39,7 +39,7 @@ export type Input = Exclude<UpstreamInput, Upgraded> | (Upgraded & { readonly au
 
 /** See the head of the file. `now` never goes back; `random` is in [0, 1). */
 export function step(state: BridgeState, input: Input, now: number, random: number): UpstreamStep {
-  const context: StepContext = { state, now, random, rows: [], orders: [] };
+  const context: StepContext = { state, now, random, rows: [], effects: [] };
   const wasStalled = now - state.lastStepAt > STALL_MS;
   if (wasStalled) log(context, 'warn', 'clock.napped', { ms: Math.round(now - state.lastStepAt) });
   state.lastStepAt = now;
@@ -92,14 +92,14 @@ function apply(context: StepContext, input: Input): void {
     case 'linkClosed':
       return connection.closed(context, input.code, input.reason);
     case 'linkPressed':
-      if (state.link.phase === 'open') state.link.pressed = input.pressed;
+      if (state.link.phase === 'open') state.link.hasBackpressure = input.hasBackpressure;
       return;
     case 'linkReceiving':
       if (state.link.phase === 'open') state.link.receivingSince = input.isReceiving ? context.now : null;
       return;
     case 'pongReceived':
       if (state.link.phase === 'open' && state.link.answers.acknowledge(input.mark ?? 0, context.now)) {
-        state.link.lastHeardAt = context.now;
+        state.link.lastSeenAt = context.now;
       }
       return;
     case 'textReceived':
@@ -148,7 +148,7 @@ function runtimesChanged({ state, now }: StepContext, runtimes: readonly Registe
   const capabilities = capabilitiesOf(runtimes, state.settings.jobTypes);
   state.notOffered = unofferedOf(runtimes, capabilities);
   state.blockedOps = blockedOpsOf(runtimes);
-  state.sleepers = standbyExecutorsOf(runtimes, state.sleepers);
+  state.standbyExecutors = standbyExecutorsOf(runtimes, state.standbyExecutors);
   if (!sameCapabilities(state.capabilities, capabilities)) {
     state.capabilities = capabilities;
     state.capabilitiesSince = now;
@@ -161,7 +161,7 @@ function runtimesChanged({ state, now }: StepContext, runtimes: readonly Registe
 function unknownReceived(context: StepContext, type: string): void {
   recordNoise(context, 'debug', 'message.unknown', { type: type.slice(0, 64) });
   const link = openLink(context.state);
-  if (link !== null) link.lastHeardAt = context.now;
+  if (link !== null) link.lastSeenAt = context.now;
 }
 
 function received(context: StepContext, data: Uint8Array): void {
@@ -176,7 +176,7 @@ function received(context: StepContext, data: Uint8Array): void {
   const { link } = context.state;
   if (link.phase === 'greeting' && message.type === 'welcome') return connection.welcomed(context, message.payload);
   if (link.phase !== 'open') return recordNoise(context, 'warn', 'message.early', { type: message.type });
-  link.lastHeardAt = context.now;
+  link.lastSeenAt = context.now;
   switch (message.type) {
     case 'welcome':
       return recordNoise(context, 'warn', 'message.unexpected', { type: message.type });
@@ -216,7 +216,7 @@ function finishStep(context: StepContext): void {
   offers.acceptProven(context);
   ops.flushProgress(context);
   const link = openLink(context.state);
-  if (link !== null && context.now >= link.nextBeatAt) leases.sendHeartbeat(context);
+  if (link !== null && context.now >= link.nextHeartbeatAt) leases.sendHeartbeat(context);
   if (link !== null) pace(context, link);
   if (context.state.relay !== null) advanceRelay(context, context.state.relay);
   handBackWhilePaused(context);

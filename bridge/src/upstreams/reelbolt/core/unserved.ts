@@ -39,7 +39,7 @@ function limitOf({ state }: StepContext, { jobType }: Assignment): { ms: number;
   }
   const code = 'executor_unavailable';
   // An executor that cannot start after standby has done nothing for the job.
-  return hasStandbyExecutor(state.sleepers, jobType, 'failed')
+  return hasStandbyExecutor(state.standbyExecutors, jobType, 'failed')
     ? { ms: 0, code, what: `the executor of ${jobType} could not start after standby` }
     : {
         ms: EXECUTOR_RECONNECT_MS,

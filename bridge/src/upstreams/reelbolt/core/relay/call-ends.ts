@@ -39,14 +39,14 @@ export function failCall(context: StepContext, relay: Relay, call: Call, fault: 
  * only with the whole answer, which is worth waiting for only if jobs share a resource with the server.
  */
 function stopServer(context: StepContext, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
-  if (route.method === 'GET') context.orders.push({ kind: 'abortCall', call: number });
+  if (route.method === 'GET') context.effects.push({ kind: 'abortCall', call: number });
   else if (hasOutput || !(isStream || hasUses(relay))) closeCall(context, relay, number);
   else relay.abandoned.set(number, context.now + SERVER_STOP_MS);
 }
 
 /** Closes the connection to the server. */
-export function closeCall({ now, orders }: StepContext, relay: Relay, call: number): void {
-  orders.push({ kind: 'abortCall', call });
+export function closeCall({ now, effects }: StepContext, relay: Relay, call: number): void {
+  effects.push({ kind: 'abortCall', call });
   relay.abandoned.delete(call);
   relay.hold.keepUntil = now + ABORT_HOLD_MS;
 }

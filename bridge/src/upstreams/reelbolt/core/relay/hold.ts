@@ -21,22 +21,22 @@ const UNLOAD_IDLE_MS = 300_000;
 
 /** Unloads the model, releases the hold or asks for it, whichever is due. */
 export function reconcileHold(context: StepContext, relay: Relay): void {
-  const { state, now, orders } = context;
+  const { state, now, effects } = context;
   const { hold } = relay;
   const isIdle = serverLoad(relay) === 0 && now >= hold.keepUntil;
   const isNeeded = callsIn(relay, 'waiting').length > 0;
   const isKept = isIdle && relay.model === 'loaded';
   if (isKept && (hold.isWanted || state.drain !== null || now >= relay.activeAt + UNLOAD_IDLE_MS)) {
     relay.model = 'unloading';
-    orders.push({ kind: 'unloadModel', timeoutMs: UNLOAD_TIMEOUT_MS });
+    effects.push({ kind: 'unloadModel', timeoutMs: UNLOAD_TIMEOUT_MS });
     return;
   }
   if (hold.question !== null) return;
   if (hold.mayExist && isIdle && relay.model === 'unloaded' && (hold.isWanted || !isNeeded)) {
     hold.mayExist = false;
-    orders.push({ kind: 'releaseHold' });
+    effects.push({ kind: 'releaseHold' });
   }
-  const isUrgent = isNeeded && hold.obstacle === null && hasCapacity(relay);
+  const isUrgent = isNeeded && hold.blocker === null && hasCapacity(relay);
   const isDue = now >= hold.askAt && (isNeeded || isKept || hold.mustAsk);
   if (state.broker === 'ready' && (isUrgent || isDue)) requestHold(context, relay);
 }
@@ -50,7 +50,7 @@ function waitersOf(relay: Relay): number[] {
   return callsIn(relay, 'waiting').map(({ number }) => number);
 }
 
-function requestHold({ now, orders }: StepContext, relay: Relay): void {
+function requestHold({ now, effects }: StepContext, relay: Relay): void {
   const { hold, settings } = relay;
   const { uses, units } = settings;
   const deadlines = [...relay.calls.values()].map(({ deadline }) => deadline);
@@ -61,7 +61,7 @@ function requestHold({ now, orders }: StepContext, relay: Relay): void {
   hold.question = { waiters };
   hold.mayExist = true;
   const request = { name: 'model relay', uses, units, timeoutMs, waiters };
-  orders.push({ kind: 'takeHold', ticket: hold.tickets, request });
+  effects.push({ kind: 'takeHold', ticket: hold.tickets, request });
 }
 
 export function holdAnswered(
@@ -77,7 +77,7 @@ export function holdAnswered(
   const isGranted = state === 'held' || (state === 'unsupported' && !hasUses(relay));
   hold.question = null;
   hold.isWanted = state === 'wanted' || state === 'refused';
-  hold.obstacle = isGranted ? null : message;
+  hold.blocker = isGranted ? null : message;
   // The broker keeps a place until a question no longer names its call.
   if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
   if (state === 'refused') {
@@ -109,7 +109,7 @@ export function startCall(context: StepContext, relay: Relay, call: Call): void 
   const [abandoned] = relay.abandoned.keys();
   const isFull = route.method === 'POST' && serverLoad(relay) >= relay.settings.concurrency;
   if (isFull && abandoned !== undefined) closeCall(context, relay, abandoned);
-  context.orders.push({ kind: 'callModel', call: number, path: route.path, body, isStream });
+  context.effects.push({ kind: 'callModel', call: number, path: route.path, body, isStream });
   call.phase = 'running';
   call.body = null;
   if (route.method === 'POST' && relay.settings.canUnload) relay.model = 'loaded';

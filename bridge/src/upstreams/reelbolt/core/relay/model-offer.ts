@@ -14,10 +14,10 @@ const RETRY_MS = 3_000;
 /** The gateway relays any model name, so a new list can wait until no request has come for this long. */
 const QUIET_MS = 60_000;
 
-export function listWhenDue({ now, orders }: StepContextOf<unknown>, relay: Relay): void {
+export function listWhenDue({ now, effects }: StepContextOf<unknown>, relay: Relay): void {
   if (now < relay.listAt) return;
   relay.listAt = Number.POSITIVE_INFINITY;
-  orders.push({ kind: 'listModels' });
+  effects.push({ kind: 'listModels' });
 }
 
 /** A request has failed, so the server may be down. */

@@ -51,7 +51,7 @@ class Hold {
   /** The last answer was that a job has the resources or waits for them. */
   isWanted = false;
   /** The broker's reason for its last no. */
-  obstacle: string | null = null;
+  blocker: string | null = null;
   /** The number of questions so far, which is the ticket of the last. */
   tickets = 0;
   /** The one unanswered question, with the numbers of the calls that were waiting. */

@@ -7,27 +7,27 @@ function relaying(uses = { gpu: 1 }, welcome = {}, settings = {}) {
   rig.gatewayKind = 'reelbolt';
   rig.answering = true;
   rig.brokerUp().welcome([], welcome);
-  const orders = (kind) => rig.effects.filter((effect) => effect.kind === kind);
+  const effects = (kind) => rig.effects.filter((effect) => effect.kind === kind);
   const answerOnce = (state) =>
-    rig.input({ kind: 'holdAnswered', ticket: orders('takeHold').at(-1).ticket, state, message: state });
+    rig.input({ kind: 'holdAnswered', ticket: effects('takeHold').at(-1).ticket, state, message: state });
   /** After a start the relay asks again, to give up that request's place. */
   const answerHold = (state) => {
-    const started = orders('callModel').length;
+    const started = effects('callModel').length;
     answerOnce(state);
-    return orders('callModel').length > started ? answerHold(state) : rig;
+    return effects('callModel').length > started ? answerHold(state) : rig;
   };
   const ask = (requestId, state = 'held', timeoutSec = 0, stream = true) => {
-    const before = orders('takeHold').length;
+    const before = effects('takeHold').length;
     const payload = { requestId, method: 'POST', path: '/v1/chat/completions', body: '{}', stream, timeoutSec };
     rig.gateway({ type: 'llm.request', payload });
-    if (state !== null && orders('takeHold').length > before) answerHold(state);
-    return orders('callModel').at(-1)?.call;
+    if (state !== null && effects('takeHold').length > before) answerHold(state);
+    return effects('callModel').at(-1)?.call;
   };
   const respond = (call, text) =>
     rig
       .input({ kind: 'callAnswered', call, status: 200, contentType: null, bytes: null })
       .input({ kind: 'callContinued', call, text });
-  const pong = () => rig.input({ kind: 'pongReceived', generation: rig.generation, mark: orders('ping').at(-1).mark });
+  const pong = () => rig.input({ kind: 'pongReceived', generation: rig.generation, mark: effects('ping').at(-1).mark });
   const errors = () => rig.of('llm.error').map(({ payload }) => `${payload.requestId} ${payload.code}`);
   const textOf = (id) =>
     rig
@@ -43,16 +43,16 @@ function relaying(uses = { gpu: 1 }, welcome = {}, settings = {}) {
       answerHold(state);
     }
   };
-  const count = (kind) => orders(kind).length;
-  return { finish, cancel, poll, count, rig, orders, answerOnce, answerHold, ask, respond, pong, errors, textOf };
+  const count = (kind) => effects(kind).length;
+  return { finish, cancel, poll, count, rig, effects, answerOnce, answerHold, ask, respond, pong, errors, textOf };
 }
 
 test('a gateway that does not read gets one window, the server is paused, and heartbeats go on', () => {
-  const { rig, orders, ask, respond, pong, textOf } = relaying();
+  const { rig, effects, ask, respond, pong, textOf } = relaying();
   const call = ask('a');
   respond(call, 'x'.repeat(200_000)).advance(16_000);
   expect(textOf('a').length).toBeLessThan(17_000);
-  expect([orders('pauseCall').length, rig.of('heartbeat').length]).toEqual([1, 1]);
+  expect([effects('pauseCall').length, rig.of('heartbeat').length]).toEqual([1, 1]);
   const small = ask('b');
   respond(small, 'token');
   pong();
@@ -61,10 +61,10 @@ test('a gateway that does not read gets one window, the server is paused, and he
   for (const each of [small, call]) {
     rig.input({ kind: 'callContinued', call: each, text: '\ndata: [DONE]' }).input({ kind: 'callEnded', call: each });
   }
-  expect(orders('releaseHold')).toHaveLength(1);
+  expect(effects('releaseHold')).toHaveLength(1);
   for (let pongs = 0; pongs < 1_000; pongs += 1) pong();
   expect(rig.of('llm.response.end')).toHaveLength(2);
-  expect([textOf('a').length, orders('resumeCall').length, rig.records]).toEqual([200_013, 1, []]);
+  expect([textOf('a').length, effects('resumeCall').length, rig.records]).toEqual([200_013, 1, []]);
 });
 
 test('no ping leaves while a large request arrives, and the answer ends after it', () => {
@@ -86,24 +86,24 @@ test("chunks fit a gateway's smaller payload limit", () => {
 });
 
 test('without a timeout a request has five minutes, and its hold outlasts the abort', () => {
-  const { rig, orders, ask, respond, errors } = relaying();
+  const { rig, effects, ask, respond, errors } = relaying();
   respond(ask('a'), 'data: {}');
   rig.advance(299_999);
   expect(errors()).toEqual([]);
   rig.advance(1);
-  expect([errors(), orders('abortCall').length, orders('releaseHold')]).toEqual([['a timeout'], 1, []]);
+  expect([errors(), effects('abortCall').length, effects('releaseHold')]).toEqual([['a timeout'], 1, []]);
   rig.advance(1_000);
-  expect(orders('releaseHold')).toHaveLength(1);
+  expect(effects('releaseHold')).toHaveLength(1);
 });
 
 test('a request waits for a job, and keeps its place at the broker', () => {
-  const { rig, orders, ask, poll, count, errors } = relaying();
+  const { rig, effects, ask, poll, count, errors } = relaying();
   ask('a', 'refused');
   poll('refused', 2_000);
   expect([count('callModel'), statusOf(rig.state, rig.now).model]).toMatchObject([0, { active: 0, waiting: 1 }]);
   poll('held');
   expect([count('callModel'), errors()]).toEqual([1, []]);
-  expect(orders('takeHold').map(({ request }) => request.waiters)).toEqual([...Array(10).fill([1]), []]);
+  expect(effects('takeHold').map(({ request }) => request.waiters)).toEqual([...Array(10).fill([1]), []]);
 });
 
 test('requests beyond the concurrency start in their order, each after the jobs that wait by then', () => {
@@ -137,16 +137,16 @@ test.each([
 });
 
 test('the broker hears when no request waits any more, and is then left alone', () => {
-  const { orders, ask, cancel, poll } = relaying();
+  const { effects, ask, cancel, poll } = relaying();
   ask('a', 'refused');
   cancel('a');
   poll('refused', 2_000);
-  expect(orders('takeHold').map(({ request }) => request.waiters)).toEqual([[1], []]);
+  expect(effects('takeHold').map(({ request }) => request.waiters)).toEqual([[1], []]);
 });
 
 test('a request takes its place while the server is full, and an answer starts only the oldest', () => {
-  const { orders, answerOnce, ask, finish, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
-  const lastWaiters = () => orders('takeHold').at(-1).request.waiters;
+  const { effects, answerOnce, ask, finish, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
+  const lastWaiters = () => effects('takeHold').at(-1).request.waiters;
   for (const id of 'abcd') ask(id);
   poll('held', 1_000);
   expect([count('callModel'), lastWaiters()]).toEqual([2, [3, 4]]);
@@ -159,10 +159,10 @@ test('a request takes its place while the server is full, and an answer starts o
 });
 
 test('a cancelled request is closed for a waiting one, but not while that waits for a job', () => {
-  const { orders, ask, cancel, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
+  const { effects, ask, cancel, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
   for (const id of 'ab') ask(id, 'held', 0, false);
   for (const id of 'ab') cancel(id);
-  expect([ask('c'), orders('abortCall')]).toEqual([3, [{ kind: 'abortCall', call: 1 }]]);
+  expect([ask('c'), effects('abortCall')]).toEqual([3, [{ kind: 'abortCall', call: 1 }]]);
   ask('d', 'wanted');
   poll('wanted', 5_000);
   expect([count('callModel'), count('abortCall'), count('releaseHold')]).toEqual([3, 1, 0]);
@@ -245,13 +245,13 @@ test.each([null, 'ended with exit code 1'])('a job gets the hold after the unloa
 });
 
 test.each(['wanted', 'held'])('a request polls for its place during a slow unload command (%s)', (state) => {
-  const { rig, ask, finish, poll, count, orders } = relaying({ gpu: 1 }, {}, { canUnload: true });
+  const { rig, ask, finish, poll, count, effects } = relaying({ gpu: 1 }, {}, { canUnload: true });
   finish(ask('a'));
   poll('wanted');
   const before = count('takeHold');
   ask('b', state);
   poll(state, 10_000);
-  expect([count('takeHold') - before, orders('takeHold').at(-1).request.waiters]).toEqual([41, [2]]);
+  expect([count('takeHold') - before, effects('takeHold').at(-1).request.waiters]).toEqual([41, [2]]);
   expect([count('unloadModel'), count('releaseHold'), count('callModel')]).toEqual([1, 0, 1]);
   rig.input({ kind: 'modelUnloaded', problem: null });
   poll('held');

@@ -96,5 +96,5 @@ function isDrained({ state: { drain }, now }: StepContext): boolean {
 }
 
 function blockerOf({ broker }: StepContext['state'], { hold }: Relay): string {
-  return broker === 'ready' ? (hold.obstacle ?? 'the model server was busy') : 'the local broker is not available';
+  return broker === 'ready' ? (hold.blocker ?? 'the model server was busy') : 'the local broker is not available';
 }

@@ -72,7 +72,8 @@ export function flush(context: StepContext, relay: Relay, link: OpenLink): void 
   pingWhenDue(context, link);
   for (const call of relay.calls.values()) {
     const isFull = call.unsent.length > MAX_UNSENT_CHARS;
-    if (isFull !== call.isPaused) context.orders.push({ kind: isFull ? 'pauseCall' : 'resumeCall', call: call.number });
+    if (isFull !== call.isPaused)
+      context.effects.push({ kind: isFull ? 'pauseCall' : 'resumeCall', call: call.number });
     call.isPaused = isFull;
     if (call.phase !== 'flushing' || call.unsent !== '') continue;
     if (call.failure === null) completeCall(context, relay, call);
@@ -122,8 +123,8 @@ function sendCounted(context: StepContext, link: OpenLink, draft: RunnerDraft): 
  * ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. Heartbeats cannot replace these
  * frequent pings, because each one costs it work in its database.
  */
-function pingWhenDue({ state, now, orders }: StepContext, link: OpenLink): void {
+function pingWhenDue({ state, now, effects }: StepContext, link: OpenLink): void {
   if (link.receivingSince !== null) return;
   const sequenceNumber = link.relayWindow.duePing(now);
-  if (sequenceNumber !== null) orders.push({ kind: 'ping', generation: state.generation, mark: sequenceNumber });
+  if (sequenceNumber !== null) effects.push({ kind: 'ping', generation: state.generation, mark: sequenceNumber });
 }
