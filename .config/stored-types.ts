@@ -19,7 +19,7 @@ import type { Hold, JobError, Schedule, Session, StepRecord, StoredExecution } f
 import type { OpLists } from '../broker/src/core/model/peer.js';
 import type { ResidentRecord } from '../broker/src/core/model/resident.js';
 import type { JobRow, StoredSchedule, StoredTerms } from '../broker/src/journal/rows.js';
-import type { Mark } from '../broker/src/journal/use-mark.js';
+import type { Marker } from '../broker/src/journal/use-mark.js';
 
 /** The fields `Keys` are stored empty, so their own names count, but the names inside them do not. */
 type WithEmpty<Type, Keys extends keyof Type> = Omit<Type, Keys> & Record<Keys, null>;
@@ -32,7 +32,7 @@ export interface StoredTypes {
   'broker/schedules/definition': StoredSchedule;
   'broker/meta/ops': OpLists;
   'broker/meta/resident': ResidentRecord;
-  'broker/use-mark': Mark;
+  'broker/use-mark': Marker;
   'broker/address': BrokerAddressFile;
 
   // These rows are not JSON, but the journal derives their field names from the columns, as `openedAt` from `opened_at`.

@@ -18,7 +18,7 @@ import type { SocketPlace } from '@reelhost/protocol';
 import { Engine, type Input, type Settings, type World } from './core/index.js';
 import { Driver } from './driver.js';
 import { now, SystemEntropy } from './entropy.js';
-import { diskGuard, lackOfSpace, spaceMeter } from './guards/disk-guard.js';
+import { diskGuard, spaceMeter, spaceShortage } from './guards/disk-guard.js';
 import { EvictionLog } from './guards/eviction-log.js';
 import { Degradation, Housekeeping } from './guards/housekeeping.js';
 import { JournalGuard, retention, walGuard } from './guards/journal-guard.js';
@@ -45,7 +45,7 @@ const SPACE_RETRY_MS = 3000;
 /** Connections beyond the limit that may be open while the broker ends others. The system refuses more than that. */
 const LEAVING_CONNECTIONS = 8;
 
-export interface Stops {
+export interface StopSignals {
   /** Resolves with the signal. */
   readonly stopRequested: Promise<string>;
   /** Resolves when the supervisor has died. */
@@ -56,12 +56,12 @@ export interface Stops {
 export async function serveLocked(
   options: BrokerOptions,
   log: Logger,
-  place: SocketPlace,
+  socketLocation: SocketPlace,
   stateDirectory: string,
   locks: LifeLock[],
-  { stopRequested, parentGone }: Stops,
+  { stopRequested, parentGone }: StopSignals,
 ): Promise<number> {
-  const policy = firstPolicy(options.policy, place.path);
+  const policy = firstPolicy(options.policy, socketLocation.path);
   const lacksLookup = options.socketMode !== PRIVATE_MODE && !(await canLookUpPeers(options.settings, log));
   const { spaceReserveBytes, hostReserveBytes } = options.settings;
   const cache = new SourceCacheFolder(stateDirectory);
@@ -83,7 +83,7 @@ export async function serveLocked(
     copyOrder: (orderId, jobId) => orders.copy(orderId, jobId),
     isPaused: () => !readGate(stateDirectory).isOpen,
     reloadPolicy: () => {
-      const next = readPolicyFile(options.policy, place.path);
+      const next = readPolicyFile(options.policy, socketLocation.path);
       if (typeof next === 'string') return next;
       executorSockets.follow(next).catch((error: Error) => log.error({ event: 'socket.lost', reason: error.message }));
       loginSockets?.follow(next);
@@ -91,7 +91,7 @@ export async function serveLocked(
     },
   });
   let broken: (code: number) => void = () => undefined;
-  const brokenDown = new Promise<number>((resolve) => {
+  const fatalExit = new Promise<number>((resolve) => {
     broken = resolve;
   });
   const onBroken = (error: unknown): void => {
@@ -129,10 +129,10 @@ export async function serveLocked(
     output,
     log,
     onCommitFailed: (error) => {
-      if (!isDiskTrouble(error)) throw error;
+      if (!isDiskError(error)) throw error;
       const { code, message } = error as NodeJS.ErrnoException;
       const released = reserve.release();
-      degradation.report('disk', code === 'SQLITE_FULL' ? lackOfSpace(reserve) : { code: 'journal_error', message });
+      degradation.report('disk', code === 'SQLITE_FULL' ? spaceShortage(reserve) : { code: 'journal_error', message });
       return released;
     },
     onBroken,
@@ -152,10 +152,10 @@ export async function serveLocked(
       // An executor's wrapper may add `.me` to its path, whatever the mode is.
       privacy !== undefined || options.socketMode !== PRIVATE_MODE,
     );
-  const server = serverAt(place.path);
+  const server = serverAt(socketLocation.path);
   const loginSocket = process.env[LOGIN_SOCKET_VARIABLE];
   const loginSockets: LoginSockets | undefined = loginSocket
-    ? new LoginSockets(loginSocket, place.path, serverAt, log)
+    ? new LoginSockets(loginSocket, socketLocation.path, serverAt, log)
     : undefined;
   const isLocked = (): boolean => locks[0]?.inPlace === true;
   const executorSockets = new ExecutorSockets((path, privacy) => serverAt(path, path, privacy), isLocked, log);
@@ -182,7 +182,7 @@ export async function serveLocked(
   };
   const walWatch = walGuard(`${opened.path}-wal`, settings.maxWalBytes, shrinkWal, degradation);
   const spaceWatch = spaceMeter(reserve, take, log);
-  const chores = [
+  const maintenanceTasks = [
     journalGuard,
     walWatch,
     spaceWatch,
@@ -200,9 +200,9 @@ export async function serveLocked(
   const address = new AddressNote(stateDirectory, log);
   let endGateWatch = (): void => undefined;
   try {
-    if (reserve.missingBytes() > 0) degradation.report('disk', lackOfSpace(reserve));
+    if (reserve.missingBytes() > 0) degradation.report('disk', spaceShortage(reserve));
     spaceWatch.run();
-    if (!options.borrow) address.draft(place.path, loginSocket);
+    if (!options.borrow) address.draft(socketLocation.path, loginSocket);
     journalGuard.noteUse();
     // The sweep takes longer with each stored command, so it precedes the restore. The core has no schedules yet.
     orders.sweep(opened.state.schedules);
@@ -212,7 +212,7 @@ export async function serveLocked(
     } catch (error) {
       // What was read was no journal: the next start sets it aside.
       onBroken(error);
-      return await brokenDown;
+      return await fatalExit;
     }
     if (options.borrow) take({ kind: 'drain' });
     driver.plan();
@@ -225,7 +225,7 @@ export async function serveLocked(
     address.publish();
     await loginSockets?.listen(policy);
     journal.onGrown = () => void walWatch.run();
-    housekeeping.start(chores);
+    housekeeping.start(maintenanceTasks);
     endGateWatch = watchGateFiles(
       () => stateDirectory,
       () => {
@@ -237,7 +237,7 @@ export async function serveLocked(
     );
     log.info({
       event: 'broker.ready',
-      socket: loginSocket || place.path,
+      socket: loginSocket || socketLocation.path,
       stateDir: stateDirectory,
       durability: options.durability,
       ...{ instance: opened.instance, generation: opened.generation },
@@ -245,10 +245,10 @@ export async function serveLocked(
     });
     const orphaned = parentGone.then(async () => {
       // The executors of the dead supervisor are stopping too, and a job that ends in their grace must be recorded.
-      if (!options.borrow) await outlastExecutors(engine, take, log);
+      if (!options.borrow) await awaitExecutorReports(engine, take, log);
       return 'parent_gone';
     });
-    const ended = await Promise.race([stopRequested, brokenDown, orphaned]);
+    const ended = await Promise.race([stopRequested, fatalExit, orphaned]);
     if (typeof ended === 'number') return ended;
     log.info({ event: 'broker.stopping', signal: ended });
     server.close();
@@ -274,12 +274,12 @@ export async function serveLocked(
 }
 
 /** Starts no more jobs, and resolves when no executor that the policy names owes a report. */
-async function outlastExecutors({ view }: Engine, take: (input: Input) => void, log: Logger): Promise<void> {
-  const owed = (): number =>
+async function awaitExecutorReports({ view }: Engine, take: (input: Input) => void, log: Logger): Promise<void> {
+  const pendingReports = (): number =>
     [...view.executions.values()].filter(({ phase, terms }) => phase !== 'detached' && terms.name !== null).length;
   take({ kind: 'drain' });
-  if (owed() > 0) log.warn({ event: 'broker.orphaned', jobs: owed() });
-  while (owed() > 0) await delay(REPORTS_POLL_MS, undefined, { ref: false });
+  if (pendingReports() > 0) log.warn({ event: 'broker.orphaned', jobs: pendingReports() });
+  while (pendingReports() > 0) await delay(REPORTS_POLL_MS, undefined, { ref: false });
 }
 
 /** Opens the journal, and waits for space on a full disk. Null: the broker was stopped meanwhile. */
@@ -290,14 +290,14 @@ async function openWithSpace(
   log: Logger,
   stopRequested: Promise<unknown>,
 ): Promise<OpenedJournal | null> {
-  for (let said = false; ; said = true) {
+  for (let hasLogged = false; ; hasLogged = true) {
     try {
       return openJournal(stateDirectory, options.durability, stampOf(new Date()));
     } catch (error) {
-      if (!isLackOfSpace(error)) throw error;
+      if (!isOutOfSpace(error)) throw error;
       if (reserve.release()) continue;
       const missingBytes = reserve.missingBytes();
-      if (!said) log.error({ event: 'broker.waiting_for_space', stateDir: stateDirectory, missingBytes });
+      if (!hasLogged) log.error({ event: 'broker.waiting_for_space', stateDir: stateDirectory, missingBytes });
       const waited = await Promise.race([stopRequested, delay(SPACE_RETRY_MS, null)]);
       if (waited !== null) return null;
     }
@@ -310,11 +310,11 @@ function stampOf(date: Date): string {
 }
 
 /** Whether an error may pass by itself: no space, a locked file, a failing disk. A retry cures no other error. */
-function isDiskTrouble(error: unknown): boolean {
+function isDiskError(error: unknown): boolean {
   return /^SQLITE_(FULL|IOERR|BUSY|LOCKED|READONLY|NOMEM|CANTOPEN)/.test((error as NodeJS.ErrnoException).code ?? '');
 }
 
-function isLackOfSpace(error: unknown): boolean {
+function isOutOfSpace(error: unknown): boolean {
   if (fullDiskCode(error) !== undefined) return true;
   return /^(SQLITE_FULL|SQLITE_IOERR_(SHMSIZE|WRITE))$/.test((error as NodeJS.ErrnoException).code ?? '');
 }

@@ -21,7 +21,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
 import { awakeClock } from '@reelhost/protocol/internal';
-import { type Effect, type Engine, type Input, isNothing, type Settings } from './core/index.js';
+import { type Effect, type Engine, hasNoRecords, type Input, type Settings } from './core/index.js';
 import { CrashPoint } from './crash-point.js';
 import { Effects } from './effects.js';
 import { now } from './entropy.js';
@@ -60,7 +60,7 @@ const NEARLY_FULL = 0.75;
 /** How long a stop waits for a last commit that does not succeed. */
 const STOP_LIMIT_MS = 3000;
 /** How often the driver looks for replies that wait too long for the disk, and for silent connections. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** The longest sleep, so that a step of the wall clock is noticed. */
 const MAX_SLEEP_MS = 5000;
 
@@ -93,14 +93,14 @@ export class Driver {
   readonly #silence: SilenceWatch;
   readonly #crash = CRASH_AT ? new CrashPoint(CRASH_AT) : null;
   readonly #disk: Disk | null;
-  readonly #atDisk: DiskQueue;
-  readonly #looks: NodeJS.Timeout;
+  readonly #diskQueue: DiskQueue;
+  readonly #pollTimer: NodeJS.Timeout;
   #mode: Mode = 'idle';
   #nextConnection = 1;
   /** Since when (monotonic ms) the next turn is flushing or blocked, or null. */
   #waitingSince: number | null = null;
   /** Turns so far, to know which requests of a connection belong to the present one. */
-  #turns = 0;
+  #batchCount = 0;
   #timer: NodeJS.Timeout | undefined;
   #wakeAt = Number.POSITIVE_INFINITY;
   /** Called when everything that was decided has left. */
@@ -125,15 +125,15 @@ export class Driver {
       },
     });
     this.#silence = new SilenceWatch(connections);
-    this.#atDisk = new DiskQueue(
+    this.#diskQueue = new DiskQueue(
       (effects) => this.#flushed(effects),
       (error) => {
         if (this.#mode !== 'stopped') parts.onBroken(error);
       },
     );
     const { replyTimeoutMs, pingIntervalMs, pongTimeoutMs, frameTimeoutMs } = settings;
-    const everyMs = Math.min(LOOK_MS, replyTimeoutMs / 4, pingIntervalMs / 4, pongTimeoutMs / 4, frameTimeoutMs / 4);
-    this.#looks = setInterval(() => {
+    const everyMs = Math.min(POLL_MS, replyTimeoutMs / 4, pingIntervalMs / 4, pongTimeoutMs / 4, frameTimeoutMs / 4);
+    this.#pollTimer = setInterval(() => {
       this.#guard(() => this.#answerLate());
       this.#silence.look();
     }, everyMs);
@@ -183,7 +183,7 @@ export class Driver {
   #read(connection: Connection): void {
     if (!connection.reading) return;
     if (this.#mode === 'blocked') return this.#hold(connection);
-    if (this.#intake.take(connection, this.#turns, now())) this.#hold(connection);
+    if (this.#intake.take(connection, this.#batchCount, now())) this.#hold(connection);
     this.plan();
   }
 
@@ -213,36 +213,36 @@ export class Driver {
     if (this.#mode !== 'idle' && this.#mode !== 'flushing') return;
     if (!this.#mustWait) {
       this.#enter('planned');
-      setImmediate(() => this.#guard(() => this.#turn()));
+      setImmediate(() => this.#guard(() => this.#runBatch()));
     } else if (this.#mode === 'idle') this.#enter('flushing');
   }
 
   get #mustWait(): boolean {
-    if (this.#atDisk.turns.length !== 1) return this.#atDisk.turns.length > 0;
+    if (this.#diskQueue.turns.length !== 1) return this.#diskQueue.turns.length > 0;
     return this.#engine.view.records.jobs.size < NEARLY_FULL * this.#intake.framesPerTurn;
   }
 
-  #turn(): void {
+  #runBatch(): void {
     if (this.#mode === 'stopped') return;
     this.#enter('committing');
     const { records, effects } = this.#engine.endTurn();
     this.#crash?.observe(records);
     this.#crash?.pass('received');
-    const written = !isNothing(records);
+    const written = !hasNoRecords(records);
     if (written && !this.#commit(records)) {
       this.#enter('blocked');
-      setTimeout(() => this.#guard(() => this.#turn()), COMMIT_RETRY_MS);
+      setTimeout(() => this.#guard(() => this.#runBatch()), COMMIT_RETRY_MS);
       return;
     }
     this.#engine.committed();
     if (written) this.parts.housekeeping?.noteWrite();
     this.#enter('idle');
-    this.#turns++;
+    this.#batchCount++;
     const since = this.#waitingSince;
     this.#waitingSince = null;
     if (written && this.#disk !== null) {
       if (records.jobs.size > FEW_JOBS || !this.#disk.isQuick) {
-        this.#atDisk.add(this.#disk, effects, since ?? now().mono);
+        this.#diskQueue.add(this.#disk, effects, since ?? now().mono);
         // After what has arrived from other connections.
         if (this.#held.size > 0) setImmediate(() => this.#guard(() => this.#release()));
         return;
@@ -267,7 +267,7 @@ export class Driver {
   #flushed(effects: readonly Effect[]): void {
     if (this.#mode === 'stopped') return;
     this.#perform(effects);
-    if (this.#mode === 'flushing' && !this.#mustWait) this.#turn();
+    if (this.#mode === 'flushing' && !this.#mustWait) this.#runBatch();
   }
 
   #perform(effects: readonly Effect[]): void {
@@ -276,17 +276,17 @@ export class Driver {
     if (this.#held.size > 0) this.#release();
     this.#crash?.pass('sent');
     this.#sleep(Math.min(this.#engine.wakeIn(now()) ?? MAX_SLEEP_MS, MAX_SLEEP_MS));
-    if (this.#mode === 'idle' && this.#atDisk.turns.length === 0 && this.#engine.view.owedOutcomes.size === 0)
+    if (this.#mode === 'idle' && this.#diskQueue.turns.length === 0 && this.#engine.view.owedOutcomes.size === 0)
       this.#onSettled();
   }
 
   /** Answers requests that wait too long for the disk. Closes plain producers whose requests are not even read. */
   #answerLate(): void {
-    const since = this.#atDisk.turns[0]?.since ?? this.#waitingSince;
+    const since = this.#diskQueue.turns[0]?.since ?? this.#waitingSince;
     const waited = since === null ? 0 : now().mono - since;
     if (since === null || waited < this.parts.settings.replyTimeoutMs) return;
     const replies = this.#lateReplies.answer(
-      [...this.#atDisk.turns, { effects: this.#engine.view.effects }].flatMap(({ effects }) => effects),
+      [...this.#diskQueue.turns, { effects: this.#engine.view.effects }].flatMap(({ effects }) => effects),
     );
     for (const connection of this.#held) {
       const peer = this.#engine.view.peers.get(connection.id);
@@ -326,7 +326,7 @@ export class Driver {
   /** Closes all connections now. Uncommitted work is dropped. */
   abandon(): void {
     if (this.#mode !== 'stopped') this.#enter('stopped');
-    clearInterval(this.#looks);
+    clearInterval(this.#pollTimer);
     clearTimeout(this.#timer);
     for (const connection of this.#connections.values()) connection.end();
   }

@@ -26,23 +26,23 @@ export class Effects {
   /** Connections that get a message in this turn. */
   readonly #dirty = new Set<Connection>();
   /** Those of them that get an order. */
-  readonly #ordered = new Set<Connection>();
+  readonly #withExecuteMessage = new Set<Connection>();
 
   constructor(private readonly parts: EffectParts) {}
 
   /** Carries out the effects of a turn, in order. Executors that get an order are written to first. */
   perform(effects: readonly Effect[]): void {
     for (const effect of effects) this.#perform(effect);
-    for (const connection of this.#ordered) this.#write(connection);
-    for (const connection of this.#dirty) if (!this.#ordered.has(connection)) this.#write(connection);
-    this.#ordered.clear();
+    for (const connection of this.#withExecuteMessage) this.#write(connection);
+    for (const connection of this.#dirty) if (!this.#withExecuteMessage.has(connection)) this.#write(connection);
+    this.#withExecuteMessage.clear();
     this.#dirty.clear();
   }
 
   #write(connection: Connection): void {
     // Tay's client reads nothing until it has written its pong, which may wait behind its large requests.
-    const owesPong = (this.parts.engine.view.peers.get(connection.id)?.owedPongs ?? 0) > 0;
-    if (!connection.flush(!owesPong)) {
+    const hasPendingPong = (this.parts.engine.view.peers.get(connection.id)?.owedPongs ?? 0) > 0;
+    if (!connection.flush(!hasPendingPong)) {
       this.parts.log.warn({ event: 'peer.cut_off', connection: connection.id, reason: 'slow_consumer' });
     } else if (connection.holdsMuch) this.parts.onCongested();
     this.giveReceipt(connection);
@@ -67,7 +67,7 @@ export class Effects {
         const args = job.args ?? this.parts.journal.readArgs(job);
         const revealed = secrets === null ? args : putSecrets(args, secrets.values);
         const connection = this.#send(to, effect.head + revealed + effect.tail, true);
-        if (connection !== undefined) this.#ordered.add(connection);
+        if (connection !== undefined) this.#withExecuteMessage.add(connection);
         return undefined;
       }
       case 'requestReceipt': {

@@ -4,8 +4,8 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { durableMark } from './durable-mark.js';
 import { hostProcesses } from './host-processes.js';
+import { durableFingerprint } from './process-fingerprint.js';
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -35,7 +35,7 @@ describe.runIf(requires('linux', 'program:ps')).each(['linux', 'darwin'] as cons
     const ended = once(child, 'exit');
     const pid = Number(child.pid);
     vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
-    const mark = String(durableMark(pid));
+    const mark = String(durableFingerprint(pid));
     const whileAlive = [isRunningUnread(pid, mark), isRunningUnread(pid, mark.replace(/\..*|$/, '.earlier'))];
     child.kill();
     await ended;

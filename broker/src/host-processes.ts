@@ -7,7 +7,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { bootId, processesWithVariable } from '@reelhost/daemon/internal';
 import { hasProcessEnded } from '@reelhost/daemon/processes';
 import type { HostProcess, Processes } from './core/index.js';
-import { durableMark } from './durable-mark.js';
+import { durableFingerprint } from './process-fingerprint.js';
 
 /** How long an answer is reused. An executor that ends with a thousand jobs is asked about a thousand times. */
 const FRESH_MS = 20;
@@ -33,14 +33,14 @@ export function hostProcesses(): Processes {
   return {
     find(claimed, namespace) {
       const pid = hostPid(claimed, namespace);
-      const mark = pid === null ? null : durableMark(pid);
-      return pid === null || mark === null ? null : { pid, mark };
+      const fingerprint = pid === null ? null : durableFingerprint(pid);
+      return pid === null || fingerprint === null ? null : { pid, mark: fingerprint };
     },
-    isRunning: reusing(({ pid, mark }: HostProcess) => {
+    isRunning: cachedBriefly(({ pid, mark }: HostProcess) => {
       const [start = '', bootPrefix = ''] = mark.split('.');
       return boot.startsWith(bootPrefix) && !hasProcessEnded(pid, start);
     }),
-    hasLeftPrograms: reusing(({ pid, mark }: HostProcess, instanceId: string | null) => {
+    hasLeftPrograms: cachedBriefly(({ pid, mark }: HostProcess, instanceId: string | null) => {
       const [start, bootPrefix = ''] = mark.split('.');
       if ((process.platform === 'linux' && !isProcOurs) || !boot.startsWith(bootPrefix)) return false;
       // The built-in executors mark their programs with their own pid and start time, also those of 0.2.0.
@@ -64,12 +64,12 @@ function isKernelThread(pid: number): boolean {
   return (flags & PF_KTHREAD) !== 0;
 }
 
-function reusing<Args extends unknown[]>(ask: (...args: Args) => boolean): (...args: Args) => boolean {
+function cachedBriefly<Args extends unknown[]>(check: (...args: Args) => boolean): (...args: Args) => boolean {
   let last = { key: '', at: 0, answer: false };
   return (...args) => {
     const key = JSON.stringify(args);
     if (key !== last.key || performance.now() - last.at > FRESH_MS) {
-      last = { key, answer: ask(...args), at: performance.now() };
+      last = { key, answer: check(...args), at: performance.now() };
     }
     return last.answer;
   };

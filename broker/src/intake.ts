@@ -15,11 +15,11 @@ import type { Connection } from './socket/connection.js';
 const FEWEST_FRAMES = 32;
 const MOST_FRAMES = 512;
 /** Characters of replies to the frames of one connection in one turn, after which no more of its requests are taken. */
-const REPLIES_PER_TURN = 1_048_576;
+const REPLIES_PER_BATCH = 1_048_576;
 /** The same of all connections together. */
-const ALL_REPLIES_PER_TURN = 16_777_216;
+const ALL_REPLIES_PER_BATCH = 16_777_216;
 /** Time that the requests of one connection may take at a stretch, in ms; the one that exceeds it is the last. */
-const TURN_MS = 25;
+const TIME_SLICE_MS = 25;
 
 export class Intake {
   readonly #contexts: ReturnType<typeof readingContexts>;
@@ -36,22 +36,22 @@ export class Intake {
     return Math.min(Math.max(this.engine.view.executions.size, FEWEST_FRAMES), MOST_FRAMES);
   }
 
-  /** Handles the frames that a connection has in turn number `turn`. True when some are left for the next turn. */
-  take(connection: Connection, turn: number, now: Moment): boolean {
+  /** Handles the frames that a connection has in turn number `batch`. True when some are left for the next turn. */
+  take(connection: Connection, batch: number, now: Moment): boolean {
     const engine = this.engine;
     const peer = engine.view.peers.get(connection.id);
     if (peer === undefined) return false;
     const { reader } = connection;
-    if (connection.turn !== turn) {
-      connection.turn = turn;
+    if (connection.turn !== batch) {
+      connection.turn = batch;
       connection.framesTaken = 0;
       connection.repliedChars = 0;
     }
     const enough = this.framesPerTurn;
-    const until = performance.now() + TURN_MS;
+    const until = performance.now() + TIME_SLICE_MS;
     for (; connection.reading; connection.framesTaken++) {
-      if (connection.framesTaken >= enough || connection.repliedChars > REPLIES_PER_TURN) return true;
-      if (engine.view.repliedChars > ALL_REPLIES_PER_TURN || performance.now() > until) return true;
+      if (connection.framesTaken >= enough || connection.repliedChars > REPLIES_PER_BATCH) return true;
+      if (engine.view.repliedChars > ALL_REPLIES_PER_BATCH || performance.now() > until) return true;
       const payload = reader.next();
       if (payload === undefined) break;
       connection.unfinishedSince = Number.MAX_VALUE;

@@ -12,9 +12,9 @@ import type { Effect } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
 /** Replies to requests that changed something: the change may still become durable. */
-const CHANGED: ReadonlySet<string> = new Set(['enqueued', 'cancelled', 'scheduled', 'schedule_cancelled']);
+const CHANGE_REPLIES: ReadonlySet<string> = new Set(['enqueued', 'cancelled', 'scheduled', 'schedule_cancelled']);
 /** Replies to requests that can simply be repeated. */
-const ASKED: ReadonlySet<string> = new Set(['status', 'result', 'schedules', 'schedule_status', 'error']);
+const QUERY_REPLIES: ReadonlySet<string> = new Set(['status', 'result', 'schedules', 'schedule_status', 'error']);
 
 export class LateReplies {
   /** Replies whose requests were answered with an error meanwhile. */
@@ -47,10 +47,10 @@ export class LateReplies {
 }
 
 function errorFor(replyType: string, requestId: string): string | null {
-  if (CHANGED.has(replyType)) {
+  if (CHANGE_REPLIES.has(replyType)) {
     const message = 'the disk does not answer, and the outcome is unknown: repeat the request with the same id';
     return encodeError(requestId, 'unknown_outcome', { message });
   }
-  if (!ASKED.has(replyType)) return null;
+  if (!QUERY_REPLIES.has(replyType)) return null;
   return encodeError(requestId, 'request_timeout', { message: 'the disk does not answer' });
 }

@@ -42,14 +42,14 @@ export async function run(argv: string[], parentGone = new Promise<void>(() => u
   try {
     return await serve(options, log, parentGone);
   } catch (error) {
-    const { code, exit, advice } = troubleOf(error);
+    const { code, exit, advice } = problemOf(error);
     log.fatal({ event: 'broker.refused', code, reason: fileErrorMessage(error) + advice });
     return exit;
   }
 }
 
 /** What the system says about files, whether trying again may help, and what to do. */
-const FILE_TROUBLES: readonly (readonly [codes: readonly string[], exit: number, advice: string])[] = [
+const FILE_ERRORS: readonly (readonly [codes: readonly string[], exit: number, advice: string])[] = [
   [['ENOTDIR', 'EEXIST'], ExitCode.badConfig, 'the path is a file, not a folder; choose another'],
   [['ENOENT'], ExitCode.badConfig, 'choose another path (--state-dir, --socket)'],
   [
@@ -62,35 +62,35 @@ const FILE_TROUBLES: readonly (readonly [codes: readonly string[], exit: number,
   [['SQLITE_CANTOPEN', 'SQLITE_READONLY'], ExitCode.tryAgain, 'let this user write all files in the state directory'],
 ];
 
-function troubleOf(error: unknown): { readonly code: string; readonly exit: number; readonly advice: string } {
+function problemOf(error: unknown): { readonly code: string; readonly exit: number; readonly advice: string } {
   const { alreadyRunning, badConfig, unexpected } = ExitCode;
-  const told = (code: string, exit: number = badConfig, advice = '') => ({ code, exit, advice });
+  const problem = (code: string, exit: number = badConfig, advice = '') => ({ code, exit, advice });
   if (error instanceof LockedError) {
     const advice = '; stop that broker first, or name another --socket and another --state-dir';
-    return told('already_running', alreadyRunning, advice);
+    return problem('already_running', alreadyRunning, advice);
   }
   if (error instanceof Refusal || error instanceof InvalidSocketPath) {
-    return told(error.code, error.code === 'socket_path_in_use' ? alreadyRunning : badConfig);
+    return problem(error.code, error.code === 'socket_path_in_use' ? alreadyRunning : badConfig);
   }
   const code = fullDiskCode(error) ?? (error as NodeJS.ErrnoException).code ?? 'unexpected';
-  const [, exit, advice] = FILE_TROUBLES.find(([codes]) => codes.includes(code)) ?? [[], unexpected, ''];
+  const [, exit, advice] = FILE_ERRORS.find(([codes]) => codes.includes(code)) ?? [[], unexpected, ''];
   return { code, exit, advice: advice === '' ? '' : `: ${advice}` };
 }
 
 async function serve(options: BrokerOptions, log: Logger, parentGone: Promise<void>): Promise<number> {
   tryNativeModule((path) => new SQLite(path));
-  if (options.check) return checkPlaces(options);
-  const place = resolveSocket(options.socket, process.env);
+  if (options.check) return checkPaths(options);
+  const socketLocation = resolveSocket(options.socket, process.env);
   const stateDirectory = takeStateFolder(options.stateDir);
-  prepareSocketDirectory(place);
-  refuseSocketInState(place, stateDirectory);
+  prepareSocketDirectory(socketLocation);
+  refuseSocketInState(socketLocation, stateDirectory);
   const stopRequested = stopSignal();
   const endCrashWatch = exitOnCrash('broker');
   if (options.borrow) registerBorrower(stateDirectory);
-  const lock = (): LifeLock[] => takeLocks(stateDirectory, place.path);
+  const lock = (): LifeLock[] => takeLocks(stateDirectory, socketLocation.path);
   const locks = options.borrow ? lock() : await lockOverBorrowers(stateDirectory, lock);
   try {
-    return await serveLocked(options, log, place, stateDirectory, locks, { stopRequested, parentGone });
+    return await serveLocked(options, log, socketLocation, stateDirectory, locks, { stopRequested, parentGone });
   } finally {
     for (const lock of locks) lock.release();
     endCrashWatch();
@@ -98,7 +98,7 @@ async function serve(options: BrokerOptions, log: Logger, parentGone: Promise<vo
 }
 
 /** Applies the rules of a start without making anything. */
-function checkPlaces({ stateDir, socket }: BrokerOptions): number {
+function checkPaths({ stateDir, socket }: BrokerOptions): number {
   checkStateFolder(stateDir);
   const folder = dirname(resolveSocket(socket, process.env).path);
   const fault = existsSync(folder) ? socketFolderFault(folder) : null;
@@ -107,10 +107,10 @@ function checkPlaces({ stateDir, socket }: BrokerOptions): number {
 }
 
 /** The socket must lie outside the durable directory: whoever removes one must not remove the other. */
-function refuseSocketInState(place: SocketPlace, stateDirectory: string): void {
-  const directory = realpathSync(dirname(place.path));
+function refuseSocketInState(socketLocation: SocketPlace, stateDirectory: string): void {
+  const directory = realpathSync(dirname(socketLocation.path));
   if (directory === stateDirectory || directory.startsWith(stateDirectory + sep)) {
-    const fault = `the socket ${place.path} must be outside the state directory ${stateDirectory}`;
+    const fault = `the socket ${socketLocation.path} must be outside the state directory ${stateDirectory}`;
     throw new Refusal('invalid_socket_path', fault);
   }
 }

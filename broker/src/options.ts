@@ -129,8 +129,8 @@ function readLimit(text: string, named: NamedLimits): NamedLimits {
   const wanted = name.replaceAll('-', '_');
   const key = LIMIT_KEYS.get(wanted);
   if (key === undefined) {
-    const meant = nearest(wanted.toLowerCase(), [...LIMIT_KEYS.keys()]);
-    const hint = meant === undefined ? '' : `did you mean ${meant}? `;
+    const suggestion = nearest(wanted.toLowerCase(), [...LIMIT_KEYS.keys()]);
+    const hint = suggestion === undefined ? '' : `did you mean ${suggestion}? `;
     throw new InvalidArgumentError(`there is no limit ${name}; ${hint}--limits shows all`);
   }
   return { ...named, [key]: readValue(key, text.slice(at + 1)) };

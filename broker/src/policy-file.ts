@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { type ExecutorPolicy, type HostPolicy, ownershipFault, readPolicy } from '@reelhost/protocol';
-import type { Chore } from './guards/housekeeping.js';
+import type { MaintenanceTask } from './guards/housekeeping.js';
 import { socketGuard } from './guards/socket-guard.js';
 import type { SocketServer } from './socket/server.js';
 
@@ -49,11 +49,11 @@ function socketsOf({ executors = {} }: HostPolicy): Map<string, Privacy> {
 }
 
 /** As a chore it binds the sockets again whose files were removed. */
-export class ExecutorSockets implements Chore {
+export class ExecutorSockets implements MaintenanceTask {
   readonly everyMs = 5000;
   readonly #open = new Map<
     string,
-    { readonly server: SocketServer; readonly guard: Chore; readonly privacy: Privacy }
+    { readonly server: SocketServer; readonly guard: MaintenanceTask; readonly privacy: Privacy }
   >();
 
   constructor(

@@ -13,7 +13,7 @@ import { allowedSilenceMs, type PeerView, withheldBytes } from './core/index.js'
 import type { Connection } from './socket/connection.js';
 
 export class SilenceWatch {
-  #lookedAt = awakeClock.now();
+  #checkedAt = awakeClock.now();
   #pings = 0;
 
   constructor(private readonly connections: Connections) {}
@@ -22,13 +22,13 @@ export class SilenceWatch {
   look(): void {
     const { engine, settings, open, held, take } = this.connections;
     const now = awakeClock.now();
-    const passedMs = now - this.#lookedAt;
+    const passedMs = now - this.#checkedAt;
     // This process was stopped. All peers get their time again.
     const wasStopped = passedMs > settings.pongTimeoutMs / 2;
-    this.#lookedAt = now;
+    this.#checkedAt = now;
     for (const connection of open.values()) {
       const peer = engine.view.peers.get(connection.id);
-      if (peer !== undefined && !wasStopped) excuseDiskWait(connection, peer, passedMs);
+      if (peer !== undefined && !wasStopped) discountDiskWait(connection, peer, passedMs);
       if (now - connection.unfinishedSince >= settings.frameTimeoutMs) {
         // A peer cannot complete a frame that the driver does not read. Its time begins again then.
         if (wasStopped || held.has(connection) || connection.congested) connection.unfinishedSince = now;
@@ -81,7 +81,7 @@ export class SilenceWatch {
  * Samples the state of an executor that has left a ping unanswered since an earlier look. A single sample at the end of
  * the limit would not do, because it could fall between two flushes.
  */
-function excuseDiskWait(connection: Connection, { pid, silentSince }: PeerView, passedMs: number): void {
+function discountDiskWait(connection: Connection, { pid, silentSince }: PeerView, passedMs: number): void {
   if (connection.heardAt > connection.pingedAt || silentSince !== null || pid === null || !isInDiskSleep(pid)) return;
   const excusedMs = Math.min(passedMs, MAX_DISK_WAIT_MS - connection.diskWaitMs);
   connection.diskWaitMs += excusedMs;

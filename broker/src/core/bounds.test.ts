@@ -3,7 +3,7 @@ import { submissionJobId } from '@reelhost/protocol';
 import { expect, test, vi } from 'vitest';
 import { CoreBench } from '../../tests/core-bench.js';
 import { Journal } from '../journal/journal.js';
-import { putSecrets, weighSecrets } from './jobs/secret-places.js';
+import { measureSecrets, putSecrets } from './jobs/secret-placeholders.js';
 import { Heap } from './model/heap.js';
 import { Deadlines } from './model/timers.js';
 
@@ -157,7 +157,7 @@ test('secrets are put in only where a whole string asks for them, and weighed be
   expect(put).toBe(
     String.raw`{"a":"https://h/?a=\"1\"","reelhost-secret:s":1,"b":"x reelhost-secret:s","c":"\\"reelhost-secret:s\\"","d":["https://h/?a=\"1\"","reelhost-secret:t"],"n":1.0}`,
   );
-  expect(weighSecrets(args, secrets)).toEqual({ held: 17, growth: Math.max(0, put.length - args.length) });
+  expect(measureSecrets(args, secrets)).toEqual({ held: 17, growth: Math.max(0, put.length - args.length) });
 });
 
 test('secrets are bounded: what they make of the arguments, and all of them together', () => {

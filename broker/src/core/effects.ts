@@ -97,6 +97,6 @@ export function noRecords(): Records {
   };
 }
 
-export function isNothing(records: Records): boolean {
+export function hasNoRecords(records: Records): boolean {
   return Object.values(records).every((list: Iterable<unknown>) => list[Symbol.iterator]().next().done);
 }

@@ -1,9 +1,9 @@
 /**
  * The only file of the core that other folders import: its door, what goes through it, and how stored objects are made.
  */
-export { type Effect, isNothing, noRecords, type Records } from './effects.js';
+export { type Effect, hasNoRecords, noRecords, type Records } from './effects.js';
 export { withheldBytes } from './jobs/pacing.js';
-export { putSecrets } from './jobs/secret-places.js';
+export { putSecrets } from './jobs/secret-placeholders.js';
 export { Hold } from './model/hold.js';
 export type { HostProcess } from './model/identity.js';
 export {

@@ -6,7 +6,6 @@ import { heldWaiters } from './dispatch/held-waiters.js';
 import { stuckWork } from './dispatch/stuck-work.js';
 import { resourcesView, waitingView } from './dispatch/waiting.js';
 import {
-  courseFields,
   errorText,
   FIELD_LEVELS,
   fitsPlainClient,
@@ -16,6 +15,7 @@ import {
   needsFields,
   nestedErrorText,
   rawJobMember,
+  runFields,
 } from './jobs/job-view.js';
 import { errorFor, outcomeErrorFor } from './jobs/ownership.js';
 import { nextJobs } from './jobs/start-order.js';
@@ -135,14 +135,14 @@ function findPage(core: Core, request: Inspect): JobPage {
 function jobsPage(core: Core, request: Inspect): [string, string | null] {
   const page = findPage(core, request);
   const texts: string[] = [];
-  let room = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT) - ENVELOPE_BYTES;
+  let capacity = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT) - ENVELOPE_BYTES;
   let last = '';
   for (const job of page.jobs) {
     const current = core.jobs.get(job.id) ?? job;
     const text = jobSummary(core, current, sessionOf(core, job) + sharingOf(core, current));
-    if (texts.length > 0 && text.length > room)
+    if (texts.length > 0 && text.length > capacity)
       return [`[${texts.join(',')}]`, request.state === WAITING ? null : last];
-    room -= text.length;
+    capacity -= text.length;
     texts.push(text);
     last = String(job.seq);
   }
@@ -193,7 +193,7 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   const stopping = (isFinal(job.state) && executionsWithin(core, job).length > 0) || undefined;
   const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs, stopping });
   const sharing = sharingOf(core, job, endlessWait(core, peer, job));
-  const more = courseFields(job) + sessionOf(core, job) + sharing + tries + rawJobMember('error', error);
+  const more = runFields(job) + sessionOf(core, job) + sharing + tries + rawJobMember('error', error);
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }
 

@@ -2,7 +2,7 @@
 import type { Job, JsonText } from './model/job.js';
 import type { Peer } from './model/peer.js';
 import type { Session } from './model/session.js';
-import { type Asking, type Core, refuse } from './state.js';
+import { type Core, type RequestRef, refuse } from './state.js';
 
 export function findJob(core: Core, id: string): Job | 'expired' | null {
   return core.jobs.get(id) ?? core.recent.get(id) ?? findArchived(core, id);
@@ -20,7 +20,7 @@ function findArchived(core: Core, id: string): Job | 'expired' | null {
 }
 
 /** The job that a request asks for. Null if there is none or its result is no longer kept: the request is refused. */
-export function keptJob(core: Core, peer: Peer, request: Asking, id: string): Job | null {
+export function keptJob(core: Core, peer: Peer, request: RequestRef, id: string): Job | null {
   const job = findJob(core, id);
   if (job !== null && job !== 'expired') return job;
   // Plain Tay has no code for an expired job.

@@ -3,17 +3,17 @@
  * it refuses new sessions and new jobs outside sessions. Open sessions continue.
  */
 import type { Peer } from './model/peer.js';
-import { type Asking, type Core, refuse } from './state.js';
+import { type Core, type RequestRef, refuse } from './state.js';
 
 /** Refuses a request for new work that cannot be taken now. Returns false if it can. */
-export function refuseNewWork(core: Core, peer: Peer, request: Asking, needsSpace: boolean): boolean {
+export function refuseNewWork(core: Core, peer: Peer, request: RequestRef, needsSpace: boolean): boolean {
   if (!core.draining) return refuseUnstorable(core, peer, request, needsSpace);
   refuse(core, peer, request, 'unavailable', 'the broker is stopping', ',"reason":"stopping"');
   return true;
 }
 
 /** Refuses a request for which the journal or the disk has no room. Returns false if they have. */
-export function refuseUnstorable(core: Core, peer: Peer, request: Asking, needsSpace: boolean): boolean {
+export function refuseUnstorable(core: Core, peer: Peer, request: RequestRef, needsSpace: boolean): boolean {
   const { degraded, settings, space } = core;
   if (degraded !== null) {
     const code = degraded.code === 'disk_full' ? 'disk_full' : 'unavailable';

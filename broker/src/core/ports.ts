@@ -20,14 +20,14 @@ export interface Archive {
   stepRecords(root: string): StepRecord[];
   countSteps(root: string): number;
   /** The latest job of each step of the root `id`, oldest first. */
-  listSteps(asked: PageRequest): JobPage;
+  listSteps(request: PageRequest): JobPage;
   /** Some of the root's steps that have failed at `since` or later, the last to fail first. */
   failedSteps(root: string, since: number): Job[];
   findSession(id: string): Session | null;
   /** Newest first. All jobs, those that ended in a state, or those of the session `id` or whose id begins with it. */
-  listJobs(asked: PageRequest): JobPage;
+  listJobs(request: PageRequest): JobPage;
   /** With `id` only sessions whose id, or one of whose labels, begins with it. */
-  listSessions(asked: PageRequest): SessionPage;
+  listSessions(request: PageRequest): SessionPage;
   /** The latest `limit` jobs outside sessions, and as many sessions, that ended at `since` (UTC ms) or later. Oldest first. */
   listEnded(since: number, limit: number): Ended;
   taskNames(): string[];

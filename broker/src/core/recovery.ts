@@ -18,7 +18,7 @@ import {
 } from './dispatch/settlement.js';
 import { link } from './jobs/dependencies.js';
 import { beginExecution, hasEnded } from './jobs/executions.js';
-import { awaitEnd, keepTurn, markSession } from './jobs/holds.js';
+import { awaitEnd, keepQueueSlot, recordSessionStopped } from './jobs/holds.js';
 import { findJob } from './lookup.js';
 import { Execution } from './model/execution.js';
 import { Hold } from './model/hold.js';
@@ -95,9 +95,9 @@ function hasOutlivedAttempt(core: Core, job: Job): boolean {
 function tieToJob(core: Core, hold: Hold): void {
   const job = findJob(core, hold.jobId);
   if (job === null || job === 'expired') return;
-  if (hold.run.terms.hasOutcome) return keepTurn(core, hold, job.definition.queue);
+  if (hold.run.terms.hasOutcome) return keepQueueSlot(core, hold, job.definition.queue);
   hold.sessionId = job.definition.sessionId;
-  markSession(core, hold, false);
+  recordSessionStopped(core, hold, false);
 }
 
 /** Replaces an execution that is missing in a damaged journal. */
@@ -165,11 +165,11 @@ function recordedExecutor(
   core: Core,
   runtimeId: string,
   pid: number | null,
-  mark: string | null,
+  fingerprint: string | null,
   nonce: string,
 ): { readonly identity: string; readonly pid: number | null; readonly mark: string | null } {
   const present = pid === null ? null : core.world.processes.find(pid, null);
-  const found = present && { pid: present.pid, mark: mark ?? present.mark };
+  const found = present && { pid: present.pid, mark: fingerprint ?? present.mark };
   const identity = identityOf({ runtimeId, pid, instanceId: null, extension: true }, found, nonce);
   return { identity, pid: found?.pid ?? null, mark: found?.mark ?? null };
 }

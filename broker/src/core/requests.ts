@@ -34,7 +34,7 @@ import { reloadPolicy } from './sharing/policy.js';
 import { registerTasks, unregisterTasks, watchRegistry } from './sharing/registry.js';
 import { residentRegistered } from './sharing/residents.js';
 import { startForSubscriber } from './sharing/standby.js';
-import { type Asking, type Core, type RequestOf, refuse, reply } from './state.js';
+import { type Core, type RequestOf, type RequestRef, refuse, reply } from './state.js';
 
 /** A whole frame whose request breaks a rule of its type. */
 export interface UnusableRequest {
@@ -74,7 +74,7 @@ export function requestUnusable(core: Core, peer: Peer, unusable: UnusableReques
 }
 
 /** `hello` comes first and once. Refuses everything else. */
-function isOutOfOrder(core: Core, peer: Peer, type: string, request: Asking): boolean {
+function isOutOfOrder(core: Core, peer: Peer, type: string, request: RequestRef): boolean {
   if ((peer.mode === 'new') === (type === 'hello')) return false;
   if (peer.mode === 'new') refuse(core, peer, request, 'hello_required', 'the first request must be hello');
   else refuse(core, peer, request, 'already_hello', 'hello was already answered on this connection');

@@ -170,7 +170,7 @@ export const LIMIT_KEYS: ReadonlyMap<string, LimitKey> = new Map(KEYS.map((key) 
 export const ENVELOPE_BYTES = 4_096;
 
 /** Limits that must fit into another limit, with the space that must remain. */
-const INSIDE: readonly (readonly [LimitKey, LimitKey, number])[] = [
+const NESTED_LIMITS: readonly (readonly [LimitKey, LimitKey, number])[] = [
   ['maxFrameBytes', 'extensionMaxFrameBytes', 0],
   ['extensionMaxFrameBytes', 'maxUnreadBytes', 0],
   ['maxUnreadBytes', 'maxUnreadTotalBytes', 0],
@@ -202,14 +202,14 @@ export function settingsOf(
   values.extensionMaxTimeoutMs = named.extensionMaxTimeoutMs ?? named.maxTimeoutMs ?? values.extensionMaxTimeoutMs;
   // Up to 0.5.0 an operator raised max_output_bytes for the sake of steps too.
   values.maxStepOutputBytes = named.maxStepOutputBytes ?? Math.max(values.maxStepOutputBytes, values.maxOutputBytes);
-  for (const [inner, outer, room] of INSIDE) {
-    if (values[inner] + room <= values[outer]) continue;
+  for (const [inner, outer, margin] of NESTED_LIMITS) {
+    if (values[inner] + margin <= values[outer]) continue;
     if (named[inner] !== undefined && named[outer] !== undefined) {
-      const beside = room === 0 ? '' : ` and ${room} bytes of envelope`;
+      const beside = margin === 0 ? '' : ` and ${margin} bytes of envelope`;
       return `${limitName(inner)} = ${values[inner]}${beside} must fit into ${limitName(outer)} = ${values[outer]}`;
     }
-    if (named[inner] === undefined) values[inner] = values[outer] - room;
-    else values[outer] = values[inner] + room;
+    if (named[inner] === undefined) values[inner] = values[outer] - margin;
+    else values[outer] = values[inner] + margin;
   }
   for (const key of KEYS) {
     const { min, max } = LIMITS[key];

@@ -26,7 +26,7 @@ type LogEffect = Extract<Effect, { readonly kind: 'log' }>;
 export type RequestOf<T extends Request['type']> = Extract<Request, { readonly type: T }>;
 
 /** What a reply needs of its request. */
-export type Asking = { readonly request_id: string };
+export type RequestRef = { readonly request_id: string };
 
 /** Who this broker is, for `hello_ok` and for execution ids. */
 export interface Identity {
@@ -175,8 +175,8 @@ export function hostTime(core: Core): number {
 }
 
 /** Whether the process of an executor has certainly ended. False for one that the broker has not found. */
-export function isDead(core: Core, pid: number | null, mark: string | null): boolean {
-  return pid !== null && mark !== null && !core.world.processes.isRunning({ pid, mark });
+export function isDead(core: Core, pid: number | null, fingerprint: string | null): boolean {
+  return pid !== null && fingerprint !== null && !core.world.processes.isRunning({ pid, mark: fingerprint });
 }
 
 export function after(core: Core, ms: number, run: () => void): Timer {
@@ -200,7 +200,7 @@ export function push(core: Core, peer: Peer, type: string, fields: string): void
 }
 
 /** Ends a connection with an error that answers no request. It gets no further work meanwhile. */
-export function hangUp(core: Core, peer: Peer, code: ErrorCode, message: string): void {
+export function disconnect(core: Core, peer: Peer, code: ErrorCode, message: string): void {
   const text = encodeError(undefined, code, { message });
   core.effects.push({ kind: 'send', to: peer.id, type: 'error', requestId: null, text });
   core.effects.push({ kind: 'closeConnection', to: peer.id });
@@ -214,13 +214,13 @@ function messageText(type: string, requestId: string, fields: string): string {
 }
 
 /** Refuses a request; the connection stays open. `extra` is more JSON for the error object, beginning with a comma. */
-export function refuse(core: Core, peer: Peer, request: Asking, code: ErrorCode, text: string, extra = ''): void {
+export function refuse(core: Core, peer: Peer, request: RequestRef, code: ErrorCode, text: string, extra = ''): void {
   const error = `{"code":"${code}","message":${JSON.stringify(text)}${extra}}`;
   reply(core, peer, 'error', request.request_id, `,"error":${error}`);
 }
 
 /** Refuses a request because a limit of the broker is reached. */
-export function refuseFull(core: Core, peer: Peer, request: Asking, reason: string, text: string): void {
+export function refuseFull(core: Core, peer: Peer, request: RequestRef, reason: string, text: string): void {
   refuse(core, peer, request, 'capacity', text, `,"reason":"${reason}"`);
 }
 

@@ -19,7 +19,7 @@ import type { Execution } from './model/execution.js';
 import type { ConnectionId, Peer } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
 import { CLOCK_STEP_MS, type Moment } from './model/timers.js';
-import { executorHeard, executorSilent, peerClosed } from './peers/absent-executors.js';
+import { executorSeen, executorSilent, peerClosed } from './peers/absent-executors.js';
 import { peerConnected } from './peers/hello.js';
 import { executorUnreadable } from './peers/reports.js';
 import { restore, type StoredState } from './recovery.js';
@@ -30,7 +30,7 @@ import { readGate, renewTerms } from './sharing/policy.js';
 import { spaceMeasured } from './sharing/registry.js';
 import { restoreResidents } from './sharing/residents.js';
 import { registerUnstarted } from './sharing/standby.js';
-import { Core, type Degraded, hangUp } from './state.js';
+import { Core, type Degraded, disconnect } from './state.js';
 
 /** What the shell reports to the core. Inputs of a connection that has ended are ignored. */
 export type Input =
@@ -157,7 +157,7 @@ export class Engine {
       case 'silent':
         return executorSilent(core, peer, input.silentMs);
       case 'heard':
-        return executorHeard(core, peer);
+        return executorSeen(core, peer);
       case 'taken':
         return bytesTaken(core, peer, input.bytes);
       case 'closed':
@@ -165,7 +165,7 @@ export class Engine {
         return peerClosed(core, peer);
       case 'fault':
         executorUnreadable(core, peer, input.message);
-        return hangUp(core, peer, input.code, input.message);
+        return disconnect(core, peer, input.code, input.message);
     }
   }
 

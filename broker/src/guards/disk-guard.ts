@@ -2,10 +2,10 @@
 import type { Logger } from '@reelhost/daemon';
 import type { Input } from '../core/index.js';
 import type { SpaceReserve } from '../state/space-reserve.js';
-import type { Chore, Degradation, Trouble } from './housekeeping.js';
+import type { Degradation, MaintenanceTask, Problem } from './housekeeping.js';
 
 /** Reports the free space to the core whenever it has changed. */
-export function spaceMeter(reserve: SpaceReserve, take: (input: Input) => void, log: Logger): Chore {
+export function spaceMeter(reserve: SpaceReserve, take: (input: Input) => void, log: Logger): MaintenanceTask {
   let last: number | null = null;
   return {
     everyMs: 250,
@@ -22,27 +22,27 @@ export function spaceMeter(reserve: SpaceReserve, take: (input: Input) => void, 
 }
 
 /** Refuses new work while the reserve cannot be held. `shrinkWal` frees what the journal does not need. */
-export function diskGuard(reserve: SpaceReserve, degradation: Degradation, shrinkWal: () => void): Chore {
+export function diskGuard(reserve: SpaceReserve, degradation: Degradation, shrinkWal: () => void): MaintenanceTask {
   return {
     everyMs: 5000,
     run: () => {
       // Also when nothing was written yet: another program may have filled the disk.
       if (degradation.has('disk')) shrinkWal();
-      degradation.report('disk', reserveTrouble(reserve));
+      degradation.report('disk', reserveProblem(reserve));
     },
   };
 }
 
-function reserveTrouble(reserve: SpaceReserve): Trouble | null {
+function reserveProblem(reserve: SpaceReserve): Problem | null {
   try {
-    return reserve.take() && reserve.missingBytes() === 0 ? null : lackOfSpace(reserve);
+    return reserve.take() && reserve.missingBytes() === 0 ? null : spaceShortage(reserve);
   } catch (error) {
     // E.g. no file descriptor was free, or the whole state directory is gone.
     return { code: 'journal_error', message: (error as Error).message };
   }
 }
 
-export function lackOfSpace(reserve: SpaceReserve): Trouble {
+export function spaceShortage(reserve: SpaceReserve): Problem {
   const missing = Math.ceil(reserve.missingBytes() / 1_048_576);
   return { code: 'disk_full', message: `the disk of ${reserve.directory} is full: ${missing} MiB more are needed` };
 }

@@ -1,10 +1,10 @@
 /** Logs the jobs that a limit has removed before their time. A busy host does that constantly, so the lines are sums. */
 import type { Logger } from '@reelhost/daemon';
-import type { Chore } from './housekeeping.js';
+import type { MaintenanceTask } from './housekeeping.js';
 
 const BETWEEN_LINES_MS = 60_000;
 
-export class EvictionLog implements Chore {
+export class EvictionLog implements MaintenanceTask {
   readonly everyMs = 1000;
   readonly #jobsByLimit = new Map<string, number>();
   #loggedAt = Number.NEGATIVE_INFINITY;

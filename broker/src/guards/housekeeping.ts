@@ -5,7 +5,7 @@
 import type { Logger } from '@reelhost/daemon';
 import type { Degraded, Input } from '../core/index.js';
 
-export interface Chore {
+export interface MaintenanceTask {
   /** How soon it runs again. It may change with each run. */
   readonly everyMs: number;
   /** It has more to do, so its interval holds in an idle broker too. */
@@ -29,7 +29,7 @@ const SLACK_MS = 20;
  */
 export class Housekeeping {
   /** Monotonic ms at which each chore is due. */
-  readonly #due = new Map<Chore, number>();
+  readonly #due = new Map<MaintenanceTask, number>();
   #timer: NodeJS.Timeout | undefined;
   #busyUntil = 0;
   #isIdle = false;
@@ -39,8 +39,8 @@ export class Housekeeping {
     private readonly clock: () => number = () => performance.now(),
   ) {}
 
-  start(chores: readonly Chore[]): void {
-    for (const chore of chores) this.#due.set(chore, this.clock() + FIRST_ROUND_MS);
+  start(tasks: readonly MaintenanceTask[]): void {
+    for (const task of tasks) this.#due.set(task, this.clock() + FIRST_ROUND_MS);
     this.noteWrite();
     this.#schedule();
   }
@@ -63,10 +63,10 @@ export class Housekeeping {
 
   #runDue(): void {
     const now = this.clock();
-    for (const [chore, dueAt] of this.#due) {
+    for (const [task, dueAt] of this.#due) {
       if (dueAt > now + SLACK_MS) continue;
-      chore.run();
-      this.#due.set(chore, now + chore.everyMs);
+      task.run();
+      this.#due.set(task, now + task.everyMs);
     }
     this.#schedule();
   }
@@ -75,18 +75,18 @@ export class Housekeeping {
     clearTimeout(this.#timer);
     if (this.#due.size === 0) return;
     const now = this.clock();
-    const hasBacklog = [...this.#due.keys()].some((chore) => chore.hasBacklog === true);
+    const hasBacklog = [...this.#due.keys()].some((task) => task.hasBacklog === true);
     this.#isIdle = now >= this.#busyUntil && !hasBacklog && !this.hasWork();
     const waitMs = this.#isIdle ? IDLE_ROUND_MS : Math.min(...this.#due.values()) - now;
     this.#timer = setTimeout(() => this.#runDue(), Math.max(0, waitMs));
   }
 }
 
-export type Trouble = Pick<Degraded, 'code' | 'message'>;
+export type Problem = Pick<Degraded, 'code' | 'message'>;
 
 /** New work is refused while the disk or the journal is in trouble. Each guard reports its own trouble, and its end. */
 export class Degradation {
-  readonly #troubles = new Map<'disk' | 'journal' | 'wal', Trouble>();
+  readonly #problems = new Map<'disk' | 'journal' | 'wal', Problem>();
   #since = 0;
 
   constructor(
@@ -95,19 +95,19 @@ export class Degradation {
   ) {}
 
   get isDegraded(): boolean {
-    return this.#troubles.size > 0;
+    return this.#problems.size > 0;
   }
 
   has(guard: 'disk' | 'journal' | 'wal'): boolean {
-    return this.#troubles.has(guard);
+    return this.#problems.has(guard);
   }
 
   /** A guard has found trouble, or none (null). */
-  report(guard: 'disk' | 'journal' | 'wal', trouble: Trouble | null): void {
-    const wasDegraded = this.#troubles.size > 0;
-    if (trouble !== null) this.#troubles.set(guard, trouble);
-    else if (!this.#troubles.delete(guard)) return;
-    const [first] = this.#troubles.values();
+  report(guard: 'disk' | 'journal' | 'wal', problem: Problem | null): void {
+    const wasDegraded = this.#problems.size > 0;
+    if (problem !== null) this.#problems.set(guard, problem);
+    else if (!this.#problems.delete(guard)) return;
+    const [first] = this.#problems.values();
     if (first === undefined) {
       this.log.info({ event: 'broker.recovered', afterMs: Date.now() - this.#since });
     } else if (!wasDegraded) {

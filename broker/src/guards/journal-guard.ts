@@ -12,9 +12,9 @@ import { Refusal } from '@reelhost/daemon/refusal';
 import type { Maintenance } from '../journal/maintenance.js';
 import type { OpenedJournal } from '../journal/opening.js';
 import { DamagedJournalError } from '../journal/schema.js';
-import type { Chore, Degradation } from './housekeeping.js';
+import type { Degradation, MaintenanceTask } from './housekeeping.js';
 
-export class JournalGuard implements Chore {
+export class JournalGuard implements MaintenanceTask {
   readonly everyMs = 250;
   readonly #inode: number | null;
   /** How often in a row the file was not in its place. */
@@ -74,7 +74,12 @@ function statOf(path: string): { readonly ino: number; readonly size: number } |
 }
 
 /** `shrink` moves the log into the journal, as far as that is possible now. */
-export function walGuard(path: string, maxBytes: number, shrink: () => void, degradation: Degradation): Chore {
+export function walGuard(
+  path: string,
+  maxBytes: number,
+  shrink: () => void,
+  degradation: Degradation,
+): MaintenanceTask {
   const isTooLarge = (): boolean => (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > maxBytes;
   return {
     everyMs: 250,
@@ -91,23 +96,28 @@ const SLICE_PAUSE_MS = 40;
 /** A session whose orders have megabytes each writes a lot in a second. */
 const PAUSE_MS = 1000;
 
-export function retention(maintenance: Maintenance, stateDir: string, degradation: Degradation, log: Logger): Chore {
+export function retention(
+  maintenance: Maintenance,
+  stateDir: string,
+  degradation: Degradation,
+  log: Logger,
+): MaintenanceTask {
   const clock = new RetentionClock(join(stateDir, 'broker.clock'));
-  const chore = {
+  const task = {
     everyMs: PAUSE_MS,
     get hasBacklog(): boolean {
       return this.everyMs < PAUSE_MS;
     },
     run: () => {
-      chore.everyMs = PAUSE_MS;
+      task.everyMs = PAUSE_MS;
       // Forgetting writes as well: not while the WAL must not grow.
       if (degradation.has('wal')) return;
       try {
-        if (maintenance.slice(clock.now(), () => performance.now())) chore.everyMs = SLICE_PAUSE_MS;
+        if (maintenance.slice(clock.now(), () => performance.now())) task.everyMs = SLICE_PAUSE_MS;
       } catch (error) {
         log.warn({ event: 'journal.maintenance_failed', reason: (error as Error).message });
       }
     },
   };
-  return chore;
+  return task;
 }

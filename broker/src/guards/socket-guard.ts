@@ -4,10 +4,10 @@ import type { Logger } from '@reelhost/daemon';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import type { SocketServer } from '../socket/server.js';
-import type { Chore } from './housekeeping.js';
+import type { MaintenanceTask } from './housekeeping.js';
 
 /** Only the holder of the socket's lock may bind. */
-export function socketGuard(server: SocketServer, isLocked: () => boolean, log: Logger): Chore {
+export function socketGuard(server: SocketServer, isLocked: () => boolean, log: Logger): MaintenanceTask {
   let isLost = false;
   const restore = async (): Promise<void> => {
     let line = {
@@ -24,24 +24,24 @@ export function socketGuard(server: SocketServer, isLocked: () => boolean, log: 
     if (!isLost) log.error(line);
     isLost = true;
   };
-  let twinProblem: string | undefined;
-  const warnOfTwin = ({ message }: Error): void => {
-    if (message !== twinProblem) log.error({ event: 'socket.lost', reason: message });
-    twinProblem = message;
+  let ownerSocketProblem: string | undefined;
+  const warnOfOwnerSocket = ({ message }: Error): void => {
+    if (message !== ownerSocketProblem) log.error({ event: 'socket.lost', reason: message });
+    ownerSocketProblem = message;
   };
   return {
     everyMs: 5000,
     run: () => {
       if (server.inPlace) {
         isLost = false;
-        if (isLocked()) server.followMode().catch(warnOfTwin);
+        if (isLocked()) server.followMode().catch(warnOfOwnerSocket);
       } else if (isLocked()) void restore();
     },
   };
 }
 
 /** The first lock is the socket's. */
-export function lockGuard(locks: readonly LifeLock[], log: Logger): Chore {
+export function lockGuard(locks: readonly LifeLock[], log: Logger): MaintenanceTask {
   const lost = new Set<LifeLock>();
   const check = (lock: LifeLock, at: number): void => {
     const { path } = lock;

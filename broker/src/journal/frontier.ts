@@ -9,9 +9,9 @@ import { DamagedJournalError } from './schema.js';
 import type { Sql } from './statements.js';
 
 /** The frontier moves when this many jobs lie after it. */
-const FAR = 1024;
+const MOVE_THRESHOLD_JOBS = 1024;
 /** A move leaves this many jobs after the frontier. */
-const NEAR = 512;
+const JOBS_AFTER_MOVE = 512;
 
 const UNFINISHED = 'NOT EXISTS (SELECT 1 FROM outcomes WHERE outcomes.seq = jobs.seq)';
 
@@ -51,8 +51,8 @@ export class Frontier {
   /** Moves the frontier if necessary. Call this last in a transaction. */
   advance(): void {
     this.#pending = this.#stored;
-    if (this.#newest - this.#stored < FAR) return;
-    this.#pending = this.#newest - NEAR;
+    if (this.#newest - this.#stored < MOVE_THRESHOLD_JOBS) return;
+    this.#pending = this.#newest - JOBS_AFTER_MOVE;
     this.sql(`INSERT INTO open_jobs SELECT seq FROM jobs WHERE seq >= ? AND seq < ? AND ${UNFINISHED}`).run(
       this.#stored,
       this.#pending,

@@ -4,8 +4,8 @@
  */
 
 import { hasFailed, type Job } from '../core/index.js';
-import { type Counted, IS_STEP } from './census.js';
 import type { Frontier } from './frontier.js';
+import { type Counted, IS_STEP } from './job-counts.js';
 import { executionText, JOB_COLUMNS, STATE_NUMBER, termsText } from './rows.js';
 import { INLINE_BYTES } from './schema.js';
 import { RowBatch, type Sql } from './statements.js';

@@ -28,8 +28,8 @@ import type {
   StoredState,
 } from '../core/index.js';
 import { hasFailed } from '../core/index.js';
-import { Census, type Counted, IS_STEP } from './census.js';
 import { Frontier } from './frontier.js';
+import { type Counted, IS_STEP, JobCounts } from './job-counts.js';
 import { deleteJob, JobWriter } from './job-writer.js';
 import { FAILED_STEPS, listEnded, listJobs, listSessions, listSteps } from './listing.js';
 import { LogSync } from './log-sync.js';
@@ -69,7 +69,7 @@ export class Journal implements Archive {
   onGrown: () => void = () => undefined;
   #written = 0;
   readonly database: Database;
-  readonly census: Census;
+  readonly census: JobCounts;
   readonly #sql: Sql;
   readonly #frontier: Frontier;
   readonly #jobs: JobWriter;
@@ -84,7 +84,7 @@ export class Journal implements Archive {
   ) {
     const database = new SQLite(path, { timeout: BUSY_TIMEOUT_MS });
     this.database = database;
-    this.census = new Census(database);
+    this.census = new JobCounts(database);
     database.pragma('auto_vacuum = INCREMENTAL');
     database.pragma('journal_mode = WAL');
     setSqliteFlush(database, durability === 'full' ? 'FULL' : 'NORMAL');
@@ -310,8 +310,8 @@ export class Journal implements Archive {
     return this.#sql('SELECT count(*) FROM steps WHERE root = ?').pluck().get(root) as number;
   }
 
-  listSteps(asked: PageRequest): JobPage {
-    return listSteps(this.database, asked);
+  listSteps(request: PageRequest): JobPage {
+    return listSteps(this.database, request);
   }
 
   failedSteps(root: string, since: number): Job[] {
@@ -330,12 +330,12 @@ export class Journal implements Archive {
     return row === undefined ? null : sessionOf(row);
   }
 
-  listJobs(asked: PageRequest): JobPage {
-    return listJobs(this.database, asked);
+  listJobs(request: PageRequest): JobPage {
+    return listJobs(this.database, request);
   }
 
-  listSessions(asked: PageRequest): SessionPage {
-    return listSessions(this.database, asked);
+  listSessions(request: PageRequest): SessionPage {
+    return listSessions(this.database, request);
   }
 
   listEnded(since: number, limit: number): Ended {

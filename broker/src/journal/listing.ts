@@ -10,13 +10,13 @@ import { TOMBSTONE } from './schema.js';
  * jobs of a session, and those whose id begins with `id`, are both found through an index: a beginning of four
  * characters selects at most a small part of the jobs.
  */
-export function listJobs(database: Database, asked: PageRequest): JobPage {
-  const { state, limit, cursor, id, tasks } = asked;
-  if (state !== undefined) return pageOf(endedJobs(database, state, asked), limit);
+export function listJobs(database: Database, request: PageRequest): JobPage {
+  const { state, limit, cursor, id, tasks } = request;
+  if (state !== undefined) return pageOf(endedJobs(database, state, request), limit);
   const which = `jobs.seq IN (
     SELECT seq FROM jobs WHERE session_id = ? UNION ALL SELECT seq FROM jobs WHERE id BETWEEN ? AND ?)`;
   const text = `${LIST_JOBS} WHERE ${id === undefined ? 'true' : which} AND jobs.seq < ?
-    AND ifnull(outcomes.state, 0) < ${TOMBSTONE}${ofTasks('task', tasks)}${ofLevel('queue', asked)}
+    AND ifnull(outcomes.state, 0) < ${TOMBSTONE}${ofTasks('task', tasks)}${ofLevel('queue', request)}
     ORDER BY jobs.seq DESC LIMIT ?`;
   const ids = id === undefined ? [] : [id, id, `${id}g`];
   const rows = database.prepare(text).all(...ids, Number(cursor ?? Number.MAX_SAFE_INTEGER), ...(tasks ?? []), limit);
@@ -34,8 +34,8 @@ export function listSteps(database: Database, { id, limit, cursor }: PageRequest
 export const FAILED_STEPS = `${LIST_JOBS} WHERE jobs.id IN (SELECT job FROM steps WHERE root = ?)
   AND +outcomes.failure IS NOT NULL AND +outcomes.completed_at >= ? ORDER BY +outcomes.completed_at DESC, +jobs.seq LIMIT 64`;
 
-function ofLevel(queue: string, asked: PageRequest): string {
-  return asked.top_level === true ? ` AND ${queue} NOT GLOB '${partsQueue('*')}'` : '';
+function ofLevel(queue: string, request: PageRequest): string {
+  return request.top_level === true ? ` AND ${queue} NOT GLOB '${partsQueue('*')}'` : '';
 }
 
 /** A condition with one parameter for each task. It has no index, which every enqueue would pay for. */
@@ -48,13 +48,13 @@ function pageOf(rows: readonly JobRow[], limit: number): JobPage {
 }
 
 /** Sorted by the time of their end, so that an index alone selects the page. Only the jobs of the page are read. */
-function endedJobs(database: Database, state: string, asked: PageRequest): JobRow[] {
-  const { limit, cursor, tasks } = asked;
+function endedJobs(database: Database, state: string, request: PageRequest): JobRow[] {
+  const { limit, cursor, tasks } = request;
   const from = Number(cursor ?? Number.MAX_SAFE_INTEGER);
   const end = database.prepare('SELECT completed_at FROM outcomes WHERE seq = ?').pluck().get(from);
   const which = state === 'failed' ? 'failure IS NOT NULL' : `state = ${STATE_NUMBER[state] ?? -1}`;
   const ofJob = (column: string): string => `(SELECT ${column} FROM jobs WHERE jobs.seq = outcomes.seq)`;
-  const selected = ofTasks(ofJob('task'), tasks) + ofLevel(ofJob('queue'), asked);
+  const selected = ofTasks(ofJob('task'), tasks) + ofLevel(ofJob('queue'), request);
   const seqs = database
     .prepare(
       `SELECT seq FROM outcomes WHERE completed_at <= ? AND ${which} AND (completed_at < ? OR seq < ?)${selected}

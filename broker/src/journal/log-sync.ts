@@ -49,7 +49,7 @@ export class LogSync {
 /** What can make the commits of the journal survive a power cut. */
 export type Disk = Pick<LogSync, 'isQuick' | 'now' | 'later'>;
 
-interface Turn {
+interface CommitBatch {
   readonly effects: readonly Effect[];
   isSafe: boolean;
   /** Since when (monotonic ms) it waits. */
@@ -62,7 +62,7 @@ interface Turn {
  * disk has.
  */
 export class DiskQueue {
-  readonly turns: Turn[] = [];
+  readonly turns: CommitBatch[] = [];
 
   /** `onSafe` is called once per turn, in order. `onFailure` also gets an error that `onSafe` has thrown. */
   constructor(
@@ -72,13 +72,13 @@ export class DiskQueue {
 
   /** Flushes what was committed, beside the event loop. */
   add(disk: Disk, effects: readonly Effect[], since: number): void {
-    const turn: Turn = { effects, isSafe: false, since };
-    this.turns.push(turn);
+    const batch: CommitBatch = { effects, isSafe: false, since };
+    this.turns.push(batch);
     disk.later((error) => {
       if (error !== null) return this.onFailure(error);
-      turn.isSafe = true;
+      batch.isSafe = true;
       try {
-        while (this.turns[0]?.isSafe === true) this.onSafe((this.turns.shift() as Turn).effects);
+        while (this.turns[0]?.isSafe === true) this.onSafe((this.turns.shift() as CommitBatch).effects);
       } catch (failure) {
         this.onFailure(failure);
       }

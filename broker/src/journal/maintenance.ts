@@ -9,7 +9,7 @@
  */
 
 import type { Database } from 'better-sqlite3';
-import { Census, type Counted } from './census.js';
+import { type Counted, JobCounts } from './job-counts.js';
 import { deleteJob } from './job-writer.js';
 import { type EndKey, endedBefore, IS_OUTSIDE_OPEN_SESSIONS, SizeLimit } from './size-limit.js';
 import { type Sql, statementsOf } from './statements.js';
@@ -47,7 +47,7 @@ export class Maintenance {
   constructor(
     private readonly database: Database,
     private readonly retention: Retention,
-    private readonly census = new Census(database),
+    private readonly census = new JobCounts(database),
     private readonly onForgotten: (jobId: string) => void = () => undefined,
     private readonly host?: MaintenanceHost,
   ) {
@@ -61,7 +61,7 @@ export class Maintenance {
     while (elapsed() < until) {
       if (this.#dropOld(now - this.retention.maxAgeMs) || this.#dropSurplus() || this.#dropOversized(elapsed()))
         continue;
-      return (this.#isTooLarge && this.#dropSessionArgs()) || this.#giveBack();
+      return (this.#isTooLarge && this.#dropSessionArgs()) || this.#releaseFreePages();
     }
     return true;
   }
@@ -124,10 +124,10 @@ export class Maintenance {
       WHERE NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
       AND NOT EXISTS (SELECT 1 FROM steps WHERE job = jobs.id)
       AND ${IS_OUTSIDE_OPEN_SESSIONS}`;
-    const owed = this.host?.owedOutcomes;
+    const pending = this.host?.owedOutcomes;
     const jobs: { seq: number; id: string }[] = [];
     for (const job of this.#sql(text).iterate(...before, oldest) as Iterable<{ seq: number; id: string }>)
-      if (owed?.has(job.id) !== true && jobs.push(job) === BATCH) break;
+      if (pending?.has(job.id) !== true && jobs.push(job) === BATCH) break;
     return jobs;
   }
 
@@ -140,7 +140,7 @@ export class Maintenance {
   }
 
   /** Returns some free pages to the file system. Returns true if more are left. */
-  #giveBack(): boolean {
+  #releaseFreePages(): boolean {
     if (this.#pragma('freelist_count') <= FREE_PAGES) return false;
     this.database.pragma(`incremental_vacuum(${VACUUM_PAGES})`);
     if (this.#pragma('freelist_count') > FREE_PAGES) return true;
@@ -150,12 +150,12 @@ export class Maintenance {
 
   /** Moves the WAL into the file as far as possible. Never waits for a reader in another process. */
   truncateWal(): void {
-    const patience = this.#pragma('busy_timeout');
+    const busyTimeout = this.#pragma('busy_timeout');
     this.database.pragma('busy_timeout = 0');
     try {
       this.database.pragma('wal_checkpoint(TRUNCATE)');
     } finally {
-      this.database.pragma(`busy_timeout = ${patience}`);
+      this.database.pragma(`busy_timeout = ${busyTimeout}`);
     }
   }
 

@@ -12,7 +12,7 @@ import SQLite from 'better-sqlite3';
 import type { Identity, StoredState } from '../core/index.js';
 import { type Durability, Journal } from './journal.js';
 import { DamagedJournalError } from './schema.js';
-import { type LostLog, readMark, setForeignLogAside, UseMark } from './use-mark.js';
+import { InUseMarker, type LostLog, readMarker, setForeignLogAside } from './use-mark.js';
 
 export interface OpenedJournal extends Pick<Identity, 'instance' | 'generation'> {
   readonly journal: Journal;
@@ -23,7 +23,7 @@ export interface OpenedJournal extends Pick<Identity, 'instance' | 'generation'>
   readonly setAside: string | null;
   /** Accepted work of the last run that is missing, or null. */
   readonly lost: LostLog | null;
-  readonly mark: UseMark;
+  readonly mark: InUseMarker;
 }
 
 /** Suffixes of the journal and of SQLite's files beside it. */
@@ -40,7 +40,7 @@ export function isDamage(error: unknown): boolean {
 export function openJournal(stateDirectory: string, durability: Durability, stamp: string): OpenedJournal {
   const path = join(stateDirectory, 'broker.sqlite');
   try {
-    if (existsSync(damageMark(path))) throw new DamagedJournalError('the last run found the journal damaged');
+    if (existsSync(damageMarkerPath(path))) throw new DamagedJournalError('the last run found the journal damaged');
     checkFiles(stateDirectory, path);
     return { ...open(path, durability, stamp), setAside: null };
   } catch (error) {
@@ -49,7 +49,7 @@ export function openJournal(stateDirectory: string, durability: Durability, stam
     for (const suffix of FILES) {
       if (statSync(path + suffix, { throwIfNoEntry: false }) !== undefined) renameSync(path + suffix, aside + suffix);
     }
-    rmSync(damageMark(path), { force: true });
+    rmSync(damageMarkerPath(path), { force: true });
     return { ...open(path, durability, stamp), setAside: aside, lost: null };
   }
 }
@@ -75,36 +75,36 @@ function checkFiles(stateDirectory: string, path: string): void {
   if ((main?.size ?? 0) === 0 && wasInUse) throw new DamagedJournalError('the journal is empty');
 }
 
-function damageMark(path: string): string {
+function damageMarkerPath(path: string): string {
   return `${path}.damaged`;
 }
 
 /** Marks the journal as damaged for the next start, because damage was found during use. */
 export function markDamaged(path: string): void {
-  closeSync(openSync(damageMark(path), 'w', 0o600));
+  closeSync(openSync(damageMarkerPath(path), 'w', 0o600));
 }
 
 function open(path: string, durability: Durability, stamp: string): Omit<OpenedJournal, 'setAside'> {
   closeSync(openSync(path, 'a', 0o600));
-  const left = readMark(path);
+  const left = readMarker(path);
   const kept = left === null ? null : setForeignLogAside(path, left, stamp);
   let journal: Journal | undefined;
-  let mark: UseMark | undefined;
+  let marker: InUseMarker | undefined;
   try {
     journal = new Journal(path, durability);
-    mark = new UseMark(path);
+    marker = new InUseMarker(path);
     journal.checkSize(path);
     const instance = journal.meta('instance', () => randomBytes(6).toString('hex'));
     const found = Number(journal.meta('generation', () => '0'));
-    const reason = left === null ? null : mark.missing(left, { instance, generation: found });
+    const reason = left === null ? null : marker.missing(left, { instance, generation: found });
     const lost = reason === null ? null : { reason, kept };
     // Claim before the load. Otherwise another broker could commit after it, and its jobs would be missing here.
     const generation = journal.claim();
     const state = journal.load();
-    return { journal, path, state, nextSeq: journal.nextSeq(), instance, generation, lost, mark };
+    return { journal, path, state, nextSeq: journal.nextSeq(), instance, generation, lost, mark: marker };
   } catch (error) {
     journal?.close();
-    mark?.close();
+    marker?.close();
     // The next start would take an empty file for an emptied journal.
     if (statSync(path).size === 0) rmSync(path);
     throw error;
@@ -125,7 +125,7 @@ export function closeJournal(opened: OpenedJournal, inPlace: boolean, stamp: str
   mark.close();
   // SQLite leaves the log of a displaced file behind. It would later read that log into another journal at the same
   // path.
-  if (!inPlace) takeLogAway(path, saved, stamp);
+  if (!inPlace) discardOrMoveLog(path, saved, stamp);
   if (!saved) return null;
   if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return draft;
   renameSync(draft, path);
@@ -134,7 +134,7 @@ export function closeJournal(opened: OpenedJournal, inPlace: boolean, stamp: str
   return path;
 }
 
-function takeLogAway(path: string, saved: boolean, stamp: string): void {
+function discardOrMoveLog(path: string, saved: boolean, stamp: string): void {
   const wal = `${path}-wal`;
   if (saved) rmSync(wal, { force: true });
   else if (lstatSync(wal, { throwIfNoEntry: false }) !== undefined) renameSync(wal, `${wal}.foreign-${stamp}`);

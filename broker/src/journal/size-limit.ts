@@ -20,7 +20,7 @@ const PAGE_JOBS = 256;
 /** A job's ids, numbers and index entries. */
 const ROW_BYTES = 200;
 /** The pause after a count, for each job in it. It keeps the counting of a long history to a few percent of the time. */
-const REST_MS_PER_JOB = 0.1;
+const PAUSE_MS_PER_JOB = 0.1;
 /** Growth by this share of the limit ends the pause. */
 const URGENT_GROWTH = 1 / 16;
 
@@ -54,7 +54,7 @@ export class SizeLimit {
     this.#count = null;
     if (count === null) return null;
     const page = this.sql(PAGE).raw().all(count.before) as [...EndKey, bytes: number][];
-    this.#last.restsUntil += page.length * REST_MS_PER_JOB;
+    this.#last.restsUntil += page.length * PAUSE_MS_PER_JOB;
     for (const [completedAt, state, seq, bytes] of page) {
       // The latest job stays even if it exceeds the limit alone.
       if (count.bytes > 0 && count.bytes + bytes > this.maxBytes) return count.before;

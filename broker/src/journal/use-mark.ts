@@ -31,7 +31,7 @@ interface LogPosition {
   readonly frames: number;
 }
 
-export interface Mark extends LogPosition {
+export interface Marker extends LogPosition {
   readonly instance: string;
   readonly generation: number;
 }
@@ -45,12 +45,12 @@ export interface LostLog {
 }
 
 /** Length of the mark. Each update overwrites it in place with one write. */
-const MARK_BYTES = 160;
+const MARKER_BYTES = 160;
 const HEADER_BYTES = 32;
 /** Upper bound for restarts of the log between two updates of the mark. */
 const MAX_RESTARTS = 1024;
 
-export class UseMark {
+export class InUseMarker {
   readonly #index: number;
   #file: number | null = null;
   #written = '';
@@ -61,26 +61,26 @@ export class UseMark {
   }
 
   /** What is missing since the last run, or null. `found` is the journal's record from before this start. */
-  missing(mark: Mark, found: { readonly instance: string; readonly generation: number }): string | null {
+  missing(marker: Marker, found: { readonly instance: string; readonly generation: number }): string | null {
     // The journal was never used, or is an older copy from before the last run.
-    if (found.generation === 0 || (found.instance === mark.instance && found.generation < mark.generation)) {
+    if (found.generation === 0 || (found.instance === marker.instance && found.generation < marker.generation)) {
       return 'the log of the last run is gone, and all that it accepted with it';
     }
-    if (found.instance !== mark.instance) return 'another journal is in the place of the one that was in use';
+    if (found.instance !== marker.instance) return 'another journal is in the place of the one that was in use';
     // An older release, which writes no mark, has used the journal since.
-    if (found.generation > mark.generation) return null;
+    if (found.generation > marker.generation) return null;
     const position = this.#position();
-    if (mark.frames === 0 || isAfter(position.salt, mark.salt)) return null;
-    if (position.salt === mark.salt && position.frames >= mark.frames) return null;
+    if (marker.frames === 0 || isAfter(position.salt, marker.salt)) return null;
+    if (position.salt === marker.salt && position.frames >= marker.frames) return null;
     return 'the log of the last run is missing or cut: what was accepted last is gone, unless another program, say an SQL shell, has opened the journal since';
   }
 
   /** Records the current position of the log. Writes nothing if the log has not moved. */
   note(instance: string, generation: number): void {
-    const text = JSON.stringify({ instance, generation, ...this.#position() } satisfies Mark);
+    const text = JSON.stringify({ instance, generation, ...this.#position() } satisfies Marker);
     if (text === this.#written) return;
-    this.#file ??= openSync(markPath(this.path), 'w', 0o600);
-    writeSync(this.#file, text.padEnd(MARK_BYTES), 0);
+    this.#file ??= openSync(markerPath(this.path), 'w', 0o600);
+    writeSync(this.#file, text.padEnd(MARKER_BYTES), 0);
     // The mark of an earlier run must not come back after a power cut: this run's log would seem foreign.
     if (this.#written === '') {
       fdatasyncSync(this.#file);
@@ -91,7 +91,7 @@ export class UseMark {
 
   /** Removes the mark. Call this just before an orderly close. */
   remove(): void {
-    rmSync(markPath(this.path), { force: true });
+    rmSync(markerPath(this.path), { force: true });
   }
 
   /** Call this after the journal is closed. */
@@ -109,17 +109,17 @@ export class UseMark {
   }
 }
 
-export function readMark(path: string): Mark | null {
+export function readMarker(path: string): Marker | null {
   try {
-    const mark = JSON.parse(readFileSync(markPath(path), 'utf8')) as Partial<Mark> | null;
-    return typeof mark?.frames === 'number' ? (mark as Mark) : null;
+    const marker = JSON.parse(readFileSync(markerPath(path), 'utf8')) as Partial<Marker> | null;
+    return typeof marker?.frames === 'number' ? (marker as Marker) : null;
   } catch {
     return null;
   }
 }
 
 /** Sets aside a log that does not continue the marked one, before SQLite reads it. Returns its new path, or null. */
-export function setForeignLogAside(path: string, mark: Mark, stamp: string): string | null {
+export function setForeignLogAside(path: string, marker: Marker, stamp: string): string | null {
   const wal = `${path}-wal`;
   const size = statSync(wal, { throwIfNoEntry: false })?.size ?? 0;
   if (size === 0) return null;
@@ -129,7 +129,7 @@ export function setForeignLogAside(path: string, mark: Mark, stamp: string): str
   closeSync(file);
   const isLog = header.readUInt32BE(0) >>> 1 === 0x377f0682 >>> 1;
   const salt = header.readUInt32BE(16);
-  if (isLog && (salt === mark.salt || isAfter(salt, mark.salt))) return null;
+  if (isLog && (salt === marker.salt || isAfter(salt, marker.salt))) return null;
   const kept = `${wal}.foreign-${stamp}`;
   renameSync(wal, kept);
   return kept;
@@ -140,6 +140,6 @@ function isAfter(salt: number, before: number): boolean {
   return restarts > 0 && restarts <= MAX_RESTARTS;
 }
 
-function markPath(path: string): string {
+function markerPath(path: string): string {
   return `${path}.in-use`;
 }

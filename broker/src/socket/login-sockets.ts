@@ -10,7 +10,7 @@ import { markSocketBorrowed, socketBeside } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import type { HostPolicy } from '@reelhost/protocol';
-import type { Chore } from '../guards/housekeeping.js';
+import type { MaintenanceTask } from '../guards/housekeeping.js';
 import { ExecutorSockets, type Privacy } from '../policy-file.js';
 import { takeLock } from '../state/locks.js';
 import { prepareSocketDirectory, type SocketServer } from './server.js';
@@ -18,7 +18,7 @@ import { prepareSocketDirectory, type SocketServer } from './server.js';
 /** logind makes the folder and then mounts it, which causes no second event. */
 const CHECKS_AFTER_CHANGE_MS = [0, 50, 250, 1000];
 
-export class LoginSockets implements Chore {
+export class LoginSockets implements MaintenanceTask {
   readonly everyMs = 5000;
   readonly #runtimeDir: string;
   readonly #inLogin: ExtraSocket;

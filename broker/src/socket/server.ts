@@ -21,7 +21,7 @@ export const PRIVATE_MODE = 0o600;
 export class SocketServer {
   #server: Server | null = null;
   #inode = 0;
-  #twin: SocketServer | undefined;
+  #ownerSocket: SocketServer | undefined;
   #sharing: SharingWatch | undefined;
 
   /**
@@ -34,28 +34,28 @@ export class SocketServer {
     private readonly maxConnections: number,
     private readonly onConnection: (socket: Socket, foreignTest: ForeignTest | undefined) => void,
     private readonly onRefused: () => void,
-    hasTwin: boolean = mode !== PRIVATE_MODE,
+    hasOwnerSocket: boolean = mode !== PRIVATE_MODE,
   ) {
-    if (hasTwin) this.#twin = this.#newTwin();
+    if (hasOwnerSocket) this.#ownerSocket = this.#newOwnerSocket();
   }
 
   /** Binds. @throws Refusal when something else is at the path. */
   async listen(): Promise<void> {
     await clearPath(this.path);
     // First, so that a client which finds the shared socket finds this one too.
-    await this.#twin?.listen();
+    await this.#ownerSocket?.listen();
     await this.#bind();
   }
 
   /** Whether the file at the path is this server's socket. */
   get inPlace(): boolean {
-    return inodeOf(this.path) === this.#inode && this.#twin?.inPlace !== false;
+    return inodeOf(this.path) === this.#inode && this.#ownerSocket?.inPlace !== false;
   }
 
   /** Binds again when the file is gone. False when something else has taken its place. */
   async restore(): Promise<boolean> {
-    const isTwinRestored = (await this.#twin?.restore()) === true;
-    if (inodeOf(this.path) !== null) return isTwinRestored;
+    const isOwnerSocketRestored = (await this.#ownerSocket?.restore()) === true;
+    if (inodeOf(this.path) !== null) return isOwnerSocketRestored;
     this.#server?.close();
     this.#server = null;
     await this.#bind();
@@ -65,12 +65,12 @@ export class SocketServer {
   /** Notices a `chmod`, and gives a twin to a socket that it has shared. @throws Refusal when that path is taken */
   async followMode(): Promise<void> {
     this.#sharing?.check();
-    if (this.#twin !== undefined) this.#twin.#sharing?.check();
-    if (this.#twin !== undefined || !isShared(this.path)) return;
-    const twin = this.#newTwin();
-    await twin.listen();
-    if (this.#server === null) twin.close();
-    else this.#twin = twin;
+    if (this.#ownerSocket !== undefined) this.#ownerSocket.#sharing?.check();
+    if (this.#ownerSocket !== undefined || !isShared(this.path)) return;
+    const ownerSocket = this.#newOwnerSocket();
+    await ownerSocket.listen();
+    if (this.#server === null) ownerSocket.close();
+    else this.#ownerSocket = ownerSocket;
   }
 
   /** Takes no more connections and removes the socket file, if it is still its own. */
@@ -79,10 +79,10 @@ export class SocketServer {
     if ((inodeOf(this.path) ?? this.#inode) === this.#inode) this.#server?.close();
     else this.#server?.unref();
     this.#server = null;
-    this.#twin?.close();
+    this.#ownerSocket?.close();
   }
 
-  #newTwin(): SocketServer {
+  #newOwnerSocket(): SocketServer {
     const { path, maxConnections, onConnection, onRefused } = this;
     return new SocketServer(path + OWNER_SOCKET_SUFFIX, PRIVATE_MODE, maxConnections, onConnection, onRefused);
   }
@@ -168,12 +168,12 @@ export function connectionLimit(configured: number): number {
 }
 
 /** Makes or checks the folder of the socket. @throws Refusal when others could replace the socket */
-export function prepareSocketDirectory(place: SocketPlace): void {
-  const directory = dirname(place.path);
+export function prepareSocketDirectory(socketLocation: SocketPlace): void {
+  const directory = dirname(socketLocation.path);
   const refuse = (fault: string): never => {
     throw new Refusal('unsafe_socket_directory', fault);
   };
-  if (place.automatic) {
+  if (socketLocation.automatic) {
     makePrivateFolder(directory);
     const entry = lstatSync(directory);
     if (!entry.isDirectory()) refuse(`${directory} is not a directory`);

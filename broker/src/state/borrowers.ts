@@ -20,7 +20,7 @@ const RELEASE_AFTER_KILL_MS = 5_000;
 
 /** Registers this process until it exits. The file is empty, so that it can be made on a full disk. */
 export function registerBorrower(stateDirectory: string): void {
-  const note = join(stateDirectory, noteOf(process.pid));
+  const note = join(stateDirectory, fingerprintOf(process.pid));
   writeFileSync(note, '', { mode: 0o600 });
   process.once('exit', () => rmSync(note, { force: true }));
 }
@@ -45,7 +45,7 @@ function evictBorrowers(stateDirectory: string): boolean {
     const pid = Number.parseInt(note.slice(PREFIX.length), 10);
     try {
       // SIGKILL also ends one that Ctrl-Z has suspended.
-      if (processMark(pid) !== null && note === noteOf(pid)) process.kill(pid, 'SIGKILL');
+      if (processMark(pid) !== null && note === fingerprintOf(pid)) process.kill(pid, 'SIGKILL');
     } catch {
       // It has just ended.
     }
@@ -55,6 +55,6 @@ function evictBorrowers(stateDirectory: string): boolean {
 }
 
 /** Start time and boot tell the borrower from a later process with its pid. */
-function noteOf(pid: number): string {
+function fingerprintOf(pid: number): string {
   return `${PREFIX}${pid}.${encodeURIComponent(processMark(pid) ?? '')}.${bootId() ?? ''}`;
 }

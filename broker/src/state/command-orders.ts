@@ -17,7 +17,7 @@ import {
 import { flushFolderSync } from '@reelhost/daemon/platform';
 import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
 import type { Engine, Schedule } from '../core/index.js';
-import type { Chore } from '../guards/housekeeping.js';
+import type { MaintenanceTask } from '../guards/housekeeping.js';
 import type { Journal } from '../journal/journal.js';
 
 const PRIVATE_FILES: readonly OrderFile[] = ['env', 'stdin'];
@@ -28,7 +28,7 @@ interface StoredFile {
   readonly kind: OrderFile;
 }
 
-export class CommandOrders implements Chore {
+export class CommandOrders implements MaintenanceTask {
   readonly everyMs = 1_000;
 
   constructor(

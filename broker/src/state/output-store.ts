@@ -21,7 +21,7 @@ import {
 } from '@reelhost/daemon/internal';
 import { isJobId } from '@reelhost/protocol';
 import type { Effect, Settings } from '../core/index.js';
-import type { Chore } from '../guards/housekeeping.js';
+import type { MaintenanceTask } from '../guards/housekeeping.js';
 
 export interface KnownJobs {
   /** The job id of each execution, by execution id. */
@@ -54,7 +54,7 @@ const LOW_WATER = 0.95;
 /** Needed output counts against this share of the limit at most, so that it cannot take all from other jobs. */
 const NEEDED_SHARE = 0.5;
 
-export class OutputStore implements Chore {
+export class OutputStore implements MaintenanceTask {
   readonly everyMs = 500;
   /** By job id. */
   readonly #entries = new Map<string, Entry>();
@@ -114,7 +114,7 @@ export class OutputStore implements Chore {
   }
 
   run(): Promise<void> {
-    this.#round ??= this.#look()
+    this.#round ??= this.#scan()
       .catch((error: unknown) => this.#warn(error))
       .finally(() => {
         this.#round = undefined;
@@ -127,7 +127,7 @@ export class OutputStore implements Chore {
     this.#isClosed = true;
   }
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     await this.#list();
     await this.#each(this.#needed, (id) => this.jobs.isNeeded(id) || this.#changed.add(id));
     await this.#each([...this.#unreplayable], (id, isRunning) => this.#freeUnread(id, isRunning));

@@ -7,11 +7,11 @@ import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
-import type { Wish } from '../sharing/room.js';
+import type { Demand } from '../sharing/eviction.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, loanFault } from '../steps/lending.js';
 import { needsCopies } from './pinned-sources.js';
-import { lackOfRoom, type Placement, place, stoppingDependency } from './placement.js';
+import { evictionDemand, findPlacement, type Placement, stoppingDependency } from './placement.js';
 import type { WithheldJobs } from './withheld-jobs.js';
 
 /** The first job of a lane. */
@@ -25,7 +25,7 @@ export interface Round {
   readonly reserved: Reserved[];
   readonly withheld: WithheldJobs;
   /** The needs of the jobs that wait only for resident executors to make way. */
-  readonly wishes: Wish[];
+  readonly wishes: Demand[];
 }
 
 /** The executor that is to get a job, and what the job takes there. */
@@ -35,7 +35,7 @@ export type Decision =
   | { readonly kind: 'holdBack' }
   | { readonly kind: 'failStep'; readonly why: string }
   | { readonly kind: 'wait'; readonly placement: Placement }
-  | ({ readonly kind: 'evict'; readonly wish: Wish } & Target)
+  | ({ readonly kind: 'evict'; readonly wish: Demand } & Target)
   | ({ readonly kind: 'awaitSlot' | 'reserve' | 'withhold' } & Target)
   | { readonly kind: 'awaitSecrets' | 'reroute' | 'awaitCopies' }
   | ({ readonly kind: 'start'; readonly secrets: Secrets | null } & Target);
@@ -55,16 +55,16 @@ export type Decision =
  * 10. `awaitCopies`: its session's pinned sources must become copies first.
  * 11. `start`: nothing is in its way.
  *
- * It changes nothing in the core. But `place` advances the round's budget to this job, so ask in the order of the queue.
+ * It changes nothing in the core. But `findPlacement` advances the round's budget to this job, so ask in the order of the queue.
  */
 export function decide(core: Core, round: Round, { lane, job }: Head): Decision {
   if (isBlocked(core, job)) return { kind: 'holdBack' };
-  const placement = place(core, job, lane.route, round.budget);
+  const placement = findPlacement(core, job, lane.route, round.budget);
   if (placement.obstacle === 'loan')
     return { kind: 'failStep', why: loanFault(core, ancestorsOf(core, job), placement.needs) as string };
   if (placement.obstacle !== null) return { kind: 'wait', placement };
   const { peer, needs } = placement;
-  const wish = lackOfRoom(core, job, needs);
+  const wish = evictionDemand(core, job, needs);
   if (wish !== null) return { kind: 'evict', wish, peer, needs };
   if (peer.isPlaceholder && isFullyReserved(round, peer)) return { kind: 'awaitSlot', peer, needs };
   if (peer.isPlaceholder) return { kind: 'reserve', peer, needs };

@@ -1,7 +1,7 @@
 /**
  * Assigns due jobs to executors, once per turn, in the order of {@link runsBefore}. A job takes its slot and all its
  * resources in one step, so there is no deadlock. One that lacks resources claims them against all later jobs.
- * {@link decide} has the rule for each job, and {@link carryOut} acts on it.
+ * {@link decide} has the rule for each job, and {@link applyDecision} acts on it.
  *
  * The job and its START are records of this turn. `execute` is an effect of the turn, so it leaves only when they are
  * durable.
@@ -19,10 +19,10 @@ import type { Lane } from '../model/ready-lanes.js';
 import { limitOf, timeoutOf } from '../model/run-limit.js';
 import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
+import { type Demand, evictFor } from '../sharing/eviction.js';
 import { activeWaitersOf, dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
-import { beginLoad, mayLoad, reviewResidents, unloadUnused } from '../sharing/residents.js';
-import { makeRoom, type Wish } from '../sharing/room.js';
+import { beginLoad, mayLoad, reconcileResidents, unloadUnused } from '../sharing/residents.js';
 import { hasOwners } from '../sharing/servers.js';
 import { requestStart } from '../sharing/standby.js';
 import { orderOfRound, residentOf } from '../sharing/turns.js';
@@ -34,10 +34,10 @@ import { parentExecutionOf } from '../steps/step-records.js';
 import { type Decision, decide, type Head, type Reserved, type Round } from './decision.js';
 import { sendExecute } from './execute-message.js';
 import { beginFirstStarts, queueFirstStarts } from './first-starts.js';
-import { seekLateTasks } from './late-tasks.js';
+import { discoverLateTasks } from './late-tasks.js';
 import { awaitCopies } from './pinned-sources.js';
 import type { Placement } from './placement.js';
-import { awaitSecrets, brokerError, conclude, jobDue } from './settlement.js';
+import { applyTransition, awaitSecrets, brokerError, jobDue } from './settlement.js';
 import { limitTime } from './time-limits.js';
 import { WithheldJobs } from './withheld-jobs.js';
 
@@ -48,22 +48,22 @@ import { WithheldJobs } from './withheld-jobs.js';
 type Next = 'nextJob' | 'otherLanes' | 'newRound';
 
 /** How often a job that cleans up looks whether the work before it has stopped. */
-const LOOK_MS = 200;
+const POLL_MS = 200;
 const DEADLOCK_CHECK_MS = 250;
 
 export function dispatch(core: Core): void {
   while (core.dispatchWanted) {
     core.dispatchWanted = false;
-    reviewResidents(core);
+    reconcileResidents(core);
     queueFirstStarts(core);
     const isOpen = !core.draining && core.degraded === null;
-    const wishes: Wish[] = [];
+    const wishes: Demand[] = [];
     keepReserved(core, isOpen ? runRound(core, wishes) : []);
     // Only a whole round shows which resident executors are left without a job.
     if (!isOpen || core.dispatchWanted) continue;
     if (beginFirstStarts(core)) checkDeadlockSoon(core);
-    for (const wish of wishes) makeRoom(core, wish);
-    seekLateTasks(core);
+    for (const wish of wishes) evictFor(core, wish);
+    discoverLateTasks(core);
     unloadUnused(core);
   }
 }
@@ -83,7 +83,7 @@ function keepReserved(core: Core, reserved: readonly Reserved[]): void {
 }
 
 /** Adds to `wishes` the needs of the jobs that wait only for resident executors to give way. */
-function runRound(core: Core, wishes: Wish[]): Reserved[] {
+function runRound(core: Core, wishes: Demand[]): Reserved[] {
   core.claims = [];
   separateAwaitedJobs(core);
   const heads = servedHeads(core);
@@ -91,7 +91,7 @@ function runRound(core: Core, wishes: Wish[]): Reserved[] {
   const budget = new Budget(core);
   const round: Round = { budget, reserved: [], withheld: new WithheldJobs(core, budget), wishes };
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
-    const next = carryOut(core, round, head, decide(core, round, head));
+    const next = applyDecision(core, round, head, decide(core, round, head));
     if (next === 'newRound') break;
     if (next === 'nextJob') pushHead(core, heads, head.lane);
   }
@@ -99,7 +99,7 @@ function runRound(core: Core, wishes: Wish[]): Reserved[] {
   return round.reserved;
 }
 
-function carryOut(core: Core, round: Round, { lane, job }: Head, decision: Decision): Next {
+function applyDecision(core: Core, round: Round, { lane, job }: Head, decision: Decision): Next {
   const { budget } = round;
   switch (decision.kind) {
     case 'holdBack':
@@ -179,7 +179,7 @@ function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {
 function holdBack(core: Core, job: Job): void {
   moveJob(job, 'scheduled');
   if (core.outages.probeBefore(job) !== undefined) core.outages.hold(job);
-  else if (job.blockers === 0) job.timer = after(core, LOOK_MS, () => jobDue(core, job));
+  else if (job.blockers === 0) job.timer = after(core, POLL_MS, () => jobDue(core, job));
 }
 
 /**
@@ -274,5 +274,5 @@ function checkDeadlockSoon(core: Core): void {
 /** `what` continues the name of the step. */
 function failStep(core: Core, job: Job, what: string): void {
   const title = job.step === null ? 'this part of a step' : stepTitle(job.step);
-  conclude(core, job, { to: 'discarded', error: brokerError('deadlock', `${title} ${what}`) });
+  applyTransition(core, job, { to: 'discarded', error: brokerError('deadlock', `${title} ${what}`) });
 }

@@ -14,7 +14,7 @@ import { stepRulesOf } from '../steps/step-rules.js';
 import { mayPin } from './pinned-sources.js';
 
 /** Fits a 32-bit timer. A longer timeout would end the connection of a Python executor of 0.2.0. */
-const MAX_TOLD_MS = 24 * 86_400_000;
+const MAX_SENT_TIMEOUT_MS = 24 * 86_400_000;
 
 /** The driver puts the job's arguments between the head and the tail, because they may be on disk. */
 export function sendExecute(
@@ -30,14 +30,14 @@ export function sendExecute(
   const timeoutMs = timeoutOf(execution);
   const ids = `"request_id":"${id}","reservation_id":"${reservationOf(id)}","execution_id":"${id}","job_id":"${job.id}"`;
   const head = `{"version":1,"type":"execute",${ids},"task":${quote(task)},"args":`;
-  const toldMs = Math.min(
+  const sentTimeoutMs = Math.min(
     timeoutMs,
-    extension ? MAX_TOLD_MS : Math.max(MAX_JOB_TIMEOUT_MS, core.settings.maxTimeoutMs),
+    extension ? MAX_SENT_TIMEOUT_MS : Math.max(MAX_JOB_TIMEOUT_MS, core.settings.maxTimeoutMs),
   );
-  let tail = `,"timeout_ms":${toldMs}`;
+  let tail = `,"timeout_ms":${sentTimeoutMs}`;
   if (extension) {
     if (limit !== undefined) tail += ',"timeout_enforced":true';
-    if (toldMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
+    if (sentTimeoutMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
     if (units !== undefined) tail += jobMembers({ units });
     const stepRules = stepRulesOf(core, job);

@@ -6,14 +6,14 @@
 import type { Needs } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
 import { Budget } from '../sharing/budget.js';
-import { budgetAt, dropPlaces, lastPlace } from '../sharing/hold-places.js';
+import { blockingResidents, evictFor } from '../sharing/eviction.js';
+import { budgetAt, dropPositions, lastPosition } from '../sharing/hold-positions.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
 import { beginLoad, hasUnservedJob, isOver, mayLoad, rulesOf, unload } from '../sharing/residents.js';
-import { makeRoom, residentsInWay } from '../sharing/room.js';
 import { serversOf } from '../sharing/servers.js';
 import { type Core, hostTime } from '../state.js';
 
-const FIRST_PLACE = { priority: Number.POSITIVE_INFINITY, order: 0 };
+const FIRST_POSITION = { priority: Number.POSITIVE_INFINITY, order: 0 };
 /** After this many failed starts in a row, an executor counts as broken. */
 const BROKEN_AFTER_FAILURES = 3;
 /** A broken one must still get a try now and then, because a gateway cannot ask for tasks that the host has forgotten. */
@@ -24,21 +24,23 @@ const keyOf = ({ name }: Resident): string => `resident.${name}`;
 /** Call it before a round of dispatching. */
 export function queueFirstStarts(core: Core): void {
   for (const [key, { needs }] of core.holdWaiters)
-    if (needs.shared !== undefined && !core.residents.has(needs.shared.executor)) dropPlaces(core, key);
+    if (needs.shared !== undefined && !core.residents.has(needs.shared.executor)) dropPositions(core, key);
   for (const resident of core.residents.values()) {
     const key = keyOf(resident);
     const isWanted = wantsFirstStart(core, resident);
     // No job waits for this load, and the owner wants the memory back.
     if (!isWanted && core.isPaused && resident.record.registration === null && resident.load?.state === 'loading')
       unload(core, resident);
-    if (!isWanted || !mayLoad(core, resident) || sparesOthers(core, resident)) {
-      dropPlaces(core, key);
+    if (!isWanted || !mayLoad(core, resident) || defersToOthers(core, resident)) {
+      dropPositions(core, key);
       continue;
     }
     const needs = needsOfStart(core, resident);
-    const place = resident.record.hasFailed ? (core.holdWaiters.get(key) ?? lastPlace(core, needs)) : FIRST_PLACE;
+    const position = resident.record.hasFailed
+      ? (core.holdWaiters.get(key) ?? lastPosition(core, needs))
+      : FIRST_POSITION;
     const name = `executor ${resident.name}`;
-    core.holdWaiters.set(key, { ...place, name, needs, places: new Map(), timer: null });
+    core.holdWaiters.set(key, { ...position, name, needs, places: new Map(), timer: null });
   }
 }
 
@@ -52,7 +54,7 @@ export function beginFirstStarts(core: Core): boolean {
     // The jobs ahead may wait for a script whose step needs this executor.
     const budget = isAwaited ? new Budget(core) : budgetAt(core, waiter, waiter.needs);
     if (budget.lack(waiter.needs) !== null) continue;
-    if (residentsInWay(core, waiter).length > 0) makeRoom(core, waiter);
+    if (blockingResidents(core, waiter).length > 0) evictFor(core, waiter);
     else beginLoad(core, resident);
   }
   return isAwaited;
@@ -72,10 +74,10 @@ function wantsFirstStart(core: Core, resident: Resident): boolean {
 }
 
 /** Whether a broken executor postpones its start, which would cost another one a load. */
-function sparesOthers(core: Core, resident: Resident): boolean {
+function defersToOthers(core: Core, resident: Resident): boolean {
   const { failures } = resident.record;
   if (failures === undefined || failures.count < BROKEN_AFTER_FAILURES || hasUnservedJob(core)) return false;
-  if (residentsInWay(core, { needs: needsOfStart(core, resident) }).length === 0) return false;
+  if (blockingResidents(core, { needs: needsOfStart(core, resident) }).length === 0) return false;
   return !isOver(core, resident, failures.at + BROKEN_TRY_EVERY_MS - hostTime(core));
 }
 

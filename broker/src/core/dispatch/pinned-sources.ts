@@ -8,7 +8,7 @@ import { endsSession, type Job, moveJob, TASK_FAILED } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Session } from '../model/session.js';
 import { type Core, log } from '../state.js';
-import { conclude, jobDue } from './settlement.js';
+import { applyTransition, jobDue } from './settlement.js';
 
 /** Whether a job must wait for copies before it goes to this executor. */
 export function needsCopies(core: Core, job: Job, peer: Peer): boolean {
@@ -41,7 +41,7 @@ export function sessionUnpinned(core: Core, sessionId: string, jobId: string, er
   if (errorCode === null || job.id !== jobId) return jobDue(core, job);
   const type = fullDiskCode({ code: errorCode }) !== undefined ? 'disk_full' : 'internal_error';
   const message = `the session's cached sources could not be copied for this op (${errorCode})`;
-  conclude(core, job, { to: 'discarded', error: { type, message, retryable: true, code: TASK_FAILED } });
+  applyTransition(core, job, { to: 'discarded', error: { type, message, retryable: true, code: TASK_FAILED } });
 }
 
 /** A local client may write to a staged file, in any queue, and would change the cached source through a pin. */

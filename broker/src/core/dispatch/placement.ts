@@ -16,14 +16,14 @@ import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
-import { freeSlots, takenPlaces } from '../sharing/coordinators.js';
+import { freeSlots, takenQueueSlots } from '../sharing/coordinators.js';
+import { blockingResidents, type Demand } from '../sharing/eviction.js';
 import { activeWaitersOf, waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
 import { isDraining, needsOn, queueLimit } from '../sharing/policy.js';
-import { residentsInWay, type Wish } from '../sharing/room.js';
 import { candidates } from '../sharing/servers.js';
 import type { Core } from '../state.js';
-import { type Ancestors, ancestorsOf, lendersAmong, loanFault, stepLack } from '../steps/lending.js';
-import { lackInQueue } from '../steps/step-queue.js';
+import { type Ancestors, ancestorsOf, lendersAmong, loanFault, stepShortage } from '../steps/lending.js';
+import { shortageInQueue } from '../steps/step-queue.js';
 import { belongsTo, countSteps } from '../steps/step-records.js';
 import { stepRulesOf } from '../steps/step-rules.js';
 
@@ -31,7 +31,7 @@ import { stepRulesOf } from '../steps/step-rules.js';
  * From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. `loan`: so has the
  * parent of a step. `parent`: the executor of a step's parent is away, so that attempt may be dead.
  */
-const OBSTACLES = [
+const BLOCKERS = [
   'executor',
   'parent',
   'loan',
@@ -43,16 +43,16 @@ const OBSTACLES = [
   'host',
   'resource',
 ] as const;
-type Obstacle = (typeof OBSTACLES)[number];
+type Blocker = (typeof BLOCKERS)[number];
 
 export type Placement = { readonly needs: Needs | null } & (
   | { readonly obstacle: null; readonly peer: Peer }
-  | { readonly obstacle: Obstacle; readonly peer: Peer | null }
+  | { readonly obstacle: Blocker; readonly peer: Peer | null }
 );
 
 const UNSERVED: Placement = { obstacle: 'executor', peer: null, needs: null };
 
-export function place(core: Core, job: Job, route: Route, budget: Budget): Placement {
+export function findPlacement(core: Core, job: Job, route: Route, budget: Budget): Placement {
   let best = UNSERVED;
   budget.advanceTo(job);
   const ancestors = ancestorsOf(core, job);
@@ -65,14 +65,14 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
     // A prefetched step could wait behind its own parent.
     const mayPrefetch =
       needs === null && job.interruptions === 0 && !route.large && !isStep && !budget.awaited.has(peer);
-    let obstacle = ruleAgainst(core, job, peer, needs, budget, ancestors);
-    obstacle ??= hasRoom(core, job, peer, mayPrefetch) ? null : 'slot';
-    if (isStep) obstacle ??= stepLack(core, ancestors, needs) ?? lackInQueue(core, job, needs, budget);
+    let obstacle = ruleBlocker(core, job, peer, needs, budget, ancestors);
+    obstacle ??= hasCapacity(core, job, peer, mayPrefetch) ? null : 'slot';
+    if (isStep) obstacle ??= stepShortage(core, ancestors, needs) ?? shortageInQueue(core, job, needs, budget);
     else if (needs !== null || !endsSession(job)) obstacle ??= budget.lack(needs, job);
     if (obstacle === 'slot') budget.awaited.add(peer);
     if (obstacle === null) {
       if (best.obstacle !== null || comesBefore(core, peer, best.peer)) best = { obstacle, peer, needs };
-    } else if (best.obstacle !== null && OBSTACLES.indexOf(obstacle) > OBSTACLES.indexOf(best.obstacle)) {
+    } else if (best.obstacle !== null && BLOCKERS.indexOf(obstacle) > BLOCKERS.indexOf(best.obstacle)) {
       best = { obstacle, peer, needs };
     }
   }
@@ -80,24 +80,24 @@ export function place(core: Core, job: Job, route: Route, budget: Budget): Place
 }
 
 /** What a job with a placement wants of resident executors. Null if none is in its way. */
-export function lackOfRoom(core: Core, job: Job, needs: Needs | null): Wish | null {
+export function evictionDemand(core: Core, job: Job, needs: Needs | null): Demand | null {
   if (needs === null || core.residents.size === 0) return null;
   const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
   const wish = { needs: borrows ? { ...needs, uses: {} } : needs };
   const own = core.residents.get(needs.shared?.executor ?? '');
   const isLeaving = own !== undefined && own.load !== null && !own.isActive;
-  return isLeaving || residentsInWay(core, wish).length > 0 ? wish : null;
+  return isLeaving || blockingResidents(core, wish).length > 0 ? wish : null;
 }
 
 /** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */
-function ruleAgainst(
+function ruleBlocker(
   core: Core,
   job: Job,
   peer: Peer,
   needs: Needs | null,
   budget: Budget,
   ancestors: Ancestors,
-): Obstacle | null {
+): Blocker | null {
   const { queue, sessionId } = job.definition;
   if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
   // A resident executor that drains is not loaded again, not even for a session.
@@ -108,16 +108,16 @@ function ruleAgainst(
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(core, ancestors, needs) !== undefined) return 'loan';
-  const hold = hasBegun ? null : holdAgainst(core, job, peer, ancestors);
+  const hold = hasBegun ? null : drainOrPauseBlocker(core, job, peer, ancestors);
   if (hold !== null) return hold;
-  return takenPlaces(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;
+  return takenQueueSlots(core, queue) + budget.reservedIn(queue) >= queueLimit(core, queue) ? 'queue' : null;
 }
 
 /**
  * What a drain or a pause means for a job. Both let running jobs finish, so they do not hold a job that a running one
  * waits for, whether as its step or not. The exceptions are a passive wait, and a pause that has suspended the waiting job.
  */
-export function holdAgainst(
+export function drainOrPauseBlocker(
   core: Core,
   job: Job,
   peer: Peer | null,
@@ -153,13 +153,15 @@ export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
 }
 
 /** Whether a slot is free, or the job may wait at the executor. */
-function hasRoom(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
+function hasCapacity(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
   if (peer.refusingUntil > core.now.mono) return false;
   if (core.coordinators.size > 0 && peer.extension && peer.inFlight >= MAX_RESUME_ENTRIES) return false;
   const free = freeSlots(core, peer);
   if (isSuspect(job)) {
-    const isRival = (other: Job): boolean => isSuspect(other) && !belongsTo(job, other);
-    return free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isRival(other.job));
+    const isCompetitor = (other: Job): boolean => isSuspect(other) && !belongsTo(job, other);
+    return (
+      free > 0 && ![...core.executions.values()].some((other) => other.connection === peer && isCompetitor(other.job))
+    );
   }
   const { task, sessionId } = job.definition;
   return free > 0 || (mayPrefetch && free + peer.prefetch > 0 && peer.quickTasks.has(task) && sessionId === null);
@@ -176,7 +178,7 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
 
 /**
  * The id of a cancelled or lost job whose work must stop before this one starts. A cleanup waits for its dependencies. A
- * step, and a job with steps, wait for their own last attempt. For work that outlasts its outcome, see `keepTurn`.
+ * step, and a job with steps, wait for their own last attempt. For work that outlasts its outcome, see `keepQueueSlot`.
  */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
   let cleaned: Set<string> | undefined;

@@ -4,29 +4,31 @@ import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { NO_JOB } from '../model/hold.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
+import { blockingResidents, type Demand } from '../sharing/eviction.js';
 import { isBusy, rulesOf } from '../sharing/residents.js';
-import { residentsInWay, type Wish } from '../sharing/room.js';
 import type { Core } from '../state.js';
 
 const stateOf = ({ load, isActive }: Resident): string => (load !== null && isActive ? load.state : 'unloading');
-const described = (resident: Resident): string => `executor ${resident.name} (${stateOf(resident)})`;
+const describeResident = (resident: Resident): string => `executor ${resident.name} (${stateOf(resident)})`;
 
 /** For a job that waits only for processes to exit. */
-export function roomView(core: Core, wish: Wish): WaitingView {
+export function evictionView(core: Core, wish: Demand): WaitingView {
   const { uses, exclusive, shared } = wish.needs;
-  const holders = residentsInWay(core, wish);
+  const holders = blockingResidents(core, wish);
   if (holders.length === 0) return { reason: 'slot', message: `executor ${shared?.executor} to exit and load again` };
-  const held = `held by ${holders.map(described).join(' and ')}`;
+  const held = `held by ${holders.map(describeResident).join(' and ')}`;
   if (exclusive) return { reason: 'host', message: `the host, ${held}`, jobs: [] };
   const resources = Object.keys(uses).filter((name) => holders.some(({ load }) => countOf(load?.uses ?? {}, name) > 0));
   return { reason: 'resource', message: `resource ${resources.join(' and ')}, ${held}`, jobs: [], resources };
 }
 
 /** Names those that hold a wanted resource, and have no job to be named by. */
-export function idleHolders(core: Core, isRival: (needs: Needs) => boolean): string[] {
+export function idleHolders(core: Core, isCompetitor: (needs: Needs) => boolean): string[] {
   return [...core.residents.values()]
-    .filter((each) => each.load !== null && isRival(processNeeds(each.name, each.load.uses)) && !isBusy(core, each))
-    .map(described);
+    .filter(
+      (each) => each.load !== null && isCompetitor(processNeeds(each.name, each.load.uses)) && !isBusy(core, each),
+    )
+    .map(describeResident);
 }
 
 /** Continues the message of a job that no known executor serves. */

@@ -1,7 +1,7 @@
 /**
  * Decides how a job continues: it ends, waits for another attempt, or returns to its lane.
  *
- * Use {@link endExecution} when an execution has ended. Use {@link conclude} when the job continues without it; a
+ * Use {@link endExecution} when an execution has ended. Use {@link applyTransition} when the job continues without it; a
  * running execution then keeps its slot.
  */
 
@@ -42,10 +42,10 @@ import { release } from '../model/session.js';
 import { setSuspended } from '../model/suspension.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
 import { after, type Core, hostTime, log, loggedIds } from '../state.js';
-import { placeGiver } from '../steps/lending.js';
+import { positionSource } from '../steps/lending.js';
 import { recordStepEnd } from '../steps/step-replay.js';
 
-export type Fate =
+export type Transition =
   | { readonly to: 'completed'; readonly result: JsonText }
   | { readonly to: 'discarded' | 'cancelled'; readonly error: JobError }
   /** Another try after a while. `uncounted`: this one was not the job's fault. */
@@ -54,7 +54,7 @@ export type Fate =
   | { readonly to: 'available'; readonly behind?: boolean };
 
 /** A job that need not run counts as a success, so that a client which waits for a whole pipeline sees no failure. */
-export const SKIPPED: Fate = { to: 'completed', result: '{"skipped":true}' };
+export const SKIPPED: Transition = { to: 'completed', result: '{"skipped":true}' };
 
 export function brokerError(type: BrokerFailure, message?: string): JobError {
   const { meaning, retryable } = BROKER_FAILURES[type];
@@ -62,24 +62,24 @@ export function brokerError(type: BrokerFailure, message?: string): JobError {
 }
 
 /** Handles the end of an execution: reported, refused or lost. `stopped` is false if it may still run. */
-export function endExecution(core: Core, execution: Execution, fate: Fate, stopped = true): void {
+export function endExecution(core: Core, execution: Execution, transition: Transition, stopped = true): void {
   // The steps come first, so that the execution keeps its resources for those that are still stopping.
-  endSteps(core, execution.job, fate);
+  endSteps(core, execution.job, transition);
   if (execution.terms.hasOutcome) outlastJob(core, execution);
   else freeExecution(core, execution, stopped);
-  conclude(core, execution.job, fate);
+  applyTransition(core, execution.job, transition);
 }
 
 /** A job ends, or leaves its attempt. Durable with this turn. */
-export function conclude(core: Core, job: Job, fate: Fate): void {
-  move(core, job, fate);
+export function applyTransition(core: Core, job: Job, transition: Transition): void {
+  move(core, job, transition);
   if (job.dependents !== null && isFinal(job.state)) settleDependents(core, job);
 }
 
 /** Cancels an unfinished job, and asks its executor to stop. */
 export function abort(core: Core, job: Job, error: JobError = brokerError('cancelled')): void {
   const execution = executionOf(core, job);
-  conclude(core, job, { to: 'cancelled', error });
+  applyTransition(core, job, { to: 'cancelled', error });
   if (execution !== null) stopExecution(core, execution, 'cancel');
 }
 
@@ -89,9 +89,9 @@ export function stepInterruption(message = "its parent's attempt has ended"): Jo
 }
 
 /** A step lives within the attempt that has asked for it. */
-function endSteps(core: Core, job: Job, fate: Fate): void {
+function endSteps(core: Core, job: Job, transition: Transition): void {
   if (job.steps === null) return;
-  const isCancelled = fate.to === 'cancelled' && fate.error.details === undefined;
+  const isCancelled = transition.to === 'cancelled' && transition.error.details === undefined;
   const open = [...job.steps];
   // Their ends are no failures that the job could go past.
   job.steps = null;
@@ -124,33 +124,33 @@ function settleDependents(core: Core, first: Job): void {
 }
 
 /** The fate of a job whose dependency has failed. */
-export function afterDependency({ id, state, failure, error }: Job): Fate {
+export function afterDependency({ id, state, failure, error }: Job): Transition {
   let what = state === 'cancelled' ? 'was cancelled' : `failed: ${failure}`;
   if (error?.type === 'dependency_failed') what = 'did not run because its own dependency failed';
   const cause = brokerError('dependency_failed', `it depends on job ${id}, which ${what}`);
   return { to: 'discarded', error: { ...cause, details: `{"job_id":"${id}"}` } };
 }
 
-function move(core: Core, job: Job, fate: Fate): void {
+function move(core: Core, job: Job, transition: Transition): void {
   // A waiting job may have had a claim.
   core.dispatchWanted = true;
   job.timer?.cancel();
   job.timer = null;
-  endSteps(core, job, fate);
+  endSteps(core, job, transition);
   if (job.state === 'executing') {
     job.suspension = setSuspended(job.suspension, false, core.now.wall);
     if (job.execution !== null) detachExecution(core, job);
     if (job.definition.sessionId === null) leaveQueue(core, job.definition.queue);
   }
-  moveJob(job, fate.to);
-  if (fate.to === 'available') {
+  moveJob(job, transition.to);
+  if (transition.to === 'available') {
     job.attempt--;
-    if (fate.behind === true) {
+    if (transition.behind === true) {
       job.dueAt = core.now.wall;
       makeReady(core, job);
     } else core.lanes.insert(job, routeOf(core, job));
-  } else if (fate.to === 'retryable') retryLater(core, job, fate.error, fate.uncounted);
-  else finish(core, job, fate);
+  } else if (transition.to === 'retryable') retryLater(core, job, transition.error, transition.uncounted);
+  else finish(core, job, transition);
   core.records.jobs.add(job);
 }
 
@@ -170,7 +170,7 @@ function retryLater(core: Core, job: Job, error: JobError, uncounted: boolean): 
   core.counters.retried++;
 }
 
-function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'discarded' | 'cancelled' }>): void {
+function finish(core: Core, job: Job, end: Extract<Transition, { to: 'completed' | 'discarded' | 'cancelled' }>): void {
   job.completedAt = core.now.wall;
   job.dueAt = null;
   job.result = end.to === 'completed' ? end.result : null;
@@ -189,7 +189,7 @@ function finish(core: Core, job: Job, end: Extract<Fate, { to: 'completed' | 'di
   if (job.args !== null) core.residentArgsBytes -= job.argsBytes;
   core.recent.add(job);
   if (hasCommandOrder(job.id) && !hasFailed(job)) core.effects.push({ kind: 'closeOrder', jobId: job.id });
-  tellSubscribers(core, job);
+  notifySubscribers(core, job);
   if (job.step !== null) leaveParent(core, job, core.jobs.get(job.step.parent));
   core.queuedFirings.get(job.id)?.();
   core.queuedFirings.delete(job.id);
@@ -211,9 +211,9 @@ function leaveParent(core: Core, step: Job, parent: Job | undefined): void {
 }
 
 /** A success or a new job is a sign that the service of its key is back. Other waits of its jobs go on. */
-export function endOutage(core: Core, sign: Job): void {
-  if (sign.definition.availabilityKey === undefined) return;
-  for (const job of core.outages.end(sign)) {
+export function endOutage(core: Core, evidence: Job): void {
+  if (evidence.definition.availabilityKey === undefined) return;
+  for (const job of core.outages.end(evidence)) {
     if (job.state === 'retryable' && meansOutage(job, job.error)) {
       job.timer?.cancel();
       jobDue(core, job);
@@ -237,11 +237,11 @@ export function jobDue(core: Core, job: Job): void {
 }
 
 export function makeReady(core: Core, job: Job): void {
-  core.lanes.append(job, routeOf(core, job), placeGiver(core, job));
+  core.lanes.append(job, routeOf(core, job), positionSource(core, job));
   core.dispatchWanted = true;
 }
 
-function failureOf(end: Fate): string | null {
+function failureOf(end: Transition): string | null {
   if (end.to === 'completed') return programFailure(end.result);
   return end.to === 'discarded' ? oneLine(end.error.message || end.error.type) : null;
 }
@@ -265,7 +265,7 @@ function pinOf(core: Core, job: Job): string | null {
     : pinKey(session.runtimeId, session.runtimeIdentity);
 }
 
-function tellSubscribers(core: Core, job: Job): void {
+function notifySubscribers(core: Core, job: Job): void {
   const subscribers = core.subscribers.get(job.id);
   if (subscribers === undefined) return;
   flushProgress(core, job);
@@ -292,7 +292,7 @@ function keepInSession(core: Core, job: Job, sessionId: string): void {
 }
 
 /** The fate of a job whose attempt has failed. `final`: another attempt would fail the same way. */
-export function afterFailure(core: Core, execution: Execution, failure: JobError, final: boolean): Fate {
+export function afterFailure(core: Core, execution: Execution, failure: JobError, final: boolean): Transition {
   const { job, phase } = execution;
   if (phase === 'stopping') return afterTimeout(core, execution, failure.details);
   if (!final && meansOutage(job, failure)) return { to: 'retryable', error: failure, uncounted: true };
@@ -301,7 +301,7 @@ export function afterFailure(core: Core, execution: Execution, failure: JobError
 }
 
 /** The fate of a job whose time limit is over, whatever its executor reported except success. */
-export function afterTimeout(core: Core, { job, terms, waitDetail }: Execution, details?: string): Fate {
+export function afterTimeout(core: Core, { job, terms, waitDetail }: Execution, details?: string): Transition {
   core.counters.timeouts++;
   // A gateway sets the timeouts of a session's ops, not whoever reads this on the host.
   let advice = job.definition.sessionId === null ? `${waitClause(waitDetail)}; submit it with a longer timeout` : '';
@@ -326,9 +326,9 @@ function waitClause(detail: string | null): string {
 export function interrupt(core: Core, execution: Execution): void {
   if (execution.phase === 'detached') return freeExecution(core, execution, true);
   const stopped = execution.connection !== null || hasEnded(core, execution);
-  const fate = interruptedFate(core, execution);
-  const waiters = fate.to === 'discarded' && core.policy.draining ? enclosingRuns(core, execution.job) : [];
-  endExecution(core, execution, fate, stopped);
+  const transition = interruptedTransition(core, execution);
+  const waiters = transition.to === 'discarded' && core.policy.draining ? enclosingRuns(core, execution.job) : [];
+  endExecution(core, execution, transition, stopped);
   for (const waiter of waiters) interruptWaiter(core, waiter);
 }
 
@@ -338,15 +338,15 @@ export function interrupt(core: Core, execution: Execution): void {
  */
 function interruptWaiter(core: Core, waiter: Execution): void {
   if (waiter.phase !== 'running' || waiter.connection?.rules.draining !== true) return;
-  const fate = interruptedFate(core, waiter);
-  const outer = fate.to === 'discarded' ? enclosingRuns(core, waiter.job) : [];
-  conclude(core, waiter.job, fate);
+  const transition = interruptedTransition(core, waiter);
+  const outer = transition.to === 'discarded' ? enclosingRuns(core, waiter.job) : [];
+  applyTransition(core, waiter.job, transition);
   stopExecution(core, waiter, 'cancel');
   for (const each of outer) interruptWaiter(core, each);
 }
 
 /** The fate of a job whose executor is gone or does not answer. */
-export function interruptedFate(core: Core, execution: Execution): Fate {
+export function interruptedTransition(core: Core, execution: Execution): Transition {
   const { job, phase, runtimeId } = execution;
   core.counters.interrupted++;
   log(core, 'warn', 'job.interrupted', { ...loggedIds(core, job), task: job.definition.task, runtimeId });
@@ -369,7 +369,7 @@ export function restartsForFree({ job, session, idempotent, extension }: Executi
   return session?.state !== 'lost' && (idempotent || (!extension && job.definition.sessionId === null));
 }
 
-function afterInterruption(core: Core, execution: Execution): Fate {
+function afterInterruption(core: Core, execution: Execution): Transition {
   const { job, extension, terms, cause, stderr } = execution;
   const executor = `executor ${terms.name ?? execution.runtimeId}`;
   if (!terms.excused && execution.isGivenUp && isStepOfOp(core, job)) {
@@ -406,6 +406,6 @@ function isStepOfOp(core: Core, { step }: Job): boolean {
 export function awaitSecrets(core: Core, job: Job): void {
   after(core, core.settings.secretsWindowMs, () => {
     if (job.secrets !== 'missing' || job.state === 'executing') return;
-    conclude(core, job, { to: 'discarded', error: brokerError('secrets_lost') });
+    applyTransition(core, job, { to: 'discarded', error: brokerError('secrets_lost') });
   });
 }

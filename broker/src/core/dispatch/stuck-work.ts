@@ -4,7 +4,7 @@
  */
 import type { StatsView } from '@reelhost/protocol/internal';
 import { isInResumeWindow } from '../jobs/executions.js';
-import { sparedMs } from '../jobs/holds.js';
+import { remainingGraceMs } from '../jobs/holds.js';
 import { type Hold, NO_JOB } from '../model/hold.js';
 import type { Job, StoredExecution } from '../model/job.js';
 import { countOf, mergeNeeds } from '../model/needs.js';
@@ -37,7 +37,7 @@ export function stuckWork(core: Core): StuckWork[] {
     if (run.phase !== 'detached' && !awaitsReport) add(run, run.job.id, run.job.definition.task);
   }
   for (const hold of core.holds.values()) {
-    if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB && sparedMs(core, hold) === 0)
+    if (hold.isLeftover && !hold.awaitsSteps && hold.jobId !== NO_JOB && remainingGraceMs(core, hold) === 0)
       add(hold.run, hold.jobId, hold.task, hold);
   }
   return found;

@@ -5,7 +5,7 @@ import type { Execution } from '../model/execution.js';
 import { setHeld, usedMs } from '../model/run-clock.js';
 import { timeoutOf } from '../model/run-limit.js';
 import { after, type Core, hostTime, log, loggedIds } from '../state.js';
-import { abortSteps, afterTimeout, conclude, stepInterruption } from './settlement.js';
+import { abortSteps, afterTimeout, applyTransition, stepInterruption } from './settlement.js';
 
 /** Gives an execution `ms` from now on. */
 export function limitTime(core: Core, execution: Execution, ms: number): void {
@@ -42,5 +42,5 @@ function timeLimitOver(core: Core, execution: Execution): void {
     task: job.definition.task,
     timeoutMs: timeoutOf(execution),
   });
-  conclude(core, job, afterTimeout(core, execution));
+  applyTransition(core, job, afterTimeout(core, execution));
 }

@@ -13,10 +13,10 @@ import { needsOn, queueLimit } from '../sharing/policy.js';
 import { hasOwners } from '../sharing/servers.js';
 import { countedNeeds, lenderOf, ownUnits } from '../sharing/units.js';
 import type { Core } from '../state.js';
-import { ancestorsOf, lendersAmong, scarceForStep, stepLack } from '../steps/lending.js';
+import { ancestorsOf, lendersAmong, scarceForStep, stepShortage } from '../steps/lending.js';
 import { missingReportText } from './missing-reports.js';
-import { holdAgainst, lackOfRoom, place, stoppingDependency } from './placement.js';
-import { firstStartsText, idleHolders, loadsView, residentHolders, roomView } from './resident-views.js';
+import { drainOrPauseBlocker, evictionDemand, findPlacement, stoppingDependency } from './placement.js';
+import { evictionView, firstStartsText, idleHolders, loadsView, residentHolders } from './resident-views.js';
 import { routeOf } from './settlement.js';
 
 const SHOWN_JOBS = 10;
@@ -48,7 +48,7 @@ function causeView(core: Core, job: Job): WaitingView | undefined {
   if (job.state === 'retryable') return { reason: 'retry', message: 'its next attempt', until };
   if (job.secrets === 'missing') return { reason: 'secrets', message: 'its secrets, which a restart has lost' };
   if (core.degraded !== null) return { reason: 'broker', message: `the broker to recover: ${core.degraded.message}` };
-  return obstacleView(core, job);
+  return blockerView(core, job);
 }
 
 /** A busy coordinator waits for a whole-host job that had started before, unless that is one of its parts. */
@@ -61,21 +61,21 @@ function busyView(core: Core, job: Job): WaitingView | undefined {
   return jobs.length === 0 ? undefined : { reason: 'host', message: `the host, held by ${named(jobs)}`, jobs };
 }
 
-function obstacleView(core: Core, job: Job): WaitingView {
+function blockerView(core: Core, job: Job): WaitingView {
   const { task, queue } = job.definition;
   const budget = budgetBefore(core, job);
   const op = hasOwners(core, task) ? opOf(core, job) : null;
-  const { obstacle, peer, needs } = place(core, job, { ...routeOf(core, job), op }, budget);
+  const { obstacle, peer, needs } = findPlacement(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
-  const lack = ancestors.length > 0 ? stepLack(core, ancestors, needs) : budget.lack(needs, job);
-  const wish = obstacle === null ? lackOfRoom(core, job, needs) : null;
-  if (wish !== null) return roomView(core, wish);
+  const shortage = ancestors.length > 0 ? stepShortage(core, ancestors, needs) : budget.lack(needs, job);
+  const wish = obstacle === null ? evictionDemand(core, job, needs) : null;
+  if (wish !== null) return evictionView(core, wish);
   // If slot and resource are both taken, the resource says more.
-  switch (obstacle === 'slot' ? (lack ?? obstacle) : obstacle) {
+  switch (obstacle === 'slot' ? (shortage ?? obstacle) : obstacle) {
     case 'executor': {
       // Some executors withdraw their tasks during a pause.
-      if (ancestors.length === 0 && holdAgainst(core, job, null, ancestors) === 'paused') return PAUSED;
+      if (ancestors.length === 0 && drainOrPauseBlocker(core, job, null, ancestors) === 'paused') return PAUSED;
       const keeper = op === null ? undefined : keeperOf(core, task, op);
       if (keeper !== undefined) return { reason: 'executor', message: `executor ${keeper}, which serves the op ${op}` };
       return { reason: 'executor', message: `an executor that serves ${task}${firstStartsText(core)}` };
@@ -102,7 +102,7 @@ function obstacleView(core: Core, job: Job): WaitingView {
     case 'host':
       return {
         reason: 'host',
-        ...rivals(core, job, needs, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
+        ...competitors(core, job, needs, 'the host', (other) => needs?.exclusive === true || other?.exclusive === true),
       };
     case 'resource': {
       const borrows = lendersAmong(ancestors, needs).length > 0;
@@ -113,10 +113,11 @@ function obstacleView(core: Core, job: Job): WaitingView {
           message: `resource ${resources.join(' and ')}, held by another step of its job`,
           resources,
         };
-      const isRival = (other: Needs | null): boolean => resources.some((name) => countOf(other?.uses ?? {}, name) > 0);
+      const isCompetitor = (other: Needs | null): boolean =>
+        resources.some((name) => countOf(other?.uses ?? {}, name) > 0);
       return {
         reason: 'resource',
-        ...rivals(core, job, needs, `resource ${resources.join(' and ')}`, isRival),
+        ...competitors(core, job, needs, `resource ${resources.join(' and ')}`, isCompetitor),
         resources,
       };
     }
@@ -138,31 +139,31 @@ function budgetBefore(core: Core, job: Job): Budget {
   return budget;
 }
 
-function rivals(
+function competitors(
   core: Core,
   job: Job,
   needs: Needs | null,
   what: string,
-  isRival: (needs: Needs | null) => boolean,
+  isCompetitor: (needs: Needs | null) => boolean,
 ): { message: string; jobs: string[] } {
   const requests = [...core.holdWaiters.values()]
-    .filter((waiter) => !isAhead(job, waiter) && isRival(waiter.needs))
+    .filter((waiter) => !isAhead(job, waiter) && isCompetitor(waiter.needs))
     .map(({ name }) => `an earlier request of the ${name}`);
   if (requests.length > 0 && budgetBefore(core, job).lack(needs) === null) {
     return { message: `${what}, behind ${requests.join(' and ')}`, jobs: [] };
   }
   const holders = new Set<string>();
   for (const other of core.executions.values())
-    if (isRival(countedNeeds(core, other.terms)) && (other.isBusy || !core.coordinators.has(other)))
+    if (isCompetitor(countedNeeds(core, other.terms)) && (other.isBusy || !core.coordinators.has(other)))
       holders.add(other.job.id);
-  const clients = idleHolders(core, isRival);
+  const clients = idleHolders(core, isCompetitor);
   for (const { run, jobId, task } of core.holds.values()) {
-    if (!isRival(countedNeeds(core, run.terms))) continue;
+    if (!isCompetitor(countedNeeds(core, run.terms))) continue;
     if (jobId === NO_JOB) clients.push(`the ${task}`);
     else holders.add(jobId);
   }
   const ahead = core.claims
-    .filter((claim) => runsBefore(claim.job, job) && isRival(claim.needs))
+    .filter((claim) => runsBefore(claim.job, job) && isCompetitor(claim.needs))
     .map((claim) => claim.job.id);
   let message = what;
   const names = holders.size > 0 ? [...clients, named([...holders])] : clients;
@@ -186,7 +187,7 @@ export function resourcesView(core: Core): ResourcesView {
   for (const lane of [...core.lanes.tasks.values()].flatMap((each) => [...each])) {
     const head = core.lanes.peek(lane);
     const needs =
-      head === undefined ? null : (place(core, head, lane.route, budget).needs ?? needsOn(core, head, null));
+      head === undefined ? null : (findPlacement(core, head, lane.route, budget).needs ?? needsOn(core, head, null));
     if (needs !== null) lanes.push({ jobs: lane.jobs.items, needs });
   }
   const resources = Object.entries(core.policy.resources).map(([name, capacity]) => {

@@ -1,7 +1,7 @@
 /**
  * A client's hold: resources for work that is no job, such as a request to a model server. It goes behind the jobs
  * that were waiting for them. Asking again extends it, and tells the client when a job wants it. A client that waits
- * keeps its places in the queue (hold-places.ts) while it goes on asking, so that later jobs cannot starve it.
+ * keeps its places in the queue (hold-positions.ts) while it goes on asking, so that later jobs cannot starve it.
  *
  * Its row in the journal stays after a release, for as long as the connection lasts, so only the first `hold` waits for
  * the disk. A restarted broker therefore counts it as held until the client is back or dead.
@@ -9,12 +9,12 @@
 import { usesFault } from '@reelhost/protocol';
 import { dispatch } from '../dispatch/dispatch.js';
 import { awaitEnd, releaseHold } from '../jobs/holds.js';
-import { Hold, NO_JOB, type Place } from '../model/hold.js';
+import { Hold, NO_JOB, type Position } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
 import { unitsOf } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
-import { budgetAt, dropPlaces, keepPlaces, placesOf } from '../sharing/hold-places.js';
-import { makeRoom, residentsInWay, type Wish } from '../sharing/room.js';
+import { blockingResidents, type Demand, evictFor } from '../sharing/eviction.js';
+import { budgetAt, dropPositions, keepPositions, positionsOf } from '../sharing/hold-positions.js';
 import { freeUnits } from '../sharing/units.js';
 import { after, type Core, hostTime, log, type RequestOf, refuse, reply } from '../state.js';
 
@@ -31,18 +31,18 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   // Jobs that came in this turn must have made their claims.
   dispatch(core);
   const present = core.holds.get(key);
-  const wish = wishOf(core, request);
+  const wish = demandOf(core, request);
   core.holds.delete(key);
   // `waits` alone stands for one piece of work, which starts when the hold is granted.
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
-  const places = placesOf(core, key, waiters, wish.needs, present !== undefined);
+  const places = positionsOf(core, key, waiters, wish.needs, present !== undefined);
   const [first = null] = places.values();
-  const obstacle = obstacleOf(core, wish, first) ?? askResidents(core, wish) ?? takenUnit(core, wish);
+  const obstacle = blockerOf(core, wish, first) ?? evictBlockingResidents(core, wish) ?? takenUnit(core, wish);
   // A wish that no end of a job can meet must keep no job waiting.
   const isPossible = usesFault(wish.needs.uses, core.policy.resources) === undefined;
-  const goesOnWaiting = obstacle !== null || request.waiters !== undefined;
-  if (isPossible && goesOnWaiting) keepPlaces(core, key, { ...wish, name: request.name, places });
-  else dropPlaces(core, key);
+  const keepsWaiting = obstacle !== null || request.waiters !== undefined;
+  if (isPossible && keepsWaiting) keepPositions(core, key, { ...wish, name: request.name, places });
+  else dropPositions(core, key);
   if (obstacle === null) keep(core, peer, request, wish, present);
   else if (present !== undefined) {
     const { needs, units } = present.run.terms;
@@ -75,7 +75,7 @@ export function clientLeft(core: Core, { hold }: Peer): void {
 }
 
 /** The work cannot be told which device to use. So of named units it takes those that it names, or else all. */
-function wishOf({ policy }: Core, request: Request): Wish {
+function demandOf({ policy }: Core, request: Request): Demand {
   const named = Object.keys(request.uses).flatMap((name) => {
     const chosen = unitsOf(request.units, name);
     const units = chosen.length > 0 ? chosen : policy.units.get(name);
@@ -85,25 +85,25 @@ function wishOf({ policy }: Core, request: Request): Wish {
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
 }
 
-function obstacleOf(core: Core, { needs }: Wish, place: Place | null): string | null {
+function blockerOf(core: Core, { needs }: Demand, position: Position | null): string | null {
   if (core.draining || core.degraded !== null) return 'the broker takes no work now';
   const fault = usesFault(needs.uses, core.policy.resources);
   if (fault !== undefined) return fault;
-  const budget = budgetAt(core, place, needs);
+  const budget = budgetAt(core, position, needs);
   if (budget.lack(needs) === 'host') return 'a job needs the whole host';
   const [scarce] = budget.scarce(needs);
   return scarce === undefined ? null : `a job needs resource ${scarce}`;
 }
 
 /** Has resident executors give way. Returns the obstacle until they have exited. */
-function askResidents(core: Core, wish: Wish): string | null {
-  const [resident] = residentsInWay(core, wish);
+function evictBlockingResidents(core: Core, wish: Demand): string | null {
+  const [resident] = blockingResidents(core, wish);
   if (resident === undefined) return null;
-  makeRoom(core, wish);
+  evictFor(core, wish);
   return `executor ${resident.name} has not unloaded yet`;
 }
 
-function takenUnit(core: Core, { units = {} }: Wish): string | null {
+function takenUnit(core: Core, { units = {} }: Demand): string | null {
   for (const [name, wanted] of Object.entries(units)) {
     const free = freeUnits(core, name);
     const taken = wanted.find((unit) => !free.includes(unit));
@@ -112,7 +112,7 @@ function takenUnit(core: Core, { units = {} }: Wish): string | null {
   return null;
 }
 
-function keep(core: Core, peer: Peer, request: Request, wish: Wish, present: Hold | undefined): void {
+function keep(core: Core, peer: Peer, request: Request, wish: Demand, present: Hold | undefined): void {
   const key = keyOf(request.hold_id);
   const stored = peer.hold;
   if (stored === null) {

@@ -8,7 +8,7 @@ import { isRemoteWork } from '@reelhost/protocol/internal';
 import { dependentsFinder } from '../jobs/dependencies.js';
 import { isUnreported } from '../jobs/holds.js';
 import { canFlushOutcomes } from '../jobs/pacing.js';
-import { bury } from '../jobs/tombstones.js';
+import { tombstoneJob } from '../jobs/tombstones.js';
 import { findDurableJob } from '../lookup.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
@@ -24,7 +24,7 @@ export function removeJob(core: Core, peer: Peer, request: RequestOf<'remove'>):
   const fault = removalFault(core, peer, job);
   if (fault !== null) return refuse(core, peer, request, 'remove_rejected', fault[1], `,"reason":"${fault[0]}"`);
   if (job !== 'expired') {
-    for (const each of [...recordedSteps(core, id), job]) bury(core, each);
+    for (const each of [...recordedSteps(core, id), job]) tombstoneJob(core, each);
     log(core, 'debug', 'job.removed', { jobId: id });
   }
   reply(core, peer, 'removed', request.request_id, `,"job_id":"${id}"`);

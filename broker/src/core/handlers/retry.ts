@@ -4,7 +4,7 @@
  */
 
 import { hasCommandOrder } from '@reelhost/protocol/internal';
-import { conclude, SKIPPED } from '../dispatch/settlement.js';
+import { applyTransition, SKIPPED } from '../dispatch/settlement.js';
 import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { isUnreported } from '../jobs/holds.js';
 import { jobText } from '../jobs/job-view.js';
@@ -30,10 +30,10 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const fault = retryFault(core, old) ?? cleanupFault(core, id);
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
-  const ordered = peer.isForeign ? firstWithOrder(core, id) : undefined;
+  const jobWithOrder = peer.isForeign ? firstWithOrder(core, id) : undefined;
   // The CLI of 0.3.0 uses the shared socket, and makes a claim.
-  if (ordered !== undefined && !core.world.takeClaim(id)) {
-    const text = ordered === id ? OWNER_ONLY : `job ${ordered} of the owner depends on it, so ${OWNER_ONLY}`;
+  if (jobWithOrder !== undefined && !core.world.takeClaim(id)) {
+    const text = jobWithOrder === id ? OWNER_ONLY : `job ${jobWithOrder} of the owner depends on it, so ${OWNER_ONLY}`;
     return refuse(core, peer, request, 'retry_rejected', text, ',"reason":"owner_only"');
   }
   const { maxLiveJobs } = core.settings;
@@ -95,7 +95,7 @@ function reviveDependents(core: Core, rootId: string, script: string | null): st
       if (core.jobs.has(job.id)) {
         link(core, job);
         // A revived job that is skipped has that outcome already.
-        if (job.blockers === 0 && isNeedless(core, job)) conclude(core, job, SKIPPED);
+        if (job.blockers === 0 && isNeedless(core, job)) applyTransition(core, job, SKIPPED);
       } else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
         ids.push(replace(core, job, script).id);
     }

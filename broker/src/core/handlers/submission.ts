@@ -8,14 +8,14 @@
 
 import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';
 import { labelsOf, submitterOf } from '@reelhost/protocol/internal';
-import { afterDependency, conclude, endOutage, jobDue, makeReady, SKIPPED } from '../dispatch/settlement.js';
+import { afterDependency, applyTransition, endOutage, jobDue, makeReady, SKIPPED } from '../dispatch/settlement.js';
 import { dependencyFault, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { DEPENDENCY_BYTES } from '../jobs/dependency-results.js';
 import { sameArgs } from '../jobs/job-contents.js';
 import { jobText } from '../jobs/job-view.js';
 import { isForeignSubmitter } from '../jobs/ownership.js';
 import { sendOutcome } from '../jobs/pacing.js';
-import { weighSecrets } from '../jobs/secret-places.js';
+import { measureSecrets } from '../jobs/secret-placeholders.js';
 import { watchJob } from '../jobs/subscribers.js';
 import { withKnownRetries, withTaskRetries } from '../jobs/task-retries.js';
 import { findJob, findSession } from '../lookup.js';
@@ -35,7 +35,7 @@ import { refuseNewWork, refuseUnstorable } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { scriptOf } from '../sharing/nested-waits.js';
 import { type Core, log, loggedIds, refuse, refuseFull, reply } from '../state.js';
-import { addStep, askForStep } from '../steps/step-requests.js';
+import { addStep, requestStep } from '../steps/step-requests.js';
 
 export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: number): void {
   const { task, options } = request;
@@ -44,16 +44,16 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   const maxArgsBytes = peer.extension ? core.settings.extensionMaxArgsBytes : core.settings.maxArgsBytes;
   if (argsBytes > maxArgsBytes) return tooLarge(core, peer, request, 'args', maxArgsBytes);
   const { secrets: values } = request;
-  const secrets = values === undefined ? null : { values, ...weighSecrets(args, values) };
+  const secrets = values === undefined ? null : { values, ...measureSecrets(args, values) };
   if (args.length + (secrets?.growth ?? 0) > core.settings.extensionMaxArgsBytes) {
     return tooLarge(core, peer, request, 'args with their secrets put in', core.settings.extensionMaxArgsBytes);
   }
   const definition = definitionOf(task, options, sessionId);
-  const room = core.settings.extensionMaxFrameBytes - ENVELOPE_BYTES - definition.after.length * DEPENDENCY_BYTES;
-  if (definition.after.length > 0 && argsBytes + (secrets?.growth ?? 0) > room)
-    return tooLarge(core, peer, request, 'args beside so many dependencies', Math.max(0, room));
+  const capacity = core.settings.extensionMaxFrameBytes - ENVELOPE_BYTES - definition.after.length * DEPENDENCY_BYTES;
+  if (definition.after.length > 0 && argsBytes + (secrets?.growth ?? 0) > capacity)
+    return tooLarge(core, peer, request, 'args beside so many dependencies', Math.max(0, capacity));
   const id = idOf(core, options);
-  const step = options.parent === undefined ? undefined : askForStep(core, peer, request, id);
+  const step = options.parent === undefined ? undefined : requestStep(core, peer, request, id);
   if (step?.kind === 'refused')
     return refuse(core, peer, request, 'step_rejected', step.text, `,"reason":"${step.reason}"`);
   if (step?.kind === 'known') return answerKnown(core, peer, request, step.job, true, secrets);
@@ -61,8 +61,8 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (known === 'expired')
     return refuse(core, peer, request, 'job_expired', `job ${id} ran, but its result is no longer kept`);
   if (known !== null) {
-    const asked = withKnownRetries(core, definition, options, known.definition);
-    const same = step === undefined && sameDefinition(known.definition, asked) && sameArgs(core, known, args);
+    const requested = withKnownRetries(core, definition, options, known.definition);
+    const same = step === undefined && sameDefinition(known.definition, requested) && sameArgs(core, known, args);
     return answerKnown(core, peer, request, known, same, secrets);
   }
   const fault = definitionFault(core, definition);
@@ -79,7 +79,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (job.step !== null) core.stepCounters.enqueued++;
   admit(core, job);
   reply(core, peer, 'enqueued', request.request_id, `,"job_id":"${id}","job":${jobText(core, peer, job, false)}`);
-  if (request.watch === true) watchOrTell(core, peer, job);
+  if (request.watch === true) watchOrSendOutcome(core, peer, job);
 }
 
 function definitionFault(core: Core, { needs, after, sessionId }: JobDefinition): string | undefined {
@@ -111,10 +111,10 @@ function answerKnown(core: Core, peer: Peer, request: Enqueue, job: Job, same: b
   const conflict = same ? '' : ',"conflict":true';
   const view = jobText(core, peer, job, false);
   reply(core, peer, 'enqueued', request.request_id, `,"job_id":"${job.id}","job":${view}${conflict}`);
-  if (request.watch === true) watchOrTell(core, peer, job);
+  if (request.watch === true) watchOrSendOutcome(core, peer, job);
 }
 
-function watchOrTell(core: Core, peer: Peer, job: Job): void {
+function watchOrSendOutcome(core: Core, peer: Peer, job: Job): void {
   if (isFinal(job.state)) sendOutcome(core, peer, job);
   else watchJob(core, peer, job.id);
 }
@@ -167,9 +167,9 @@ export function createJob(
 /** Puts a new job into its lane, or lets it wait for its time and its dependencies. */
 export function admit(core: Core, job: Job): void {
   const failed = failedDependency(core, job);
-  if (failed !== null) return conclude(core, job, afterDependency(failed));
+  if (failed !== null) return applyTransition(core, job, afterDependency(failed));
   link(core, job);
-  if (job.blockers === 0 && isNeedless(core, job)) return conclude(core, job, SKIPPED);
+  if (job.blockers === 0 && isNeedless(core, job)) return applyTransition(core, job, SKIPPED);
   const { runAt } = job.definition;
   // A retried job has already waited.
   const delayMs = (job.definition.delayMs ?? 0) - Math.max(0, core.now.wall - job.createdAt);

@@ -22,28 +22,28 @@ const DETAILS_LEVELS = 29;
 export function afterField(core: Core, job: Job, peer: Peer): string {
   if (!peer.wantsResults) return '';
   if (job.definition.after.length === 0) return ',"after":[]';
-  let room = roomFor(core, job, peer);
+  let capacity = capacityFor(core, job, peer);
   const entries = job.definition.after.map((id) => {
     const parent = findJob(core, id);
     // Only a damaged journal loses one. The executor's question for it then gets an error.
     if (parent === null || parent === 'expired') return `{"job_id":"${id}","state":"discarded","failed":true}`;
     const head = `{"job_id":"${id}","state":"${parent.state}","failed":${hasFailed(parent)}`;
-    const outcome = parent.resultBytes > room ? '' : outcomeField(core, parent);
-    const included = outcome.length > room ? '' : outcome;
-    room -= included.length;
-    return `${head}${courseOf(parent)}${included}}`;
+    const outcome = parent.resultBytes > capacity ? '' : outcomeField(core, parent);
+    const included = outcome.length > capacity ? '' : outcome;
+    capacity -= included.length;
+    return `${head}${historyFields(parent)}${included}}`;
   });
   return `,"after":[${entries.join(',')}]`;
 }
 
-function courseOf(parent: Job): string {
+function historyFields(parent: Job): string {
   const foreign = parent.foreign === null ? '' : `,"foreign":"${parent.foreign}"`;
   if (isSkipped(parent)) return `,"skipped":true${foreign}`;
   return parent.attempt === parent.spentAttempts ? `,"started":false${foreign}` : foreign;
 }
 
 /** The frame must fit, and the orders for all slots of the executor share one bound. */
-function roomFor({ settings }: Core, job: Job, peer: Peer): number {
+function capacityFor({ settings }: Core, job: Job, peer: Peer): number {
   const growth = job.secrets === null || job.secrets === 'missing' ? 0 : job.secrets.growth;
   const taken = ENVELOPE_BYTES + job.argsBytes + growth + job.definition.after.length * DEPENDENCY_BYTES;
   const share = settings.maxUnreadBytes / 2 / (peer.maxConcurrency + peer.prefetch);

@@ -4,7 +4,7 @@ import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
 import { type Core, isDead, push } from '../state.js';
-import { awaitEnd, hasStoppingSteps, keepLeftover, keepTurn, releaseHold, takeHold } from './holds.js';
+import { awaitEnd, hasStoppingSteps, keepLeftover, keepQueueSlot, releaseHold, takeHold } from './holds.js';
 import { probeStart } from './start-probe.js';
 
 /** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
@@ -35,7 +35,7 @@ export function detachExecution(core: Core, job: Job): void {
 export function outlastJob(core: Core, execution: Execution): void {
   if (execution.session !== null) execution.session.runningExecution = null;
   execution.session = null;
-  keepTurn(core, keepLeftover(core, execution), execution.job.definition.queue);
+  keepQueueSlot(core, keepLeftover(core, execution), execution.job.definition.queue);
 }
 
 export function executionOf(core: Core, job: Job): Execution | null {

@@ -17,8 +17,8 @@ import { usedMs } from '../model/run-clock.js';
 import { timeoutOf } from '../model/run-limit.js';
 import { after, type Core, hostTime, isDead, log } from '../state.js';
 
-const LOOK_MS = 200;
-const KEPT_TURN_MS = 30_000;
+const POLL_MS = 200;
+const KEPT_QUEUE_SLOT_MS = 30_000;
 
 export function takeHold(core: Core, execution: Execution): Hold {
   const { executionId, job } = execution;
@@ -40,9 +40,9 @@ export function keepLeftover(core: Core, execution: Execution): Hold {
  * Work that outlasts its outcome may still write the job's files. So the job's next attempt, its cleanups and the next
  * job of a full queue wait for it. That wait has a limit, because the work may hang.
  */
-export function keepTurn(core: Core, hold: Hold, queue: string): void {
+export function keepQueueSlot(core: Core, hold: Hold, queue: string): void {
   hold.turnIn = queue;
-  after(core, KEPT_TURN_MS, () => {
+  after(core, KEPT_QUEUE_SLOT_MS, () => {
     hold.turnIn = null;
     core.dispatchWanted = true;
   });
@@ -72,7 +72,7 @@ export function releaseHold(core: Core, executionId: string): void {
   if (hold.awaitsSteps) return;
   if (hold.isLeftover) core.records.holds.set(executionId, null);
   core.holds.delete(executionId);
-  markSession(core, hold, true);
+  recordSessionStopped(core, hold, true);
   const { parent = '' } = hold.run.terms;
   if (core.holds.get(parent)?.awaitsSteps === true) releaseHold(core, parent);
 }
@@ -88,7 +88,7 @@ export function isAwaited({ needs, parent, hasOutcome, limit }: ExecutionTerms):
 }
 
 /** Records in the session of a leftover whether its work has stopped. */
-export function markSession(core: Core, { sessionId }: Hold, stopped: boolean): void {
+export function recordSessionStopped(core: Core, { sessionId }: Hold, stopped: boolean): void {
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (session === null) return;
   session.stopped = stopped;
@@ -99,7 +99,7 @@ export function markSession(core: Core, { sessionId }: Hold, stopped: boolean): 
  * How much longer `timeout_sec` spares a leftover from the journal. Its work may have ended while the broker was down,
  * and its executor needs time to say so. A hold without a visible process would expire before it could be blamed.
  */
-export function sparedMs(core: Core, { run, leftAt, connection }: Hold): number {
+export function remainingGraceMs(core: Core, { run, leftAt, connection }: Hold): number {
   if (run.terms.limit === undefined || run.pid === null || leftAt !== null || connection !== null) return 0;
   return Math.max(0, core.startedAt + core.settings.resumeWindowMs - core.now.mono);
 }
@@ -108,7 +108,7 @@ export function sparedMs(core: Core, { run, leftAt, connection }: Hold): number 
  * Watches a leftover whose executor has been away since a monotonic ms. If the broker cannot see its process, the hold
  * ends with the resume window.
  */
-export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): void {
+export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mono): void {
   const { executionId, runtimeId, pid, extension, clock, terms } = hold.run;
   hold.connection = null;
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
@@ -116,13 +116,13 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
   const allowedMs = hold.timeoutMs + (terms.limit?.stopMs ?? 0);
   // An absent executor has no slot to keep.
   const leftMs = isAwaited({ ...terms, hasOutcome: undefined })
-    ? Math.max(sparedMs(core, hold), allowedMs - elapsedMs)
+    ? Math.max(remainingGraceMs(core, hold), allowedMs - elapsedMs)
     : 0;
-  const until = (pid === null ? awaySince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
-  const look = (): void => {
+  const until = (pid === null ? disconnectedSince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
+  const poll = (): void => {
     if (hasStopped(core, hold)) return releaseHold(core, executionId);
     if (core.now.mono < until) {
-      hold.timer = after(core, LOOK_MS, look);
+      hold.timer = after(core, POLL_MS, poll);
       return;
     }
     if (isAwaited(terms)) log(core, 'warn', 'hold.expired', { jobId: hold.jobId, runtimeId, peerPid: pid });
@@ -130,7 +130,7 @@ export function awaitEnd(core: Core, hold: Hold, awaySince = core.now.mono): voi
     hold.sessionId = null;
     releaseHold(core, executionId);
   };
-  look();
+  poll();
 }
 
 function hasStopped(core: Core, hold: Hold): boolean {
@@ -151,7 +151,7 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
  * An executor is back. It owes a report for each step, job with steps, or holder of resources or of a session, that it
  * still runs, because it would not report the end of unwanted work. Other leftovers that still run expire by themselves.
  */
-export function reviewLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
+export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {
     if (core.executions.has(id) || hold.run.runtimeId !== peer.runtimeId) continue;
     const entry = entries.find((each) => each.execution_id === id && each.reservation_id === reservationOf(id));

@@ -62,15 +62,11 @@ export function jobText(core: Core, peer: Peer, job: Job, full: boolean): string
  */
 export function jobSummary(core: Core, job: Job, members: string): string {
   const { op, title } = namesOf(core, job);
-  return viewText(
-    job,
-    '',
-    courseFields(job) + members + jobMembers({ op: op || undefined, title: title || undefined }),
-  );
+  return viewText(job, '', runFields(job) + members + jobMembers({ op: op || undefined, title: title || undefined }));
 }
 
 /** When a job began, how far it is, and why it failed. */
-export function courseFields(job: Job): string {
+export function runFields(job: Job): string {
   const { createdAt, startedAt, failure, suspension } = job;
   const text = jobMembers({
     created_at: createdAt,

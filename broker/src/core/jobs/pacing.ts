@@ -40,7 +40,7 @@ export function bytesTaken(core: Core, peer: Peer, bytes: number): void {
   peer.withheldOrderBytes = 0;
   for (const id of peer.owedOutcomes.keys()) {
     if (isBehind(core, peer)) return;
-    pushOwed(core, peer, id);
+    pushPending(core, peer, id);
   }
 }
 
@@ -62,26 +62,26 @@ export function pushOutcome(core: Core, peer: Peer, job: Job): void {
 
 /** Call it before a finished job is removed or replaced, so that nobody who waits for its outcome loses it. */
 export function flushOutcome(core: Core, jobId: string): void {
-  for (const peer of core.owedOutcomes.get(jobId) ?? []) pushOwed(core, peer, jobId);
+  for (const peer of core.owedOutcomes.get(jobId) ?? []) pushPending(core, peer, jobId);
 }
 
 /** Whether {@link flushOutcome} of all these jobs would get nobody cut off. One window is left for replies. */
 export function canFlushOutcomes(core: Core, jobs: readonly Job[]): boolean {
-  const room = core.settings.maxUnreadBytes - windowBytes(core);
+  const capacity = core.settings.maxUnreadBytes - windowBytes(core);
   const peers = new Set(jobs.flatMap(({ id }) => [...(core.owedOutcomes.get(id) ?? [])]));
-  const owedTo = (peer: Peer): number => jobs.reduce((sum, { id }) => sum + (peer.owedOutcomes.get(id) ?? 0), 0);
-  return [...peers].every((peer) => peer.untakenBytes + owedTo(peer) <= room);
+  const pendingFor = (peer: Peer): number => jobs.reduce((sum, { id }) => sum + (peer.owedOutcomes.get(id) ?? 0), 0);
+  return [...peers].every((peer) => peer.untakenBytes + pendingFor(peer) <= capacity);
 }
 
-export function forgetOwed(core: Core, peer: Peer, jobId: string): void {
+export function forgetPending(core: Core, peer: Peer, jobId: string): void {
   peer.owedOutcomes.delete(jobId);
   const peers = core.owedOutcomes.get(jobId);
   peers?.delete(peer);
   if (peers?.size === 0) core.owedOutcomes.delete(jobId);
 }
 
-function pushOwed(core: Core, peer: Peer, jobId: string): void {
-  forgetOwed(core, peer, jobId);
+function pushPending(core: Core, peer: Peer, jobId: string): void {
+  forgetPending(core, peer, jobId);
   const job = findJob(core, jobId);
   if (job !== null && job !== 'expired' && isFinal(job.state)) pushOutcome(core, peer, job);
   // Only memory had the job when it was watched. No push can say that it is gone, but the reply to the next `watch` does.

@@ -3,7 +3,7 @@ import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, push, type RequestOf, reply } from '../state.js';
-import { forgetOwed, sendOutcome } from './pacing.js';
+import { forgetPending, sendOutcome } from './pacing.js';
 
 /** Subscribes a connection to the end and the progress of an unfinished job. */
 export function watchJob(core: Core, peer: Peer, jobId: string): void {
@@ -22,7 +22,7 @@ export function forgetWatches(core: Core, peer: Peer): void {
     if (subscribers?.size === 0) core.subscribers.delete(jobId);
   }
   peer.watches.clear();
-  for (const jobId of peer.owedOutcomes.keys()) forgetOwed(core, peer, jobId);
+  for (const jobId of peer.owedOutcomes.keys()) forgetPending(core, peer, jobId);
 }
 
 /** `watch`: for existing jobs what `enqueue` with `watch: true` does for a new one. */

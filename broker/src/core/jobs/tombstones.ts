@@ -6,7 +6,7 @@ import { flushOutcome } from './pacing.js';
 import { recordTaskName } from './task-names.js';
 
 /** Keeps only the id of a finished job. */
-export function bury(core: Core, job: Job): void {
+export function tombstoneJob(core: Core, job: Job): void {
   // A job that ran before 0.5.0 may be the only evidence of its task.
   recordTaskName(core, job);
   flushOutcome(core, job.id);

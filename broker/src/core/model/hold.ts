@@ -8,19 +8,19 @@ import type { Timer } from './timers.js';
 export const NO_JOB = '';
 
 /** A place in the queue: behind the job with this priority and order. */
-export type Place = { readonly priority: number; readonly order: number };
+export type Position = { readonly priority: number; readonly order: number };
 
 /** A client that waits for a hold, or a resident executor before its first start. It stands at the first of its places. */
-export type HoldWaiter = Place & {
+export type HoldWaiter = Position & {
   readonly name: string;
   /** By the client's number for each piece of work that waits, oldest first. */
-  readonly places: ReadonlyMap<number, Place>;
+  readonly places: ReadonlyMap<number, Position>;
   readonly needs: Needs;
   readonly units?: ResourceUnits | undefined;
   readonly timer: Timer | null;
 };
 
-export function isAhead(job: Place, { priority, order }: Place): boolean {
+export function isAhead(job: Position, { priority, order }: Position): boolean {
   return job.priority === priority ? job.order <= order : job.priority > priority;
 }
 
@@ -33,7 +33,7 @@ export class Hold {
   awaitsSteps = false;
   /** For a leftover whose executor is away: its session, which has not stopped while the work may run. */
   sessionId: string | null = null;
-  /** For work that outlasts its outcome: its job's queue, while it keeps its turn. See `keepTurn`. */
+  /** For work that outlasts its outcome: its job's queue, while it keeps its turn. See `keepQueueSlot`. */
   turnIn: string | null = null;
   /** The executor that came back with this work after the broker had given it up, and owes its report. */
   connection: { inFlight: number } | null = null;

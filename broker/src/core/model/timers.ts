@@ -39,18 +39,18 @@ export class Timer {
 
 export class Timers {
   /** Monotonic ms. */
-  readonly #durations = new Deadlines<Timer>();
+  readonly #monotonicTimers = new Deadlines<Timer>();
   /** UTC ms. */
-  readonly #appointments = new Deadlines<Timer>();
+  readonly #wallTimers = new Deadlines<Timer>();
 
   /** Plans the end of a duration, in monotonic ms. */
   at(mono: number, run: () => void): Timer {
-    return new Timer(this.#durations, mono, run);
+    return new Timer(this.#monotonicTimers, mono, run);
   }
 
   /** Plans a moment that a person chose, in UTC ms. */
   atUtc(wall: number, run: () => void): Timer {
-    return new Timer(this.#appointments, wall, run);
+    return new Timer(this.#wallTimers, wall, run);
   }
 
   /**
@@ -68,14 +68,14 @@ export class Timers {
   }
 
   run(now: Moment): void {
-    for (const timer of [...this.#durations.take(now.mono), ...this.#appointments.take(now.wall)]) timer.run();
+    for (const timer of [...this.#monotonicTimers.take(now.mono), ...this.#wallTimers.take(now.wall)]) timer.run();
   }
 
   /** Milliseconds until the next deadline, or null. */
   wakeIn(now: Moment): number | null {
-    const duration = this.#durations.next() ?? Number.POSITIVE_INFINITY;
-    const appointment = this.#appointments.next() ?? Number.POSITIVE_INFINITY;
-    const wait = Math.min(duration - now.mono, appointment - now.wall);
+    const duration = this.#monotonicTimers.next() ?? Number.POSITIVE_INFINITY;
+    const wallDeadline = this.#wallTimers.next() ?? Number.POSITIVE_INFINITY;
+    const wait = Math.min(duration - now.mono, wallDeadline - now.wall);
     return wait === Number.POSITIVE_INFINITY ? null : Math.max(0, wait);
   }
 }

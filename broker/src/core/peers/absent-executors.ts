@@ -5,7 +5,7 @@
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
-import { conclude, endExecution, interrupt, interruptedFate } from '../dispatch/settlement.js';
+import { applyTransition, endExecution, interrupt, interruptedTransition } from '../dispatch/settlement.js';
 import { renewTimeLimit } from '../dispatch/time-limits.js';
 import { hasEnded, stopExecution } from '../jobs/executions.js';
 import { awaitEnd, isAwaited, releaseHold } from '../jobs/holds.js';
@@ -18,13 +18,13 @@ import { isExecutorOf, loggedName, type Peer } from '../model/peer.js';
 import { watchPinnedSessions } from '../sessions/sessions.js';
 import { renewTerms } from '../sharing/policy.js';
 import { endStandby, registryChanged, withdraw } from '../sharing/registry.js';
-import { reviewStandby } from '../sharing/standby.js';
+import { reconcileStandby } from '../sharing/standby.js';
 import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
 
 /** How often to check an absent executor's process while its window is open. */
-const AWAY_CHECK_MS = 200;
+const DISCONNECTED_POLL_MS = 200;
 /** Delay of the first check. A killed process closes its sockets a moment before it is gone. */
-const FIRST_AWAY_CHECK_MS = 30;
+const FIRST_DISCONNECTED_POLL_MS = 30;
 /** How long the jobs of a named executor wait for its supervisor to say how it ended. */
 const EXIT_REPORT_MS = 2000;
 const SILENCE_ADVICE =
@@ -42,7 +42,7 @@ export function peerClosed(core: Core, peer: Peer): void {
   core.endWatchers.delete(peer);
   for (const task of [...peer.tasks.keys()]) withdraw(core, peer, task);
   peer.idleTimer?.cancel();
-  if (peer.isRetired) reviewStandby(core);
+  if (peer.isRetired) reconcileStandby(core);
   excusePrefetched(core, peer);
   if (peer.name !== null && peer.inFlight > 0 && !peer.hasExited) core.jobsAtExit.set(peer.name, peer.inFlight);
   for (const hold of core.holds.values()) if (hold.connection === peer) awaitEnd(core, hold);
@@ -76,12 +76,12 @@ export function waitForExecutor(core: Core, execution: Execution, leastMs = 0): 
   execution.awaySince = core.now.mono;
   const earliest = core.now.mono + leastMs;
   const until = core.now.mono + Math.max(core.settings.resumeWindowMs, execution.terms.silenceMs);
-  const look = (): void => {
+  const poll = (): void => {
     const gone = core.now.mono >= earliest && hasEnded(core, execution);
     if (gone || core.now.mono >= until) return interrupt(core, execution);
-    execution.away = after(core, Math.min(until - core.now.mono, AWAY_CHECK_MS), look);
+    execution.away = after(core, Math.min(until - core.now.mono, DISCONNECTED_POLL_MS), poll);
   };
-  execution.away = after(core, FIRST_AWAY_CHECK_MS, look);
+  execution.away = after(core, FIRST_DISCONNECTED_POLL_MS, poll);
 }
 
 /** Handles `executor_exited`. It may come before or after the end of the executor's connection. */
@@ -164,14 +164,14 @@ export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
   for (const execution of core.executions.values()) {
     if (execution.connection !== peer || execution.phase === 'detached') continue;
     execution.cause = `was silent for ${Math.round(silentMs / 1000)} s${advice}`;
-    conclude(core, execution.job, interruptedFate(core, execution));
+    applyTransition(core, execution.job, interruptedTransition(core, execution));
     stopExecution(core, execution, 'cancel');
   }
   watchPinnedSessions(core, peer);
   registryChanged(core);
 }
 
-export function executorHeard(core: Core, peer: Peer): void {
+export function executorSeen(core: Core, peer: Peer): void {
   if (peer.silentSince === null) return;
   const silentMs = Math.round(core.now.mono - peer.silentSince);
   log(core, 'info', 'executor.heard', {

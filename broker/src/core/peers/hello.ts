@@ -8,13 +8,13 @@
 
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';
 import { stopExecution } from '../jobs/executions.js';
-import { reviewLeftovers } from '../jobs/holds.js';
+import { reconcileLeftovers } from '../jobs/holds.js';
 import { identityOf, mayInherit } from '../model/identity.js';
 import { loggedName, Peer } from '../model/peer.js';
 import { resumableExecutions } from '../settings.js';
 import { recordReturn } from '../sharing/kept-ops.js';
 import { identify } from '../sharing/policy.js';
-import { after, type Core, hangUp, log, reply } from '../state.js';
+import { after, type Core, disconnect, log, reply } from '../state.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';
 
 export function peerConnected(core: Core, id: number, socket: string | null, isForeign: boolean): void {
@@ -22,9 +22,9 @@ export function peerConnected(core: Core, id: number, socket: string | null, isF
   core.peers.set(id, peer);
   peer.helloTimer = after(core, core.settings.helloTimeoutMs, () => {
     log(core, 'info', 'peer.hello_timeout', { connection: id });
-    hangUp(core, peer, 'hello_timeout', 'no hello arrived in time');
+    disconnect(core, peer, 'hello_timeout', 'no hello arrived in time');
   });
-  makeRoom(core, peer, [...core.peers.values()], core.settings.maxConnections);
+  admitConnection(core, peer, [...core.peers.values()], core.settings.maxConnections);
 }
 
 export function hello(core: Core, peer: Peer, request: Hello): void {
@@ -49,7 +49,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
     recognise(core, peer, request);
     const { maxConnections } = core.settings;
     const executors = [...core.peers.values()].filter(({ mode }) => mode === 'worker' || mode === 'embedded');
-    if (!makeRoom(core, peer, executors, maxConnections - Math.floor(maxConnections / CLIENT_SHARE))) return;
+    if (!admitConnection(core, peer, executors, maxConnections - Math.floor(maxConnections / CLIENT_SHARE))) return;
     recordReturn(core, peer);
   }
   let fields = `,"mode":"${request.mode}","max_concurrency":${peer.maxConcurrency}`;
@@ -60,7 +60,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
     const execution = core.executions.get(id);
     const hold = core.holds.get(id);
     if (execution?.connection === peer && execution.phase === 'stopping') stopExecution(core, execution, 'timeout');
-    else if (hold?.isLeftover === true && !hold.run.terms.hasOutcome && isOwed(core, peer, id))
+    else if (hold?.isLeftover === true && !hold.run.terms.hasOutcome && isReportPending(core, peer, id))
       stopExecution(core, { connection: peer, executionId: id }, 'cancel');
   }
   const { id: connection, mode, runtimeId, extension, software } = peer;
@@ -91,7 +91,7 @@ function recognise(core: Core, peer: Peer, request: Hello): void {
 }
 
 /** Whether the broker waits for this connection to report on an execution. */
-function isOwed(core: Core, peer: Peer, id: string): boolean {
+function isReportPending(core: Core, peer: Peer, id: string): boolean {
   return (core.executions.get(id) ?? core.holds.get(id))?.connection === peer;
 }
 
@@ -102,9 +102,12 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
   peer.owed = entries.filter(({ state }) => state === 'finished').map(({ execution_id: id }) => id);
   if (peer.mode !== 'client') {
     endForgotten(core, peer);
-    reviewLeftovers(core, peer, entries);
+    reconcileLeftovers(core, peer, entries);
   }
-  const resume = entries.map(({ execution_id }) => ({ execution_id, wanted: isOwed(core, peer, execution_id) }));
+  const resume = entries.map(({ execution_id }) => ({
+    execution_id,
+    wanted: isReportPending(core, peer, execution_id),
+  }));
   const limits = {
     max_frame_bytes: settings.extensionMaxFrameBytes,
     max_result_bytes: settings.extensionMaxResultBytes,
@@ -122,35 +125,35 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
 }
 
 /** A runtime with more connections than this is asked to make room at once. */
-const FEW = 8;
+const FEW_CONNECTIONS = 8;
 /** One in so many places is kept for clients. */
 const CLIENT_SHARE = 16;
 /** A connection that nobody uses has this long to begin its work before it may have to leave. */
 const UNUSED_MS = 2000;
 
 /** Makes room for a connection, or ends it. True when it may stay. */
-function makeRoom(core: Core, newcomer: Peer, all: readonly Peer[], most: number): boolean {
+function admitConnection(core: Core, incoming: Peer, all: readonly Peer[], most: number): boolean {
   if (all.length <= most) return true;
   const open = all.filter((peer) => !peer.leaving);
   if (open.length <= most) return true;
   // Other users of a shared socket cannot lock the owner out.
-  const stranger = newcomer.isForeign ? undefined : open.findLast((peer) => peer.isForeign);
-  const leaver = longestIdle(core, newcomer, open) ?? stranger ?? newcomer;
-  hangUp(core, leaver, 'too_many_connections', `the broker serves ${most} connections, more are not allowed`);
-  log(core, 'warn', 'peer.refused', { reason: 'too_many_connections', runtimeId: leaver.runtimeId });
-  return leaver !== newcomer;
+  const foreign = incoming.isForeign ? undefined : open.findLast((peer) => peer.isForeign);
+  const victim = longestIdle(core, incoming, open) ?? foreign ?? incoming;
+  disconnect(core, victim, 'too_many_connections', `the broker serves ${most} connections, more are not allowed`);
+  log(core, 'warn', 'peer.refused', { reason: 'too_many_connections', runtimeId: victim.runtimeId });
+  return victim !== incoming;
 }
 
 /**
  * The oldest idle connection of the runtime with the most. When every runtime has few, connections that nobody uses
  * leave first, and each has time to begin its work.
  */
-function longestIdle(core: Core, newcomer: Peer, open: readonly Peer[]): Peer | undefined {
+function longestIdle(core: Core, incoming: Peer, open: readonly Peer[]): Peer | undefined {
   const counts = new Map<string, number>();
   for (const { runtimeId } of open) counts.set(runtimeId, (counts.get(runtimeId) ?? 0) + 1);
   const countOf = ({ runtimeId }: Peer): number => counts.get(runtimeId) ?? 0;
-  const idle = open.filter((peer) => peer !== newcomer && peer.inFlight + peer.outstanding.size === 0);
-  const many = idle.filter((peer) => countOf(peer) > FEW);
+  const idle = open.filter((peer) => peer !== incoming && peer.inFlight + peer.outstanding.size === 0);
+  const many = idle.filter((peer) => countOf(peer) > FEW_CONNECTIONS);
   if (many.length > 0) return many.sort((a, b) => countOf(b) - countOf(a) || a.id - b.id)[0];
   const unused = idle.filter((peer) => !isUsed(core, peer));
   const settled = core.now.mono - (unused.length > 0 ? UNUSED_MS : core.settings.helloTimeoutMs);

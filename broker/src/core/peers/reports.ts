@@ -178,7 +178,7 @@ function isUnknownOp(core: Core, { job, phase }: Execution, peer: Peer, { type }
  * probable reason. If that happens again and again, the job ends, or the executor would send the same report for ever.
  */
 export function executorUnreadable(core: Core, peer: Peer, reason: string): void {
-  const execution = peer.owed.map((id) => core.executions.get(id)).find((owed) => owed?.connection === peer);
+  const execution = peer.owed.map((id) => core.executions.get(id)).find((pending) => pending?.connection === peer);
   if (execution === undefined || ++execution.unreadable < MAX_UNREADABLE) return;
   const text = `the report of the executor ended its connection ${MAX_UNREADABLE} times: ${reason}`;
   if (execution.phase === 'detached') freeExecution(core, execution, true);

@@ -5,7 +5,7 @@
  * A shutdown that reaches the executor first looks the same, and must never fail a job. So the count is kept in memory
  * only, and a job that has reached the limit fails only when its executor is back, which shows that the host goes on.
  */
-import { brokerError, conclude } from '../dispatch/settlement.js';
+import { applyTransition, brokerError } from '../dispatch/settlement.js';
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
@@ -30,7 +30,7 @@ export function failStoppedTooOften(core: Core, { name }: Peer): void {
     const advice = 'check whether a job signals its parent process, or the host runs out of memory';
     // Its last run counts as an attempt after all.
     job.attempt++;
-    conclude(core, job, { to: 'discarded', error: brokerError('interrupted_too_often', `${what}; ${advice}`) });
+    applyTransition(core, job, { to: 'discarded', error: brokerError('interrupted_too_often', `${what}; ${advice}`) });
   }
 }
 

@@ -257,18 +257,18 @@ function scheduleDue(core: Core, schedule: Schedule): void {
   }
   if (busy !== undefined && definition.overlap === 'skip') {
     // After a power cut the job only seems to run, and must not cost the firing that was missed.
-    if (isExecutorAway(core, busy)) return fireIn(core, schedule, RETRY_MS);
+    if (isExecutorDisconnected(core, busy)) return fireIn(core, schedule, RETRY_MS);
     log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt });
-    return moveOn(core, schedule);
+    return advanceSchedule(core, schedule);
   }
   if (core.draining || core.degraded !== null || core.space.low || core.jobs.size >= core.settings.maxLiveJobs) {
     return fireIn(core, schedule, RETRY_MS);
   }
   fire(core, schedule, definition.catchUp === 'all' ? dueAt : latestSlot(definition, dueAt, core.now.wall));
-  moveOn(core, schedule);
+  advanceSchedule(core, schedule);
 }
 
-function isExecutorAway(core: Core, jobId: string): boolean {
+function isExecutorDisconnected(core: Core, jobId: string): boolean {
   const executionId = core.jobs.get(jobId)?.execution?.executionId;
   return core.executions.get(executionId ?? '')?.connection === null;
 }
@@ -307,7 +307,7 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
 }
 
 /** The next slot: `all` keeps every one, `latest` goes on in the future. */
-function moveOn(core: Core, schedule: Schedule): void {
+function advanceSchedule(core: Core, schedule: Schedule): void {
   const { definition } = schedule;
   const due = schedule.nextAt ?? core.now.wall;
   const { wall } = core.now;

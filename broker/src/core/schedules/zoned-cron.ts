@@ -22,11 +22,11 @@ function offsetAt(zone: string, at: number): number {
 }
 
 /** The first ms in `from..to` for which a condition holds that stays true from then on. */
-function firstWhere(from: number, to: number, holds: (at: number) => boolean): number {
+function firstWhere(from: number, to: number, predicate: (at: number) => boolean): number {
   let [low, high] = [from, to];
   while (low < high) {
     const middle = low + Math.floor((high - low) / 2);
-    if (holds(middle)) high = middle;
+    if (predicate(middle)) high = middle;
     else low = middle + 1;
   }
   return low;

@@ -7,7 +7,7 @@
  */
 
 import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
-import { brokerError, conclude } from '../dispatch/settlement.js';
+import { applyTransition, brokerError } from '../dispatch/settlement.js';
 import { sessionEnded } from '../jobs/end-watch.js';
 import { executionOf, stopExecution } from '../jobs/executions.js';
 import { findSession } from '../lookup.js';
@@ -79,7 +79,7 @@ function beginClosing(core: Core, session: Session, graceMs: number): void {
   const job = session.running;
   if (job !== null && !isFinal(job.state)) {
     const execution = executionOf(core, job);
-    conclude(core, job, { to: 'cancelled', error: brokerError('cancelled', 'the session was closed') });
+    applyTransition(core, job, { to: 'cancelled', error: brokerError('cancelled', 'the session was closed') });
     if (execution !== null) stopExecution(core, execution, 'session_closed');
   }
   if (session.runningExecution !== null) {
@@ -119,45 +119,46 @@ function closedFields(core: Core, session: Session): string {
 }
 
 /** Delay of the first check of an absent runtime. A killed process closes its sockets a moment before it is gone. */
-const FIRST_LOOK_MS = 30;
-const LOOK_MS = 1000;
+const FIRST_POLL_MS = 30;
+const POLL_MS = 1000;
 
 /** Whether a connection belongs to the executor of a pinned session. */
-function holds(peer: Peer, session: Session): boolean {
+function isPinnedExecutor(peer: Peer, session: Session): boolean {
   return peer.runtimeId === session.runtimeId && peer.identity === session.runtimeIdentity;
 }
 
 /** A runtime went away: sessions that live in it are lost unless it comes back in time. */
 export function watchPinnedSessions(core: Core, gone: Peer): void {
   for (const session of core.sessions.values()) {
-    if (session.state === 'open' && holds(gone, session)) watchPinned(core, session);
+    if (session.state === 'open' && isPinnedExecutor(gone, session)) watchPinned(core, session);
   }
 }
 
 export function watchPinned(core: Core, session: Session): void {
   session.lossTimer?.cancel();
   const until = core.now.mono + core.settings.resumeWindowMs;
-  session.lossTimer = after(core, FIRST_LOOK_MS, () => lookFor(core, session, until));
+  session.lossTimer = after(core, FIRST_POLL_MS, () => pollForRuntime(core, session, until));
 }
 
 /** Looks for the absent runtime of a session, which may come back until a monotonic ms. */
-function lookFor(core: Core, session: Session, until: number): void {
+function pollForRuntime(core: Core, session: Session, until: number): void {
   for (const peer of core.peers.values()) {
-    if (peer.silentSince === null && holds(peer, session) && peer.tasks.has(session.task)) return;
+    if (peer.silentSince === null && isPinnedExecutor(peer, session) && peer.tasks.has(session.task)) return;
   }
-  if (isDead(core, session.runtimePid, session.runtimeMark) || core.now.mono >= until) return lose(core, session);
-  const wait = Math.min(until - core.now.mono, LOOK_MS);
-  session.lossTimer = after(core, wait, () => lookFor(core, session, until));
+  if (isDead(core, session.runtimePid, session.runtimeMark) || core.now.mono >= until)
+    return loseSession(core, session);
+  const wait = Math.min(until - core.now.mono, POLL_MS);
+  session.lossTimer = after(core, wait, () => pollForRuntime(core, session, until));
 }
 
-function lose(core: Core, session: Session): void {
+function loseSession(core: Core, session: Session): void {
   session.state = 'lost';
   session.lostAt = core.now.wall;
   core.records.sessions.add(session);
   log(core, 'warn', 'session.lost', { sessionId: session.id, runtimeId: session.runtimeId });
   const job = session.running;
   if (job !== null && !isFinal(job.state) && job.execution === null) {
-    conclude(core, job, { to: 'discarded', error: brokerError('executor_lost') });
+    applyTransition(core, job, { to: 'discarded', error: brokerError('executor_lost') });
   }
   keepLost(core, session);
 }

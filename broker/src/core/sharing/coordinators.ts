@@ -38,7 +38,7 @@ export function freeSlots(core: Core, peer: Peer): number {
   return peer.maxConcurrency - takenSlots(core, peer);
 }
 
-export function takenPlaces(core: Core, queue: string): number {
+export function takenQueueSlots(core: Core, queue: string): number {
   let taken = core.executing.get(queue) ?? 0;
   for (const { job, phase } of core.coordinators) if (phase !== 'detached' && job.definition.queue === queue) taken--;
   for (const { turnIn } of core.holds.values()) if (turnIn === queue) taken++;

@@ -7,7 +7,7 @@ import type { Policy } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core } from '../state.js';
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 
 /** Call it when a peer has changed its tasks. One that has none may be starting or stopping, and keeps its ops. */
 export function recordOps(core: Core, peer: Peer): void {
@@ -29,7 +29,7 @@ export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   const mayBeStopping = peer.inFlight > 0 || peer.rules.draining === true;
   if (!mayBeStopping && core.now.mono >= Math.max(since, peer.workedAt) + core.settings.resumeWindowMs)
     record(core, keeperName(peer));
-  else peer.withdrawalTimer = after(core, LOOK_MS, () => awaitStop(core, peer, since));
+  else peer.withdrawalTimer = after(core, POLL_MS, () => awaitStop(core, peer, since));
 }
 
 /** Call it after `hello`. A process that had ops and returns without a task has withdrawn them while it was away. */
@@ -57,7 +57,7 @@ function record(core: Core, name: string | null): void {
 }
 
 /** Call it when the policy has changed. An executor may have registered before its new rules were in force. */
-export function reviewKeptOps(core: Core, before: Policy): void {
+export function reconcileKeptOps(core: Core, before: Policy): void {
   for (const name of before.executors.keys()) {
     if (!core.policy.executors.has(name) && core.keptOps.delete(name)) core.records.keptOps.set(name, null);
   }

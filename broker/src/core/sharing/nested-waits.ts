@@ -39,7 +39,8 @@ export function activeWaitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(
     core,
     job,
-    (client, watched) => watched.state === 'executing' || starts(core, client, watched, core.policy.startsOwnJobs),
+    (client, watched) =>
+      watched.state === 'executing' || waitStartsJob(core, client, watched, core.policy.startsOwnJobs),
   );
 }
 
@@ -50,7 +51,7 @@ export function scriptOf(core: Core, { fromJob, isForeign }: Peer): string | nul
 }
 
 /** Whether a client's wait starts a job that it watches, although the host takes no new work. */
-function starts(core: Core, client: Peer, { fromJob }: Job, withOwn: boolean): boolean {
+function waitStartsJob(core: Core, client: Peer, { fromJob }: Job, withOwn: boolean): boolean {
   return !client.hasPassiveWait || (withOwn && fromJob !== null && fromJob === scriptOf(core, client));
 }
 
@@ -92,7 +93,7 @@ export function passiveWaiters(core: Core, isHeld: (job: Job) => boolean, withOw
 }
 
 function neededJobs(core: Core, withOwn: boolean): Job[] {
-  return awaitedJobs(core, waitingClients(core), (client, job) => starts(core, client, job, withOwn));
+  return awaitedJobs(core, waitingClients(core), (client, job) => waitStartsJob(core, client, job, withOwn));
 }
 
 /** A reserved job has begun, and so has any job of an open session. */

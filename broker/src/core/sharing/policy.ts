@@ -6,22 +6,22 @@ import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
 import { allowedSilenceMs, type Peer } from '../model/peer.js';
 import { processNeeds } from '../model/resident.js';
-import { type Asking, type Core, refuse, reply } from '../state.js';
+import { type Core, type RequestRef, refuse, reply } from '../state.js';
 import { executorNeeds } from './file-ops.js';
-import { reviewKeptOps } from './kept-ops.js';
+import { reconcileKeptOps } from './kept-ops.js';
 import { registryChanged } from './registry.js';
-import { reviewStandby, timeIdleness } from './standby.js';
+import { reconcileStandby, timeIdleness } from './standby.js';
 
 /** Handles `reload_policy`. Nothing that runs is stopped, even if a resource has shrunk. */
-export function reloadPolicy(core: Core, peer: Peer, request: Asking): void {
+export function reloadPolicy(core: Core, peer: Peer, request: RequestRef): void {
   readGate(core);
   const policy = core.world.reloadPolicy();
   if (typeof policy === 'string') return refuse(core, peer, request, 'invalid_policy', policy);
   const before = core.policy;
   core.policy = new Policy(policy);
   for (const each of core.peers.values()) identify(core, each);
-  reviewKeptOps(core, before);
-  reviewStandby(core);
+  reconcileKeptOps(core, before);
+  reconcileStandby(core);
   for (const { placeholder } of core.standby.values()) identify(core, placeholder);
   for (const execution of core.executions.values()) renewTerms(core, execution);
   registryChanged(core);

@@ -8,7 +8,7 @@ import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/inte
 import { mayOffer } from '../jobs/ownership.js';
 import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
 import { spaceView } from '../new-work.js';
-import { type Asking, type Core, log, push, type RequestOf, refuse, reply } from '../state.js';
+import { type Core, log, push, type RequestOf, type RequestRef, refuse, reply } from '../state.js';
 import { takenSlots } from './coordinators.js';
 import { awaitStop, recordOps, recordRegistration } from './kept-ops.js';
 import { type HeldWaiters, isRepeatableWithWaiters, stalledWaiters, waitersOf } from './nested-waits.js';
@@ -33,10 +33,10 @@ export function registryChanged(core: Core): void {
   if (core.registrySubscribers.size === 0 || core.registryDirty) return;
   core.registryDirty = true;
   const next = core.registrySentAt + core.settings.registryIntervalMs;
-  core.timers.at(Math.max(core.now.mono, next), () => tellRegistry(core));
+  core.timers.at(Math.max(core.now.mono, next), () => sendRegistry(core));
 }
 
-function tellRegistry(core: Core): void {
+function sendRegistry(core: Core): void {
   core.registryDirty = false;
   core.registrySentAt = core.now.mono;
   const fields = new Map<string, string>();
@@ -78,19 +78,19 @@ export function runtimesText(
   executors: readonly Peer[] = listedExecutors(core),
 ): string {
   const units = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT);
-  let room = units - Math.min(ENVELOPE_UNITS, Math.floor(units / 2));
+  let capacity = units - Math.min(ENVELOPE_UNITS, Math.floor(units / 2));
   const shown = executors.map((peer) => {
     const tasks = [...peer.tasks].filter(([task]) => task.startsWith(prefix) && mayOffer(core, peer, task));
     let text = runtimeText(core, peer, tasks);
     if (held !== null) text = `${text.slice(0, -1)},"jobs":${jobsText(core, peer, held)}}`;
-    room -= text.length;
+    capacity -= text.length;
     return { peer, tasks, text };
   });
   for (const each of [...shown].sort((a, b) => b.text.length - a.text.length)) {
-    if (room >= 0) break;
-    room += each.text.length;
+    if (capacity >= 0) break;
+    capacity += each.text.length;
     each.text = `${runtimeText(core, each.peer, []).slice(0, -1)},"tasks_omitted":${each.tasks.length}}`;
-    room -= each.text.length;
+    capacity -= each.text.length;
   }
   return `[${shown.map(({ text }) => text).join(',')}]`;
 }
@@ -187,7 +187,7 @@ export function registerTasks(core: Core, peer: Peer, request: RegisterTasks): v
   reply(core, peer, 'tasks_registered', request.request_id, `,"tasks":${JSON.stringify(request.tasks)}`);
 }
 
-function refuseClient(core: Core, peer: Peer, request: Asking): void {
+function refuseClient(core: Core, peer: Peer, request: RequestRef): void {
   refuse(core, peer, request, 'client_cannot_execute', 'a client has no tasks; say hello as worker or embedded');
 }
 

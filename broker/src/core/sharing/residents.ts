@@ -32,7 +32,7 @@ export function restoreResidents(core: Core): void {
 }
 
 /** Follows the policy, the connections and the clock. Call it before each round of dispatching. */
-export function reviewResidents(core: Core): void {
+export function reconcileResidents(core: Core): void {
   for (const name of core.policy.residents) if (!core.residents.has(name)) core.residents.set(name, new Resident(name));
   for (const resident of core.residents.values()) {
     const { name, load } = resident;
@@ -43,7 +43,7 @@ export function reviewResidents(core: Core): void {
     else if (load?.state === 'loading') limitLoading(core, resident, load);
     if (resident.record.id !== id) forgetTasks(core, resident, { id, hasFailed: false, failures: undefined });
     completeRegistration(core, resident);
-    reviewPlaceholder(core, resident);
+    reconcilePlaceholder(core, resident);
     if (id !== undefined || resident.load !== null) continue;
     core.residents.delete(name);
     core.records.residents.set(name, null);
@@ -99,7 +99,7 @@ export function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.
 }
 
 /** Whether it may have an unknown task, for which a job waits. */
-export function isSought(core: Core, { record: { registration } }: Resident): boolean {
+export function needsDiscovery(core: Core, { record: { registration } }: Resident): boolean {
   return registration !== null && registration.isComplete !== true && hasUnservedJob(core);
 }
 
@@ -147,7 +147,7 @@ export function unload(core: Core, resident: Resident): void {
   for (const peer of connectionsOf(core, resident)) peer.isRetired = true;
   resident.awaySince = null;
   moveLoad(core, resident, 'unloading');
-  reviewPlaceholder(core, resident);
+  reconcilePlaceholder(core, resident);
 }
 
 /** Whether it is loaded and between jobs. */
@@ -170,7 +170,7 @@ export function unloadUnused(core: Core): void {
     else if (core.claims.some(({ needs }) => needs.shared?.executor === resident.name)) continue;
     else if (core.isPaused && ignoresPause !== true) until = core.now.mono;
     else if (idleMs !== undefined) {
-      const stayMs = Math.max(idleMs, isSought(core, resident) ? LATE_TASK_MS : 0);
+      const stayMs = Math.max(idleMs, needsDiscovery(core, resident) ? LATE_TASK_MS : 0);
       until = Math.max(...peers.map(({ workedAt }) => workedAt)) + stayMs;
     }
     if (until !== undefined && isOver(core, resident, until - core.now.mono)) unload(core, resident);
@@ -197,7 +197,7 @@ export function isOver(core: Core, resident: Resident, leftMs: number): boolean 
 }
 
 /** An executor in its backoff has no placeholder, so that its jobs keep nothing from others. */
-function reviewPlaceholder(core: Core, resident: Resident): void {
+function reconcilePlaceholder(core: Core, resident: Resident): void {
   const { registration, load } = resident.record;
   const rules = rulesOf(core, resident);
   if (registration === null || rules.start_id === undefined) return dropPlaceholder(core, resident);

@@ -47,8 +47,8 @@ function mayStop(core: Core, peer: Peer): boolean {
   // One that cannot work has to notice when it can again.
   if (hasFault(peer)) return false;
   // The supervisor stops it by its name.
-  const isTwin = (other: Peer): boolean => other !== peer && other.name === peer.name && other.mode !== 'client';
-  if ([...core.peers.values()].some(isTwin)) return false;
+  const isDuplicate = (other: Peer): boolean => other !== peer && other.name === peer.name && other.mode !== 'client';
+  if ([...core.peers.values()].some(isDuplicate)) return false;
   if ([...core.sessions.values()].some(({ state, task }) => state === 'open' && tasks.has(task))) return false;
   return rules.standby_when_watched === true || ![...core.registrySubscribers.keys()].some(needsLiveRegistry);
 }
@@ -111,7 +111,7 @@ export function startForSession(core: Core, task: string): void {
 }
 
 /** Call it when the policy has changed, and when a retired executor has disconnected. */
-export function reviewStandby(core: Core): void {
+export function reconcileStandby(core: Core): void {
   for (const [name, standby] of core.standby) if (!isStillValid(core, name, standby)) endStandby(core, name);
 }
 

@@ -25,9 +25,9 @@ export function overtakes(core: Core, later: Waiter, earlier: Waiter): boolean {
   if (resident?.load?.state !== 'loaded') return false;
   const turnMs = core.policy.executors.get(resident.name)?.turn_ms;
   if (hostTime(core) >= resident.load.since + (turnMs ?? TURN_FACTOR * resident.load.startMs)) return false;
-  const rival = residentOf(core, earlier.needs);
-  if (turnMs === undefined) return earlier.job !== undefined && rival?.isActive === false;
-  return rival !== resident && earlier.needs?.exclusive !== true;
+  const competitor = residentOf(core, earlier.needs);
+  if (turnMs === undefined) return earlier.job !== undefined && competitor?.isActive === false;
+  return competitor !== resident && earlier.needs?.exclusive !== true;
 }
 
 /** The resident executor whose hold this work shares. */

@@ -16,7 +16,7 @@ import { needsOn, queueLimit } from '../sharing/policy.js';
 import { listedExecutors } from '../sharing/registry.js';
 import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
-import { ancestorsOf, lendersAmong, stepLack } from './lending.js';
+import { ancestorsOf, lendersAmong, stepShortage } from './lending.js';
 
 /** Bounds the work for one parent or client. Later jobs are examined when earlier ones have ended. */
 const MAX_EXAMINED = 1_024;
@@ -173,9 +173,9 @@ export function whyBlocked(
     if (taken >= peer.maxConcurrency) return `all slots of ${executor} are held by jobs that wait for others`;
     if (taken > 0 && peer.rules.draining === true && isNewWork(core, job)) return `${executor} is stopping`;
     const needs = needsOn(core, job, peer);
-    const lack = isStep ? stepLack(core, ancestors, needs, among(runs)) : budget.lack(needs);
-    if (lack === 'host') return 'it, or a job ahead of it, needs the whole host, where jobs wait for others';
-    return lack === null ? undefined : 'its resources are held by jobs that wait for others';
+    const shortage = isStep ? stepShortage(core, ancestors, needs, among(runs)) : budget.lack(needs);
+    if (shortage === 'host') return 'it, or a job ahead of it, needs the whole host, where jobs wait for others';
+    return shortage === null ? undefined : 'its resources are held by jobs that wait for others';
   });
   return reasons.includes(undefined) ? undefined : reasons[0];
 }

@@ -45,7 +45,7 @@ export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): 
  * The job whose place in the queue this one takes. A part takes that of its whole. A step gets a place of its own, unless
  * it borrows, or waits for a slot of an executor where an ancestor has one: the jobs ahead wait for that ancestor.
  */
-export function placeGiver(core: Core, job: Job): Job | undefined {
+export function positionSource(core: Core, job: Job): Job | undefined {
   const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');
   if (job.step === null) return whole;
   const ancestors = ancestorsOf(core, job);
@@ -98,17 +98,17 @@ export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, co
 }
 
 /** Like {@link Budget.lack}. */
-export function stepLack(
+export function stepShortage(
   core: Core,
   ancestors: Ancestors,
   needs: Needs | null,
   counts = EVERYTHING,
 ): 'host' | 'resource' | null {
-  const isRival = (id: string): boolean => counts(id) && !ancestors.some(({ executionId }) => executionId === id);
-  for (const [id, { run }] of core.holds) if (run.terms.needs?.exclusive === true && isRival(id)) return 'host';
+  const isCompetitor = (id: string): boolean => counts(id) && !ancestors.some(({ executionId }) => executionId === id);
+  for (const [id, { run }] of core.holds) if (run.terms.needs?.exclusive === true && isCompetitor(id)) return 'host';
   if (needs === null) return null;
   const running = needs.exclusive ? [...core.executions.keys(), ...core.holds.keys()] : [];
-  if (running.some((id) => isRival(id) && !onlyWaits(core, core.executions.get(id)))) return 'host';
+  if (running.some((id) => isCompetitor(id) && !onlyWaits(core, core.executions.get(id)))) return 'host';
   return scarceForStep(core, ancestors, needs, counts).length > 0 ? 'resource' : null;
 }
 

@@ -13,7 +13,12 @@ import { among, runsBehindSteps, whyBlocked } from './deadlock.js';
 import { ancestorsOf, lendersAmong } from './lending.js';
 
 /** What earlier waiters keep from a step, if running work leaves enough. Like {@link Budget.lack}. */
-export function lackInQueue(core: Core, step: Job, needs: Needs | null, budget: Budget): 'host' | 'resource' | null {
+export function shortageInQueue(
+  core: Core,
+  step: Job,
+  needs: Needs | null,
+  budget: Budget,
+): 'host' | 'resource' | null {
   // The budget counts every earlier waiter, so most steps need no closer check.
   if (core.claims.length + core.holdWaiters.size === 0 || budget.lack(needs, step) === null) return null;
   if (lendersAmong(ancestorsOf(core, step)).length > 0) return null;

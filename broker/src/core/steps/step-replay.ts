@@ -18,8 +18,8 @@ export function isReplayable(job: Job, { course }: StepRecord): boolean {
 
 /** The course of a step whose request gets a new job. */
 export function newRun(ledger: StepLedger, earlier: StepRecord | undefined): StepCourse {
-  const asked = ++ledger.requests;
-  return { asked, ran: asked, firstEnded: earlier?.course.firstEnded };
+  const requestNumber = ++ledger.requests;
+  return { asked: requestNumber, ran: requestNumber, firstEnded: earlier?.course.firstEnded };
 }
 
 /** Records a request that gets the job of an earlier attempt. */
@@ -59,7 +59,7 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
   const { firstEnded = ledger.requests } = record.course;
   const mayBeServer = (isStopped(job) && hasSpannedStep(core, ledger, record)) || undefined;
   const failed = hasFailed(job) ? ledger.requests : undefined;
-  const followsCutOff = (!hasFailed(job) && wasAskedAfterCutOff(core, execution, ledger, record)) || undefined;
+  const followsCutOff = (!hasFailed(job) && wasRequestedAfterCutOff(core, execution, ledger, record)) || undefined;
   recordStep(core, { ...record, course: { ...record.course, firstEnded, failed, mayBeServer, followsCutOff } });
   if (!hasFailed(job) && !followsCutOff) passFailures(core, ledger, record);
 }
@@ -68,7 +68,7 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
  * A shutdown may reach a script and its step before the supervisor has closed the host to further steps. The script's
  * executor has then withdrawn its tasks. What the script runs next, such as the cleanup in its trap, builds on nothing.
  */
-function wasAskedAfterCutOff(core: Core, script: Execution, { records }: StepLedger, step: StepRecord): boolean {
+function wasRequestedAfterCutOff(core: Core, script: Execution, { records }: StepLedger, step: StepRecord): boolean {
   if (script.terms.excused || script.connection?.tasks.size !== 0) return false;
   for (const { askedIn, job: id, course } of records.values()) {
     const { failed = Number.POSITIVE_INFINITY, isPassed } = course;

@@ -6,7 +6,7 @@ import type { Enqueue } from '@reelhost/protocol';
 import { dependentsFinder } from '../jobs/dependencies.js';
 import { executionOf } from '../jobs/executions.js';
 import { sameArgs } from '../jobs/job-contents.js';
-import { bury } from '../jobs/tombstones.js';
+import { tombstoneJob } from '../jobs/tombstones.js';
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { hasFailed, type Job } from '../model/job.js';
@@ -34,7 +34,7 @@ function refusal(reason: string, text: string): Refusal {
 }
 
 /** `id` is that of a new job. The answer `new` changes nothing before {@link addStep}. */
-export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string): StepAnswer {
+export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string): StepAnswer {
   const execution = runningParent(core, peer, request, request.options.parent ?? '');
   if ('reason' in execution) return execution;
   const { parent: parentId = '', step: name = '', fingerprint } = request.options;
@@ -43,25 +43,25 @@ export function askForStep(core: Core, peer: Peer, request: Enqueue, id: string)
   const terms: StepTerms = { parent: parentId, root, path, fingerprint };
   const record = { root, path: pathKey(path), job: id, askedIn: execution.executionId, askedAs: id };
   const origin = { programAskedAt: peer.withinJob === parentId ? core.now.wall : undefined, shell: peer.shellPid };
-  const anew = { kind: 'new', terms, record, origin } as const;
+  const newStep = { kind: 'new', terms, record, origin } as const;
   const ledger = ledgerOf(core, root);
   const earlier = ledger.records.get(record.path);
   const old = earlier === undefined ? null : findJob(core, earlier.job);
   if (earlier === undefined || old === null || old === 'expired')
-    return limitFault(core, terms) ?? { ...anew, old: null };
+    return limitFault(core, terms) ?? { ...newStep, old: null };
   if (earlier.askedIn === record.askedIn) {
     if (earlier.askedAs === id) return { kind: 'known', job: old };
     recordRefusal(core, earlier, 'duplicate');
     return refusal('duplicate', `this attempt has already used ${stepTitle(terms)}; give each step its own name`);
   }
   // The job of an earlier attempt has ended with that attempt.
-  if (!isReplayable(old, earlier)) return { ...anew, old };
+  if (!isReplayable(old, earlier)) return { ...newStep, old };
   const isSame =
     old.definition.task === request.task &&
     old.step?.fingerprint === fingerprint &&
     sameArgs(core, old, request.args.text);
   if (!isSame) {
-    if (hasFailed(old)) return { ...anew, old };
+    if (hasFailed(old)) return { ...newStep, old };
     // Up to 0.8.0, `watch --retry` reads this event, so it must pass every `log_level`.
     log(core, 'error', 'step.changed', { jobId: root, step: record.path });
     recordRefusal(core, earlier, 'changed');
@@ -105,7 +105,7 @@ export function addStep(core: Core, job: Job, { terms, record, origin, old }: Ne
   const root = rootOf(core, terms.root);
   if (old === null) root.stepCount = countSteps(core, root) + 1;
   // A job that names the old one in `after` must still find that it has failed.
-  else if ([...dependentsFinder(core)(old.id)].length === 0) bury(core, old);
+  else if ([...dependentsFinder(core)(old.id)].length === 0) tombstoneJob(core, old);
   job.step = terms;
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;
   linkStep(core, job);

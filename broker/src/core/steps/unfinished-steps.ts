@@ -95,16 +95,16 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
   const open = job.steps?.values().next().value?.step;
   if (open || leftovers.length === 0) return open ?? undefined;
   for (const { job: id, askedIn, course } of ledgerOf(core, job.step?.root ?? job.id).records.values()) {
-    const { programAskedAt: askedAt } = course;
+    const { programAskedAt: requestedAt } = course;
     const step = askedIn === executionId ? findJob(core, id) : null;
-    if (askedAt === undefined || step === null || step === 'expired') continue;
+    if (requestedAt === undefined || step === null || step === 'expired') continue;
     // A replayed step has ended before it was asked for.
-    const endedAt = Math.max(askedAt, step.completedAt ?? 0);
-    const during = leftovers.filter(({ since, until }) => endedAt > since && askedAt <= until);
+    const endedAt = Math.max(requestedAt, step.completedAt ?? 0);
+    const during = leftovers.filter(({ since, until }) => endedAt > since && requestedAt <= until);
     // A stop before the executor's first signal is the script's own, as with `kill $!` on its last line.
-    const isMeant = ({ since, killed, signalled = since }: LeftoverPeriod): boolean =>
+    const isIntended = ({ since, killed, signalled = since }: LeftoverPeriod): boolean =>
       isStopped(step) ? !killed || endedAt < signalled : !killed && !hasFailed(step);
-    if (!during.every(isMeant)) return step.step ?? undefined;
+    if (!during.every(isIntended)) return step.step ?? undefined;
   }
   return undefined;
 }

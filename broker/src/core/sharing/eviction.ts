@@ -10,12 +10,12 @@ import { Budget } from './budget.js';
 import { connectionsOf, isBusy, mayUnload, unload } from './residents.js';
 
 /** `units`: it can use only these. */
-export type Wish = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
+export type Demand = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
 
 /** The resident executors that hold something which this work lacks. Only those of `among` count. */
-export function residentsInWay(
+export function blockingResidents(
   core: Core,
-  { needs, units }: Wish,
+  { needs, units }: Demand,
   among: readonly Resident[] = [...core.residents.values()],
 ): Resident[] {
   if (among.length === 0) return [];
@@ -35,24 +35,24 @@ export function residentsInWay(
  * Unloads no more executors than the work needs: one whose exit alone suffices, and of those the one that has been idle
  * longest. While the work must wait for an executor that cannot leave yet, all others stay, because they may fit beside it.
  */
-export function makeRoom(core: Core, wish: Wish): void {
+export function evictFor(core: Core, wish: Demand): void {
   const staying = [...core.residents.values()].filter(({ isActive }) => isActive);
-  const suffice = (leaving: readonly Resident[]): boolean => {
-    const rest = staying.filter((resident) => !leaving.includes(resident));
-    return residentsInWay(core, wish, rest).length === 0;
+  const freesEnough = (victims: readonly Resident[]): boolean => {
+    const rest = staying.filter((resident) => !victims.includes(resident));
+    return blockingResidents(core, wish, rest).length === 0;
   };
-  const idle = residentsInWay(core, wish, staying)
+  const idle = blockingResidents(core, wish, staying)
     .filter((resident) => mayUnload(core, resident))
     .sort((a, b) => lastWorkOf(core, a) - lastWorkOf(core, b));
-  if (!suffice(idle)) return;
-  const alone = idle.find((resident) => suffice([resident]));
-  let leaving = alone === undefined ? idle : [alone];
+  if (!freesEnough(idle)) return;
+  const alone = idle.find((resident) => freesEnough([resident]));
+  let victims = alone === undefined ? idle : [alone];
   // Of several, spare each one that can stay, beginning with the one that has worked last.
-  for (const spared of leaving.toReversed()) {
-    const others = leaving.filter((resident) => resident !== spared);
-    if (suffice(others)) leaving = others;
+  for (const spared of victims.toReversed()) {
+    const others = victims.filter((resident) => resident !== spared);
+    if (freesEnough(others)) victims = others;
   }
-  for (const resident of leaving) unload(core, resident);
+  for (const resident of victims) unload(core, resident);
 }
 
 /** When it has registered or ended a job last, in monotonic ms. Zero if it is not connected. */

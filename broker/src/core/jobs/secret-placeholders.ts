@@ -13,7 +13,7 @@ export function putSecrets(args: string, secrets: Readonly<Record<string, string
 }
 
 /** Weighs the secrets without inserting them, because one secret may appear in thousands of places. */
-export function weighSecrets(
+export function measureSecrets(
   args: string,
   secrets: Readonly<Record<string, string>>,
 ): { held: number; growth: number } {

@@ -2,74 +2,75 @@
  * The places in the queue of a client that waits for a hold. Each piece of its work has its own, taken when the broker
  * first hears of it. Only the oldest holds jobs back, and no later work inherits its place.
  */
-import { type HoldWaiter, isAhead, type Place } from '../model/hold.js';
+import { type HoldWaiter, isAhead, type Position } from '../model/hold.js';
 import { countOf, type Needs } from '../model/needs.js';
 import { after, type Core } from '../state.js';
 import { Budget } from './budget.js';
 
 /** A waiting client loses its places if it does not ask again within this time. */
-const PLACE_MS = 5_000;
+const POSITION_TIMEOUT_MS = 5_000;
 
-export function placesOf(
+export function positionsOf(
   core: Core,
   key: string,
   waiters: readonly number[],
   needs: Needs,
   isHeld: boolean,
-): Map<number, Place> {
+): Map<number, Position> {
   const known = core.holdWaiters.get(key)?.places;
-  const last = lastPlace(core, needs);
-  const places = new Map<number, Place>();
+  const last = lastPosition(core, needs);
+  const places = new Map<number, Position>();
   for (const waiter of waiters) {
     const kept = known?.get(waiter);
     const mayRise = kept !== undefined && places.size === 0 && !isHeld;
-    places.set(waiter, mayRise ? raisedPlace(core, kept) : (kept ?? last));
+    places.set(waiter, mayRise ? raisedPosition(core, kept) : (kept ?? last));
   }
   return places;
 }
 
 /** Behind every job that waits for the same resources, whatever its priority. */
-export function lastPlace({ claims, lanes }: Core, { uses }: Needs): Place {
-  const isRival = (other: Needs): boolean =>
+export function lastPosition({ claims, lanes }: Core, { uses }: Needs): Position {
+  const isCompetitor = (other: Needs): boolean =>
     other.exclusive || Object.keys(uses).some((name) => countOf(other.uses, name) > 0);
   const priority = claims.reduce(
-    (least, { job, needs }) => (isRival(needs) ? Math.min(least, job.priority) : least),
+    (least, { job, needs }) => (isCompetitor(needs) ? Math.min(least, job.priority) : least),
     0,
   );
   return { priority, order: lanes.lastOrder };
 }
 
 /** Later jobs can starve a job of low priority, and a client behind it. So the client takes their priority, up to 0. */
-function raisedPlace({ claims, executions }: Core, { priority, order }: Place): Place {
+function raisedPosition({ claims, executions }: Core, { priority, order }: Position): Position {
   const later = [...claims, ...executions.values()].filter(({ job }) => job.order > order);
   return { priority: later.reduce((most, { job }) => Math.max(most, Math.min(0, job.priority)), priority), order };
 }
 
 /** What running work and earlier waiters leave for a hold. Without a place, every waiter is earlier. */
-export function budgetAt(core: Core, place: Place | null, needs: Needs): Budget {
+export function budgetAt(core: Core, position: Position | null, needs: Needs): Budget {
   const budget = new Budget(core);
-  for (const claim of core.claims) if (place === null || isAhead(claim.job, place)) budget.take(claim.needs);
+  for (const claim of core.claims) if (position === null || isAhead(claim.job, position)) budget.take(claim.needs);
   // Clients and first starts of resident executors wait for each other, and a client wins a tie.
   for (const other of core.holdWaiters.values()) {
     const isClient = other.needs.shared === undefined;
     if (isClient === (needs.shared === undefined)) continue;
-    if (place === null || (isClient ? isAhead(other, place) : !isAhead(place, other))) budget.take(other.needs);
+    if (position === null || (isClient ? isAhead(other, position) : !isAhead(position, other)))
+      budget.take(other.needs);
   }
   return budget;
 }
 
-export function keepPlaces(core: Core, key: string, waiter: Omit<HoldWaiter, keyof Place | 'timer'>): void {
+export function keepPositions(core: Core, key: string, waiter: Omit<HoldWaiter, keyof Position | 'timer'>): void {
   const [first] = waiter.places.values();
-  if (first === undefined) return dropPlaces(core, key);
+  if (first === undefined) return dropPositions(core, key);
   const before = core.holdWaiters.get(key);
   before?.timer?.cancel();
-  const timer = after(core, PLACE_MS, () => dropPlaces(core, key));
+  const timer = after(core, POSITION_TIMEOUT_MS, () => dropPositions(core, key));
   core.holdWaiters.set(key, { ...waiter, ...first, timer });
   // The jobs between the old place and the new one may start now.
   core.dispatchWanted ||= before !== undefined && (before.order !== first.order || before.priority !== first.priority);
 }
 
-export function dropPlaces(core: Core, key: string): void {
+export function dropPositions(core: Core, key: string): void {
   core.holdWaiters.get(key)?.timer?.cancel();
   if (core.holdWaiters.delete(key)) core.dispatchWanted = true;
 }

@@ -21,7 +21,7 @@ export const IS_STEP = `iif(json_valid(terms), json_type(terms, '$.step') IS 'ob
 
 const COMPLETED = STATE_NUMBER['completed'] as number;
 
-export class Census {
+export class JobCounts {
   /** By state; null until the first question. */
   #numbers: Map<number, number> | null = null;
   /** The steps among them. */
