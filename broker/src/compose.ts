@@ -167,7 +167,7 @@ export async function serveLocked(
     output.changed(id);
   };
   const evictions = new EvictionLog(log);
-  const maintenance = new Maintenance(journal.database, kept, journal.census, forget, {
+  const maintenance = new Maintenance(journal.database, kept, journal.jobCounts, forget, {
     owedOutcomes: engine.view.owedOutcomes,
     onEvicted: (limit, jobs) => evictions.add(limit, jobs),
     onVacuumed: () => shrinkWal(),
@@ -340,8 +340,8 @@ export function createEngine(
       durability: journal.durability,
       bytes: sizeOf(path),
       wal_bytes: sizeOf(`${path}-wal`),
-      finished: journal.census.byState(),
-      finishedSteps: journal.census.stepsByState(),
+      finished: journal.jobCounts.byState(),
+      finishedSteps: journal.jobCounts.stepsByState(),
       set_aside: setAside,
       lost: lost?.reason ?? null,
     }),

@@ -135,7 +135,7 @@ export class Driver {
     const everyMs = Math.min(POLL_MS, replyTimeoutMs / 4, pingIntervalMs / 4, pongTimeoutMs / 4, frameTimeoutMs / 4);
     this.#pollTimer = setInterval(() => {
       this.#guard(() => this.#answerLate());
-      this.#silence.look();
+      this.#silence.check();
     }, everyMs);
   }
 
@@ -172,7 +172,7 @@ export class Driver {
   }
 
   #received(connection: Connection, chunk: Buffer): void {
-    connection.heardAt = awakeClock.now();
+    connection.lastSeenAt = awakeClock.now();
     this.parts.housekeeping?.catchUp();
     connection.reader.push(chunk);
     this.#read(connection);

@@ -19,7 +19,7 @@ export class SilenceWatch {
   constructor(private readonly connections: Connections) {}
 
   /** The driver calls this at least four times within each time limit. */
-  look(): void {
+  check(): void {
     const { engine, settings, open, held, take } = this.connections;
     const now = awakeClock.now();
     const passedMs = now - this.#checkedAt;
@@ -37,16 +37,16 @@ export class SilenceWatch {
       if (wasStopped && connection.isFull) connection.fullSince = now;
       if (peer !== undefined && connection.isFull) this.#cutIfStalled(connection, peer, now);
       if (peer?.extension !== true || peer.mode === 'client') continue;
-      const { heardAt, pingedAt } = connection;
-      if (heardAt > pingedAt) {
+      const { lastSeenAt, pingedAt } = connection;
+      if (lastSeenAt > pingedAt) {
         if (peer.silentSince !== null) take({ kind: 'heard', from: connection.id });
-        if (now - heardAt < settings.pingIntervalMs) continue;
+        if (now - lastSeenAt < settings.pingIntervalMs) continue;
       } else if (!wasStopped && (!held.has(connection) || connection.congested)) {
         // Counted from the ping, which follows the start of the silence and is sent anew after the host has slept.
         const declaredMs = peer.inFlight > 0 ? allowedSilenceMs(peer) : 0;
         const isLate = now - pingedAt - connection.diskWaitMs >= Math.max(settings.pongTimeoutMs, declaredMs);
         if (isLate && peer.silentSince === null) {
-          take({ kind: 'silent', from: connection.id, silentMs: Math.round(now - heardAt) });
+          take({ kind: 'silent', from: connection.id, silentMs: Math.round(now - lastSeenAt) });
         }
         continue;
       }
@@ -82,7 +82,8 @@ export class SilenceWatch {
  * the limit would not do, because it could fall between two flushes.
  */
 function discountDiskWait(connection: Connection, { pid, silentSince }: PeerView, passedMs: number): void {
-  if (connection.heardAt > connection.pingedAt || silentSince !== null || pid === null || !isInDiskSleep(pid)) return;
+  if (connection.lastSeenAt > connection.pingedAt || silentSince !== null || pid === null || !isInDiskSleep(pid))
+    return;
   const excusedMs = Math.min(passedMs, MAX_DISK_WAIT_MS - connection.diskWaitMs);
   connection.diskWaitMs += excusedMs;
   connection.unfinishedSince += excusedMs;

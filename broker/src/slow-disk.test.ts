@@ -39,18 +39,18 @@ describe.runIf(requires('linux', 'program:cc'))('an executor that leaves a ping 
     const silence = new SilenceWatch({
       engine: { view: { peers: new Map([[1, peer]]) } },
       settings: { pingIntervalMs: 10_000, pongTimeoutMs: 20_000, frameTimeoutMs: 30_000 },
-      open: new Map([[1, { ...socket, id: 1, heardAt: -10_000, pingedAt: -20_000, unfinishedSince }]]),
+      open: new Map([[1, { ...socket, id: 1, lastSeenAt: -10_000, pingedAt: -20_000, unfinishedSince }]]),
       held: new Set(),
       log: { info() {} },
       take: ({ kind }) => {
         verdict ??= [kind, now / 1_000];
       },
     });
-    silence.look();
+    silence.check();
     return (seconds: number) => {
       for (let left = seconds; left > 0; left -= 1) {
         now += 1_000;
-        silence.look();
+        silence.check();
       }
       return verdict;
     };

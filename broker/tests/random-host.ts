@@ -186,7 +186,7 @@ export class RandomHost {
       host.ask('retry', { job_id });
       settle();
     }
-    assert.deepEqual(host.journal.census.byState(), { completed: this.#jobs.size });
+    assert.deepEqual(host.journal.jobCounts.byState(), { completed: this.#jobs.size });
     assert.deepEqual(host.journal.load().holds, []);
   }
 }

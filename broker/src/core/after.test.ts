@@ -13,7 +13,7 @@ it('results come in the order of after, whole or not at all, after a restart and
   h.submit('b', { after, run_if: 'always' });
   h.started();
   for (const [at, result] of results.entries()) h.finish(after[at], 'succeeded', { result });
-  new Maintenance(h.journal.database, { maxAgeMs: 1, maxJobs: 0, maxBytes: 1 }, h.journal.census).slice(
+  new Maintenance(h.journal.database, { maxAgeMs: 1, maxJobs: 0, maxBytes: 1 }, h.journal.jobCounts).slice(
     h.wall + 9,
     () => 0,
   );

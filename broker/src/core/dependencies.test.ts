@@ -69,7 +69,7 @@ it('a chain can end and be revived within one turn, before and after its first c
     h.send(h.producer, 'cancel', { job_id: ids[0] });
     h.ask('retry', { job_id: ids[0] });
     expect(h.journal.load().jobs.map(({ id }) => id)).toEqual(ids);
-    expect(h.journal.census.total()).toBe(0);
+    expect(h.journal.jobCounts.total()).toBe(0);
   }
 });
 
@@ -85,7 +85,11 @@ it('a failure reaches a job once, over however many paths', () => {
 
 it('retention keeps a dependency until its dependent has succeeded', () => {
   const h = new SharedHost();
-  const maintenance = new Maintenance(h.journal.database, { maxAgeMs: 1, maxJobs: 0, maxBytes: 1e9 }, h.journal.census);
+  const maintenance = new Maintenance(
+    h.journal.database,
+    { maxAgeMs: 1, maxJobs: 0, maxBytes: 1e9 },
+    h.journal.jobCounts,
+  );
   h.executor('a');
   const a = h.submit('a');
   const b = h.submit('b', { after: [a] });
@@ -97,7 +101,7 @@ it('retention keeps a dependency until its dependent has succeeded', () => {
   h.executor('b');
   h.finish(h.started()[0]);
   maintenance.slice(h.wall + 10, () => 0);
-  expect(h.journal.census.total()).toBe(0);
+  expect(h.journal.jobCounts.total()).toBe(0);
   expect(() => h.submit('b', { after: [b] })).toThrow('no longer kept');
 });
 

@@ -55,7 +55,7 @@ export class JobCounts {
   }
 
   /** Counts finished jobs as tombstones. They come with their previous states. */
-  buried(jobs: readonly Counted[]): void {
+  tombstoned(jobs: readonly Counted[]): void {
     this.removed(jobs);
     for (const { isStep } of jobs) this.#add(TOMBSTONE, isStep, 1);
   }

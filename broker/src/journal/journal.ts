@@ -69,7 +69,7 @@ export class Journal implements Archive {
   onGrown: () => void = () => undefined;
   #written = 0;
   readonly database: Database;
-  readonly census: JobCounts;
+  readonly jobCounts: JobCounts;
   readonly #sql: Sql;
   readonly #frontier: Frontier;
   readonly #jobs: JobWriter;
@@ -84,7 +84,7 @@ export class Journal implements Archive {
   ) {
     const database = new SQLite(path, { timeout: BUSY_TIMEOUT_MS });
     this.database = database;
-    this.census = new JobCounts(database);
+    this.jobCounts = new JobCounts(database);
     database.pragma('auto_vacuum = INCREMENTAL');
     database.pragma('journal_mode = WAL');
     setSqliteFlush(database, durability === 'full' ? 'FULL' : 'NORMAL');
@@ -127,7 +127,7 @@ export class Journal implements Archive {
    * @throws Refusal when a later start has claimed the journal; nothing was written
    */
   commit(records: Records): void {
-    const buried: Counted[] = [];
+    const tombstoned: Counted[] = [];
     const replaced: Counted[] = [];
     this.#sql('BEGIN IMMEDIATE').run();
     try {
@@ -142,7 +142,7 @@ export class Journal implements Archive {
       for (const step of records.steps.values()) this.#writeStep(step);
       for (const session of records.sessions) this.#writeSession(session);
       for (const schedule of records.schedules) this.#writeSchedule(schedule);
-      for (const id of records.tombstones) this.#writeTombstone(id, buried);
+      for (const id of records.tombstones) this.#writeTombstone(id, tombstoned);
       for (const task of records.taskNames) this.#sql(`INSERT OR IGNORE INTO meta VALUES (?, '')`).run(TASK_KEY + task);
       for (const [name, lists] of records.keptOps) this.#writeMeta(OPS_KEY + name, lists);
       for (const [name, record] of records.residents) this.#writeMeta(RESIDENT_KEY + name, record);
@@ -154,14 +154,14 @@ export class Journal implements Archive {
       throw error;
     }
     this.#frontier.committed();
-    this.census.removed(replaced);
-    this.census.written(records.jobs);
+    this.jobCounts.removed(replaced);
+    this.jobCounts.written(records.jobs);
     for (const job of records.jobs) this.#written += job.argsBytes + job.resultBytes;
     if (this.#written > GROWN_BYTES) {
       this.#written = 0;
       this.onGrown();
     }
-    this.census.buried(buried);
+    this.jobCounts.tombstoned(tombstoned);
   }
 
   #deleteJob(id: string, states: Counted[]): void {
@@ -230,7 +230,7 @@ export class Journal implements Archive {
     ).run(id, JSON.stringify(stored), nextAt, lastAt, cancelledAt, lastJobId);
   }
 
-  #writeTombstone(id: string, buried: Counted[]): void {
+  #writeTombstone(id: string, tombstoned: Counted[]): void {
     const row = this.#jobRow(id);
     if (row === undefined || row.endState === null || row.endState === TOMBSTONE) return;
     const clear = `UPDATE jobs SET args = NULL, args_bytes = 0, error = NULL WHERE seq = ? RETURNING ${IS_STEP}`;
@@ -240,7 +240,7 @@ export class Journal implements Archive {
     ).run(row.seq);
     this.#sql('DELETE FROM payloads WHERE key IN (?, ?)').run(row.seq * 2, row.seq * 2 + 1);
     this.#sql('DELETE FROM dependencies WHERE child = ?').run(row.seq);
-    buried.push({ state: row.endState, isStep });
+    tombstoned.push({ state: row.endState, isStep });
   }
 
   #jobRow(id: string): JobRow | undefined {

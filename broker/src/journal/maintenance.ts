@@ -47,7 +47,7 @@ export class Maintenance {
   constructor(
     private readonly database: Database,
     private readonly retention: Retention,
-    private readonly census = new JobCounts(database),
+    private readonly jobCounts = new JobCounts(database),
     private readonly onForgotten: (jobId: string) => void = () => undefined,
     private readonly host?: MaintenanceHost,
   ) {
@@ -75,7 +75,7 @@ export class Maintenance {
 
   /** The latest jobs stay, however many older ones cannot be removed. */
   #dropSurplus(): boolean {
-    const surplus = this.census.total() - this.retention.maxJobs;
+    const surplus = this.jobCounts.total() - this.retention.maxJobs;
     const dropped = surplus > 0 ? this.#dropBatch(endedBefore(Number.MAX_SAFE_INTEGER), surplus) : 0;
     if (dropped > 0) this.host?.onEvicted('retain_jobs', dropped);
     return dropped > 0;
@@ -112,7 +112,7 @@ export class Maintenance {
         }
       })
       .immediate();
-    this.census.removed(removed);
+    this.jobCounts.removed(removed);
     return jobs.length;
   }
 

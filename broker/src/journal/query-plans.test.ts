@@ -41,7 +41,7 @@ function statements(): { readonly all: string[]; readonly plan: (sql: string) =>
     });
     journal.commit(recordsOf([{ ...waiting, stored: true, state: 'executing' }, finishedJob(5000, NOW)]));
     journal.commit(recordsOf([{ ...finishedJob(2, NOW), stored: true }]));
-    journal.census.byState();
+    journal.jobCounts.byState();
     journal.findJob(waiting.id);
     journal.missingAmong([waiting.id]);
     journal.succeededAmong([waiting.id]);
@@ -53,7 +53,7 @@ function statements(): { readonly all: string[]; readonly plan: (sql: string) =>
     journal.listJobs({ id: 's', limit: 10 });
     journal.listSessions({ limit: 10 });
     journal.listEnded(NOW, 10);
-    const maintenance = new Maintenance(journal.database, { ...RETENTION, maxJobs: 0 }, journal.census);
+    const maintenance = new Maintenance(journal.database, { ...RETENTION, maxJobs: 0 }, journal.jobCounts);
     while (maintenance.slice(NOW, () => performance.now()));
     maintenance.truncateWal();
     journal.load();
@@ -105,20 +105,20 @@ test('the statements of a job find it by its key, and opening reads only unfinis
 test('finished jobs are counted once; ended jobs, tombstones and retention then adjust the count', () => {
   const { journal } = openJournal(directory, 'normal', 'x');
   journal.commit(recordsOf(Array.from({ length: 500 }, (_, at) => finishedJob(at + 1, NOW))));
-  expect(journal.census.byState()).toEqual({ completed: 500 });
+  expect(journal.jobCounts.byState()).toEqual({ completed: 500 });
   const counted = vi.spyOn(journal.database, 'prepare');
   const waiting = finishedJob(601, NOW, { completedAt: null, state: 'available', result: null });
   journal.commit(
     recordsOf([finishedJob(602, NOW, { state: 'cancelled' }), finishedJob(603, NOW, { state: 'discarded' }), waiting]),
   );
   journal.commit({ ...recordsOf([]), tombstones: [finishedJob(1, NOW).id, finishedJob(1, NOW).id, 'unknown'] });
-  expect(journal.census.byState()).toEqual({ completed: 499, discarded: 1, cancelled: 1, expired: 1 });
+  expect(journal.jobCounts.byState()).toEqual({ completed: 499, discarded: 1, cancelled: 1, expired: 1 });
   expect(counted.mock.calls.filter(([sql]) => /count\(/.test(sql))).toEqual([]);
   counted.mockRestore();
-  const maintenance = new Maintenance(journal.database, { ...RETENTION, maxJobs: 100 }, journal.census);
+  const maintenance = new Maintenance(journal.database, { ...RETENTION, maxJobs: 100 }, journal.jobCounts);
   while (maintenance.slice(NOW, () => performance.now()));
   const rows = journal.database.prepare('SELECT count(*) FROM outcomes').pluck().get();
-  expect([journal.census.total(), rows]).toEqual([100, 100]);
+  expect([journal.jobCounts.total(), rows]).toEqual([100, 100]);
   journal.close();
 });
 

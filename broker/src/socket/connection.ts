@@ -24,7 +24,7 @@ export class Connection {
   turn = -1;
   framesTaken = 0;
   /** When bytes last came from it, and when it was last sent a `ping` (monotonic ms). */
-  heardAt = awakeClock.now();
+  lastSeenAt = awakeClock.now();
   pingedAt = Number.NEGATIVE_INFINITY;
   /** How long its process has waited for a disk since that `ping`. */
   diskWaitMs = 0;

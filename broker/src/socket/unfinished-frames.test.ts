@@ -49,7 +49,7 @@ test('a frame that is never finished ends its connection, a slow one that moves 
   const intake = new Intake(engine, settings, log);
   const take = (input: { readonly kind: string; readonly from?: number }): void => void overdue.push(input.from ?? 0);
   const watch = new SilenceWatch({ engine, settings, log, open, held: new Set(), take });
-  const looks = setInterval(() => watch.look(), settings.frameTimeoutMs / 4);
+  const looks = setInterval(() => watch.check(), settings.frameTimeoutMs / 4);
   const connect = (id: number): ((bytes: Buffer) => void) => {
     const socket = new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() });
     const connection = new Connection(id, socket as Socket, settings, () => undefined);

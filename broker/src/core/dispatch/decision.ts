@@ -25,7 +25,7 @@ export interface Round {
   readonly reserved: Reserved[];
   readonly withheld: WithheldJobs;
   /** The needs of the jobs that wait only for resident executors to make way. */
-  readonly wishes: Demand[];
+  readonly demands: Demand[];
 }
 
 /** The executor that is to get a job, and what the job takes there. */
@@ -35,7 +35,7 @@ export type Decision =
   | { readonly kind: 'holdBack' }
   | { readonly kind: 'failStep'; readonly why: string }
   | { readonly kind: 'wait'; readonly placement: Placement }
-  | ({ readonly kind: 'evict'; readonly wish: Demand } & Target)
+  | ({ readonly kind: 'evict'; readonly demand: Demand } & Target)
   | ({ readonly kind: 'awaitSlot' | 'reserve' | 'withhold' } & Target)
   | { readonly kind: 'awaitSecrets' | 'reroute' | 'awaitCopies' }
   | ({ readonly kind: 'start'; readonly secrets: Secrets | null } & Target);
@@ -60,12 +60,12 @@ export type Decision =
 export function decide(core: Core, round: Round, { lane, job }: Head): Decision {
   if (isBlocked(core, job)) return { kind: 'holdBack' };
   const placement = findPlacement(core, job, lane.route, round.budget);
-  if (placement.obstacle === 'loan')
+  if (placement.blocker === 'loan')
     return { kind: 'failStep', why: loanFault(core, ancestorsOf(core, job), placement.needs) as string };
-  if (placement.obstacle !== null) return { kind: 'wait', placement };
+  if (placement.blocker !== null) return { kind: 'wait', placement };
   const { peer, needs } = placement;
-  const wish = evictionDemand(core, job, needs);
-  if (wish !== null) return { kind: 'evict', wish, peer, needs };
+  const demand = evictionDemand(core, job, needs);
+  if (demand !== null) return { kind: 'evict', demand, peer, needs };
   if (peer.isPlaceholder && isFullyReserved(round, peer)) return { kind: 'awaitSlot', peer, needs };
   if (peer.isPlaceholder) return { kind: 'reserve', peer, needs };
   if (isBehind(core, peer)) return { kind: 'withhold', peer, needs };

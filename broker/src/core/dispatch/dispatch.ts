@@ -57,12 +57,12 @@ export function dispatch(core: Core): void {
     reconcileResidents(core);
     queueFirstStarts(core);
     const isOpen = !core.draining && core.degraded === null;
-    const wishes: Demand[] = [];
-    keepReserved(core, isOpen ? runRound(core, wishes) : []);
+    const demands: Demand[] = [];
+    keepReserved(core, isOpen ? runRound(core, demands) : []);
     // Only a whole round shows which resident executors are left without a job.
     if (!isOpen || core.dispatchWanted) continue;
     if (beginFirstStarts(core)) checkDeadlockSoon(core);
-    for (const wish of wishes) evictFor(core, wish);
+    for (const demand of demands) evictFor(core, demand);
     discoverLateTasks(core);
     unloadUnused(core);
   }
@@ -82,14 +82,14 @@ function keepReserved(core: Core, reserved: readonly Reserved[]): void {
   }
 }
 
-/** Adds to `wishes` the needs of the jobs that wait only for resident executors to give way. */
-function runRound(core: Core, wishes: Demand[]): Reserved[] {
+/** Adds to `demands` the needs of the jobs that wait only for resident executors to give way. */
+function runRound(core: Core, demands: Demand[]): Reserved[] {
   core.claims = [];
   separateAwaitedJobs(core);
   const heads = servedHeads(core);
   if (heads.items.length === 0) return [];
   const budget = new Budget(core);
-  const round: Round = { budget, reserved: [], withheld: new WithheldJobs(core, budget), wishes };
+  const round: Round = { budget, reserved: [], withheld: new WithheldJobs(core, budget), demands };
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const next = applyDecision(core, round, head, decide(core, round, head));
     if (next === 'newRound') break;
@@ -115,11 +115,11 @@ function applyDecision(core: Core, round: Round, { lane, job }: Head, decision: 
       claim(core, job, decision.placement, budget);
       return 'otherLanes';
     case 'evict':
-      round.wishes.push(decision.wish);
-      claim(core, job, { ...decision, obstacle: 'resource' }, budget);
+      round.demands.push(decision.demand);
+      claim(core, job, { ...decision, blocker: 'resource' }, budget);
       return 'otherLanes';
     case 'awaitSlot':
-      claim(core, job, { ...decision, obstacle: 'slot' }, budget);
+      claim(core, job, { ...decision, blocker: 'slot' }, budget);
       return 'otherLanes';
     case 'reserve':
       reserve(core, round, { lane, job, peer: decision.peer }, decision.needs);
@@ -186,10 +186,10 @@ function holdBack(core: Core, job: Job): void {
  * A job that only waits for a slot leaves its resources to others. But once it has lacked them, it keeps its claim.
  * Otherwise later jobs could take the slot and the resources in turns for ever.
  */
-function claim(core: Core, job: Job, { obstacle, needs, peer }: Placement, budget: Budget): void {
+function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget: Budget): void {
   if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
-  if (obstacle === 'resource' || obstacle === 'host') job.isClaiming = true;
-  else if (obstacle !== 'slot' && obstacle !== 'queue') return;
+  if (blocker === 'resource' || blocker === 'host') job.isClaiming = true;
+  else if (blocker !== 'slot' && blocker !== 'queue') return;
   if (!job.isClaiming && !needs.exclusive) return;
   budget.take(needs, job);
   core.claims.push({ job, needs, peer });

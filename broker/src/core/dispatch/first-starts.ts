@@ -40,7 +40,7 @@ export function queueFirstStarts(core: Core): void {
       ? (core.holdWaiters.get(key) ?? lastPosition(core, needs))
       : FIRST_POSITION;
     const name = `executor ${resident.name}`;
-    core.holdWaiters.set(key, { ...position, name, needs, places: new Map(), timer: null });
+    core.holdWaiters.set(key, { ...position, name, needs, positions: new Map(), timer: null });
   }
 }
 

@@ -16,12 +16,13 @@ export function discoverLateTasks(core: Core): void {
     const isHeld = core.policy.draining || (core.isPaused && rules.ignore_pause !== true);
     const isWanted = !isHeld && mayLoad(core, resident) && needsDiscovery(core, resident);
     if (!isWanted || isAnyLoading(core) || budgetAt(core, null, needs).lack(needs) !== null) {
-      resident.soughtSince = null;
+      resident.needsDiscoverySince = null;
       continue;
     }
-    resident.soughtSince ??= core.now.mono;
+    resident.needsDiscoverySince ??= core.now.mono;
     // The wait doubles, because regular jobs could cut each search short, and pay with a load each time.
-    if (!isOver(core, resident, resident.soughtSince + LATE_TASK_MS * 2 ** resident.searches - core.now.mono)) continue;
+    if (!isOver(core, resident, resident.needsDiscoverySince + LATE_TASK_MS * 2 ** resident.searches - core.now.mono))
+      continue;
     if (blockingResidents(core, { needs }).length > 0) evictFor(core, { needs });
     else {
       resident.searches++;

@@ -46,11 +46,11 @@ const BLOCKERS = [
 type Blocker = (typeof BLOCKERS)[number];
 
 export type Placement = { readonly needs: Needs | null } & (
-  | { readonly obstacle: null; readonly peer: Peer }
-  | { readonly obstacle: Blocker; readonly peer: Peer | null }
+  | { readonly blocker: null; readonly peer: Peer }
+  | { readonly blocker: Blocker; readonly peer: Peer | null }
 );
 
-const UNSERVED: Placement = { obstacle: 'executor', peer: null, needs: null };
+const UNSERVED: Placement = { blocker: 'executor', peer: null, needs: null };
 
 export function findPlacement(core: Core, job: Job, route: Route, budget: Budget): Placement {
   let best = UNSERVED;
@@ -65,15 +65,15 @@ export function findPlacement(core: Core, job: Job, route: Route, budget: Budget
     // A prefetched step could wait behind its own parent.
     const mayPrefetch =
       needs === null && job.interruptions === 0 && !route.large && !isStep && !budget.awaited.has(peer);
-    let obstacle = ruleBlocker(core, job, peer, needs, budget, ancestors);
-    obstacle ??= hasCapacity(core, job, peer, mayPrefetch) ? null : 'slot';
-    if (isStep) obstacle ??= stepShortage(core, ancestors, needs) ?? shortageInQueue(core, job, needs, budget);
-    else if (needs !== null || !endsSession(job)) obstacle ??= budget.lack(needs, job);
-    if (obstacle === 'slot') budget.awaited.add(peer);
-    if (obstacle === null) {
-      if (best.obstacle !== null || comesBefore(core, peer, best.peer)) best = { obstacle, peer, needs };
-    } else if (best.obstacle !== null && BLOCKERS.indexOf(obstacle) > BLOCKERS.indexOf(best.obstacle)) {
-      best = { obstacle, peer, needs };
+    let blocker = ruleBlocker(core, job, peer, needs, budget, ancestors);
+    blocker ??= hasCapacity(core, job, peer, mayPrefetch) ? null : 'slot';
+    if (isStep) blocker ??= stepShortage(core, ancestors, needs) ?? shortageInQueue(core, job, needs, budget);
+    else if (needs !== null || !endsSession(job)) blocker ??= budget.lack(needs, job);
+    if (blocker === 'slot') budget.awaited.add(peer);
+    if (blocker === null) {
+      if (best.blocker !== null || comesBefore(core, peer, best.peer)) best = { blocker, peer, needs };
+    } else if (best.blocker !== null && BLOCKERS.indexOf(blocker) > BLOCKERS.indexOf(best.blocker)) {
+      best = { blocker, peer, needs };
     }
   }
   return best;
@@ -83,10 +83,10 @@ export function findPlacement(core: Core, job: Job, route: Route, budget: Budget
 export function evictionDemand(core: Core, job: Job, needs: Needs | null): Demand | null {
   if (needs === null || core.residents.size === 0) return null;
   const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
-  const wish = { needs: borrows ? { ...needs, uses: {} } : needs };
+  const demand = { needs: borrows ? { ...needs, uses: {} } : needs };
   const own = core.residents.get(needs.shared?.executor ?? '');
   const isLeaving = own !== undefined && own.load !== null && !own.isActive;
-  return isLeaving || blockingResidents(core, wish).length > 0 ? wish : null;
+  return isLeaving || blockingResidents(core, demand).length > 0 ? demand : null;
 }
 
 /** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */

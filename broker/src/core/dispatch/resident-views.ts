@@ -12,9 +12,9 @@ const stateOf = ({ load, isActive }: Resident): string => (load !== null && isAc
 const describeResident = (resident: Resident): string => `executor ${resident.name} (${stateOf(resident)})`;
 
 /** For a job that waits only for processes to exit. */
-export function evictionView(core: Core, wish: Demand): WaitingView {
-  const { uses, exclusive, shared } = wish.needs;
-  const holders = blockingResidents(core, wish);
+export function evictionView(core: Core, demand: Demand): WaitingView {
+  const { uses, exclusive, shared } = demand.needs;
+  const holders = blockingResidents(core, demand);
   if (holders.length === 0) return { reason: 'slot', message: `executor ${shared?.executor} to exit and load again` };
   const held = `held by ${holders.map(describeResident).join(' and ')}`;
   if (exclusive) return { reason: 'host', message: `the host, ${held}`, jobs: [] };

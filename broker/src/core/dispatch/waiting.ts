@@ -65,14 +65,14 @@ function blockerView(core: Core, job: Job): WaitingView {
   const { task, queue } = job.definition;
   const budget = budgetBefore(core, job);
   const op = hasOwners(core, task) ? opOf(core, job) : null;
-  const { obstacle, peer, needs } = findPlacement(core, job, { ...routeOf(core, job), op }, budget);
+  const { blocker, peer, needs } = findPlacement(core, job, { ...routeOf(core, job), op }, budget);
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
   const shortage = ancestors.length > 0 ? stepShortage(core, ancestors, needs) : budget.lack(needs, job);
-  const wish = obstacle === null ? evictionDemand(core, job, needs) : null;
-  if (wish !== null) return evictionView(core, wish);
+  const demand = blocker === null ? evictionDemand(core, job, needs) : null;
+  if (demand !== null) return evictionView(core, demand);
   // If slot and resource are both taken, the resource says more.
-  switch (obstacle === 'slot' ? (shortage ?? obstacle) : obstacle) {
+  switch (blocker === 'slot' ? (shortage ?? blocker) : blocker) {
     case 'executor': {
       // Some executors withdraw their tasks during a pause.
       if (ancestors.length === 0 && drainOrPauseBlocker(core, job, null, ancestors) === 'paused') return PAUSED;
@@ -126,7 +126,7 @@ function blockerView(core: Core, job: Job): WaitingView {
       if (core.residents.get(peer?.name ?? '')?.load?.state === 'loading')
         return { reason: 'slot', message: `executor ${executor}, which is loading` };
       if (peer?.isPlaceholder === true) return { reason: 'slot', message: `executor ${executor} to start` };
-      if (obstacle === null && isBehind(core, peer))
+      if (blocker === null && isBehind(core, peer))
         return { reason: 'slot', message: `executor ${executor} to read its earlier jobs` };
       return { reason: 'slot', message: `a free slot of executor ${executor}` };
   }

@@ -31,31 +31,25 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   // Jobs that came in this turn must have made their claims.
   dispatch(core);
   const present = core.holds.get(key);
-  const wish = demandOf(core, request);
+  const demand = demandOf(core, request);
   core.holds.delete(key);
   // `waits` alone stands for one piece of work, which starts when the hold is granted.
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
-  const places = positionsOf(core, key, waiters, wish.needs, present !== undefined);
-  const [first = null] = places.values();
-  const obstacle = blockerOf(core, wish, first) ?? evictBlockingResidents(core, wish) ?? takenUnit(core, wish);
+  const positions = positionsOf(core, key, waiters, demand.needs, present !== undefined);
+  const [first = null] = positions.values();
+  const blocker = blockerOf(core, demand, first) ?? evictBlockingResidents(core, demand) ?? takenUnit(core, demand);
   // A wish that no end of a job can meet must keep no job waiting.
-  const isPossible = usesFault(wish.needs.uses, core.policy.resources) === undefined;
-  const keepsWaiting = obstacle !== null || request.waiters !== undefined;
-  if (isPossible && keepsWaiting) keepPositions(core, key, { ...wish, name: request.name, places });
+  const isPossible = usesFault(demand.needs.uses, core.policy.resources) === undefined;
+  const keepsWaiting = blocker !== null || request.waiters !== undefined;
+  if (isPossible && keepsWaiting) keepPositions(core, key, { ...demand, name: request.name, positions });
   else dropPositions(core, key);
-  if (obstacle === null) keep(core, peer, request, wish, present);
+  if (blocker === null) keep(core, peer, request, demand, present);
   else if (present !== undefined) {
     const { needs, units } = present.run.terms;
-    keep(core, peer, request, { needs: needs ?? wish.needs, units }, present);
+    keep(core, peer, request, { needs: needs ?? demand.needs, units }, present);
   }
-  const state = obstacle === null ? 'held' : present === undefined ? 'refused' : 'wanted';
-  reply(
-    core,
-    peer,
-    'hold_state',
-    request.request_id,
-    `,"state":"${state}","message":${JSON.stringify(obstacle ?? '')}`,
-  );
+  const state = blocker === null ? 'held' : present === undefined ? 'refused' : 'wanted';
+  reply(core, peer, 'hold_state', request.request_id, `,"state":"${state}","message":${JSON.stringify(blocker ?? '')}`);
 }
 
 /** Handles `release`, also of a hold that does not exist. */
@@ -96,10 +90,10 @@ function blockerOf(core: Core, { needs }: Demand, position: Position | null): st
 }
 
 /** Has resident executors give way. Returns the obstacle until they have exited. */
-function evictBlockingResidents(core: Core, wish: Demand): string | null {
-  const [resident] = blockingResidents(core, wish);
+function evictBlockingResidents(core: Core, demand: Demand): string | null {
+  const [resident] = blockingResidents(core, demand);
   if (resident === undefined) return null;
-  evictFor(core, wish);
+  evictFor(core, demand);
   return `executor ${resident.name} has not unloaded yet`;
 }
 
@@ -112,7 +106,7 @@ function takenUnit(core: Core, { units = {} }: Demand): string | null {
   return null;
 }
 
-function keep(core: Core, peer: Peer, request: Request, wish: Demand, present: Hold | undefined): void {
+function keep(core: Core, peer: Peer, request: Request, demand: Demand, present: Hold | undefined): void {
   const key = keyOf(request.hold_id);
   const stored = peer.hold;
   if (stored === null) {
@@ -124,7 +118,7 @@ function keep(core: Core, peer: Peer, request: Request, wish: Demand, present: H
       ? request.pid && core.world.processes.find(request.pid, request.pid_namespace ?? null)
       : { pid: stored.run.pid, mark: stored.run.terms.mark };
   const { pid = null, mark = null } = found || {};
-  const terms: ExecutionTerms = { ...NO_TERMS, ...wish, identity: key, mark };
+  const terms: ExecutionTerms = { ...NO_TERMS, ...demand, identity: key, mark };
   // A clock that stands still: the row does not say when the hold was last extended.
   const clock = { since: hostTime(core), heldAt: hostTime(core) };
   const startedAt = present?.run.startedAt ?? core.now.wall;

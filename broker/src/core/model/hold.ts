@@ -14,7 +14,7 @@ export type Position = { readonly priority: number; readonly order: number };
 export type HoldWaiter = Position & {
   readonly name: string;
   /** By the client's number for each piece of work that waits, oldest first. */
-  readonly places: ReadonlyMap<number, Position>;
+  readonly positions: ReadonlyMap<number, Position>;
   readonly needs: Needs;
   readonly units?: ResourceUnits | undefined;
   readonly timer: Timer | null;

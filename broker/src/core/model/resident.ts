@@ -53,7 +53,7 @@ export class Resident {
   /** While it is loaded but not connected: since when, in monotonic ms. */
   awaySince: number | null = null;
   /** Since when it could have loaded to show further tasks, in monotonic ms, and how often it has. See late-tasks.ts. */
-  soughtSince: number | null = null;
+  needsDiscoverySince: number | null = null;
   searches = 0;
   timer: Timer | null = null;
 

@@ -18,7 +18,7 @@ const nothing = (): void => undefined;
 export class Timer {
   private readonly bucket: number;
   /** The same deadline on the other clock. */
-  twin: Timer | null = null;
+  pairedTimer: Timer | null = null;
 
   /** `at`: in the milliseconds of its clock. */
   constructor(
@@ -33,7 +33,7 @@ export class Timer {
   cancel(): void {
     this.clock.cancel(this.bucket, this);
     this.run = nothing;
-    this.twin?.cancel();
+    this.pairedTimer?.cancel();
   }
 }
 
@@ -63,7 +63,7 @@ export class Timers {
       run();
     };
     const timer = this.at(now.mono + Math.min(longestMs, Math.max(0, dueAt - now.wall)), end);
-    timer.twin = this.atUtc(dueAt, end);
+    timer.pairedTimer = this.atUtc(dueAt, end);
     return timer;
   }
 
@@ -82,7 +82,7 @@ export class Timers {
 
 /** When a wait will end on the present wall clock. That is before `dueAt` while the clock is behind. */
 export function expectedEnd(now: Moment, dueAt: number, timer: Timer | null): number {
-  if (timer === null || timer.twin === null) return dueAt;
+  if (timer === null || timer.pairedTimer === null) return dueAt;
   const end = Math.round(now.wall + timer.at - now.mono);
   return dueAt - end > CLOCK_STEP_MS ? end : dueAt;
 }

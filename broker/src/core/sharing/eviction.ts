@@ -35,13 +35,13 @@ export function blockingResidents(
  * Unloads no more executors than the work needs: one whose exit alone suffices, and of those the one that has been idle
  * longest. While the work must wait for an executor that cannot leave yet, all others stay, because they may fit beside it.
  */
-export function evictFor(core: Core, wish: Demand): void {
+export function evictFor(core: Core, demand: Demand): void {
   const staying = [...core.residents.values()].filter(({ isActive }) => isActive);
   const freesEnough = (victims: readonly Resident[]): boolean => {
     const rest = staying.filter((resident) => !victims.includes(resident));
-    return blockingResidents(core, wish, rest).length === 0;
+    return blockingResidents(core, demand, rest).length === 0;
   };
-  const idle = blockingResidents(core, wish, staying)
+  const idle = blockingResidents(core, demand, staying)
     .filter((resident) => mayUnload(core, resident))
     .sort((a, b) => lastWorkOf(core, a) - lastWorkOf(core, b));
   if (!freesEnough(idle)) return;

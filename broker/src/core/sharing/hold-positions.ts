@@ -17,15 +17,15 @@ export function positionsOf(
   needs: Needs,
   isHeld: boolean,
 ): Map<number, Position> {
-  const known = core.holdWaiters.get(key)?.places;
+  const known = core.holdWaiters.get(key)?.positions;
   const last = lastPosition(core, needs);
-  const places = new Map<number, Position>();
+  const positions = new Map<number, Position>();
   for (const waiter of waiters) {
     const kept = known?.get(waiter);
-    const mayRise = kept !== undefined && places.size === 0 && !isHeld;
-    places.set(waiter, mayRise ? raisedPosition(core, kept) : (kept ?? last));
+    const mayRise = kept !== undefined && positions.size === 0 && !isHeld;
+    positions.set(waiter, mayRise ? raisedPosition(core, kept) : (kept ?? last));
   }
-  return places;
+  return positions;
 }
 
 /** Behind every job that waits for the same resources, whatever its priority. */
@@ -60,7 +60,7 @@ export function budgetAt(core: Core, position: Position | null, needs: Needs): B
 }
 
 export function keepPositions(core: Core, key: string, waiter: Omit<HoldWaiter, keyof Position | 'timer'>): void {
-  const [first] = waiter.places.values();
+  const [first] = waiter.positions.values();
   if (first === undefined) return dropPositions(core, key);
   const before = core.holdWaiters.get(key);
   before?.timer?.cancel();
