@@ -9,7 +9,7 @@ import { enclosingJob } from './enclosing-job.js';
 import { type AskOptions, askAcrossRestarts, isUpRunning } from './next-broker.js';
 import { serviceStart } from './own-service.js';
 import { parentShell } from './parent-shell.js';
-import { connectPatiently } from './slow-broker.js';
+import { connectToSlowBroker } from './slow-broker.js';
 
 /** How long a host that is just starting may take to listen. */
 const HOST_WITHIN_MS = 10_000;
@@ -35,7 +35,7 @@ export async function awaitHost(
   const tryConnect = async (host: RunningHost): Promise<BrokerClient | undefined> => {
     for (; ; await wait(DIAL_EVERY_MS)) {
       try {
-        return await connectPatiently(host, command, settings, { waitLimit, least: LEAST_LIMITS });
+        return await connectToSlowBroker(host, command, settings, { waitLimit, least: LEAST_LIMITS });
       } catch (cause) {
         const isAbsent = codeOf(cause) === 'not_running';
         const isLate = performance.now() >= appearsBy;

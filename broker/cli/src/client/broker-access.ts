@@ -15,7 +15,7 @@ import { hasJournal, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { connect } from './connection.js';
 import { type AskOptions, askAcrossRestarts } from './next-broker.js';
-import { connectPatiently } from './slow-broker.js';
+import { connectToSlowBroker } from './slow-broker.js';
 import { otherMachineHint } from './status-file.js';
 
 const BRIEF_LIMITS = { connectTimeoutMs: 4_000, requestTimeoutMs: 10_000 };
@@ -99,7 +99,7 @@ async function ask<T>(
     const withinMs = wait === true || submits === true ? undefined : ANSWER_WITHIN_MS;
     client = await (isBrief === true
       ? connect(host.socket, 'jobs', { ...BRIEF_LIMITS, reconnect: false })
-      : connectPatiently(host, 'jobs', { reconnect: false }, { withinMs, waitLimit, least: BRIEF_LIMITS }));
+      : connectToSlowBroker(host, 'jobs', { reconnect: false }, { withinMs, waitLimit, least: BRIEF_LIMITS }));
     return { value: await use(client) };
   } catch (error) {
     const isRefusal = error instanceof BrokerError && !['not_running', 'unavailable'].includes(error.code);

@@ -36,7 +36,7 @@ import {
 } from './next-broker.js';
 import { outsideJob } from './outside-job.js';
 import { reloadIfChanged } from './requests.js';
-import { connectPatiently } from './slow-broker.js';
+import { connectToSlowBroker } from './slow-broker.js';
 import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus, type UpStatus } from './status-file.js';
 import { describeGate } from './work-gate.js';
 
@@ -313,7 +313,7 @@ async function tryConnect({ host, options, note }: Attempt): Promise<Connection 
       onEvent: (event) => event === 'client.disconnected' && lose(),
     };
     const command = options.isWatch === true ? 'watch' : 'run';
-    const client = await connectPatiently(host, command, settings, { note, signal: options.signal });
+    const client = await connectToSlowBroker(host, command, settings, { note, signal: options.signal });
     return { client, lost };
   } catch (error) {
     if (codeOf(error) === 'not_running') return undefined;

@@ -11,7 +11,7 @@ import { isUpRunning, NOTE_AFTER_MS, noteBrokerError, noteBrokerWait, type WaitL
 
 /** How long a request waits if its command is stopping, or without a host, which may just be starting again. */
 const SHORT_WAIT_MS = 30_000;
-const LOOK_EVERY_MS = 1_000;
+const POLL_MS = 1_000;
 const LATE = "the host's broker is slow to answer, perhaps because of a busy disk";
 
 export interface BrokerWait {
@@ -27,7 +27,7 @@ export interface BrokerWait {
 }
 
 /** Like `connect`, but it fails at once if nothing listens. @throws BrokerError */
-export function connectPatiently(
+export function connectToSlowBroker(
   { socket, stateDir }: Pick<HostPaths, 'socket' | 'stateDir'>,
   command: string,
   options: ClientOptions,
@@ -36,21 +36,21 @@ export function connectPatiently(
   const limitMs = (waitedMs: number, leastMs = 0): number =>
     Math.min(withinMs, Math.max(leastMs, waitedMs + Math.ceil(waitLimit?.leftMs() ?? withinMs)));
   const connectTimeoutMs = limitMs(0, least?.connectTimeoutMs);
-  const tell = (): void => noteBrokerWait(LATE, note);
+  const notify = (): void => noteBrokerWait(LATE, note);
   const settings: ClientOptions & ReplyPatience = {
     ...options,
     connectOnce: true,
     connectTimeoutMs,
-    requestTimeoutMs: LOOK_EVERY_MS,
+    requestTimeoutMs: POLL_MS,
     keepsWaiting: (waitedMs, isConnected) => {
       if (waitedMs >= limitMs(waitedMs, least?.requestTimeoutMs)) return false;
       if (signal?.aborted || (!isConnected && !isUpRunning(stateDir))) return waitedMs < SHORT_WAIT_MS;
       if (waitedMs < NOTE_AFTER_MS) return true;
       if (!isConnected) noteBrokerError(stateDir, note);
-      tell();
+      notify();
       return true;
     },
   };
-  const timer = connectTimeoutMs > NOTE_AFTER_MS ? setTimeout(tell, NOTE_AFTER_MS) : undefined;
+  const timer = connectTimeoutMs > NOTE_AFTER_MS ? setTimeout(notify, NOTE_AFTER_MS) : undefined;
   return connect(socket, command, settings).finally(() => clearTimeout(timer));
 }

@@ -3,7 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type JobHandle } from '@reelhost/sdk';
 
 /** After these the job may exist. */
-export const UNSURE = /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
+export const UNKNOWN_OUTCOME_CODES =
+  /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
 
 /** It has the code of its cause. */
 export class UnconfirmedJob extends BrokerError {
@@ -23,6 +24,8 @@ export async function enqueueJob(client: BrokerClient, request: EnqueueRequest):
   try {
     return await client.enqueue({ ...request, id });
   } catch (error) {
-    throw error instanceof BrokerError && UNSURE.test(error.code) ? new UnconfirmedJob(id, error) : error;
+    throw error instanceof BrokerError && UNKNOWN_OUTCOME_CODES.test(error.code)
+      ? new UnconfirmedJob(id, error)
+      : error;
   }
 }

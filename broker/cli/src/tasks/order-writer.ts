@@ -23,7 +23,7 @@ import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type RawJson } from '@reelhost/sdk';
 import { requireCurrentRelease, requireStateDir } from '../client/connection.js';
-import { UNSURE } from '../client/unconfirmed-job.js';
+import { UNKNOWN_OUTCOME_CODES } from '../client/unconfirmed-job.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { MAX_STDIN_BYTES, stdinTooLarge } from './job-stdin.js';
@@ -129,7 +129,7 @@ class OrderWriter {
       return job;
     } catch (error) {
       // In doubt the claim stays, and the broker decides when this process has ended.
-      if (!isSent || (error instanceof BrokerError && !UNSURE.test(error.code))) this.#drop(claim);
+      if (!isSent || (error instanceof BrokerError && !UNKNOWN_OUTCOME_CODES.test(error.code))) this.#drop(claim);
       throw error;
     }
   }

@@ -2,14 +2,14 @@
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from '../client/broker-status.js';
 import { readSchedules } from '../client/schedule-list.js';
 
-const IDLE_LOOK_MS = 30_000;
+const IDLE_POLL_MS = 30_000;
 /** How long the host waits for work before it ends. */
 const IDLE_MS = 10 * 60_000;
 
 /** Calls `onIdle` when there was no unfinished job and no schedule for a while. Returns a function that ends the watch. */
 export function watchIdle(socket: string, onIdle: () => void): () => void {
   let busyAt = Date.now();
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const { stats } = await readBrokerStatus(socket);
     const live = ['scheduled', 'available', 'executing', 'retryable'];
     const isIdle = stats !== null && live.every((state) => !stats.journal.jobs[state]);
@@ -17,6 +17,6 @@ export function watchIdle(socket: string, onIdle: () => void): () => void {
     if (schedules?.length !== 0) busyAt = Date.now();
     else if (Date.now() - busyAt > IDLE_MS) onIdle();
   };
-  const timer = setInterval(() => void look(), IDLE_LOOK_MS);
+  const timer = setInterval(() => void poll(), IDLE_POLL_MS);
   return () => clearInterval(timer);
 }

@@ -33,12 +33,12 @@ const MAX_SHORTAGES = 3;
 /** After so many causes of another kind a film rests. */
 const MAX_ATTEMPTS = 3;
 /** Errors that say nothing about the film, besides all retryable ones. */
-const NOT_THE_FILM = new Set(['disk_full', 'output_folder', 'ffmpeg_unavailable', 'not_local', 'client_closed']);
+const UNRELATED_TO_FILE = new Set(['disk_full', 'output_folder', 'ffmpeg_unavailable', 'not_local', 'client_closed']);
 /** The same for a task that is sent to a fleet. */
-const NOT_THE_SENT_FILE = new Set(['disk_full', 'gateway_away', 'store_failed']);
+const UNRELATED_TO_SENT_FILE = new Set(['disk_full', 'gateway_away', 'store_failed']);
 /** Only a person can correct these, and a watch that must end does not wait for one. */
 const BAD_TOKEN = new Set(['refused', 'token_missing']);
-const MOVED_ON = new Set(['input_changed', 'input_missing']);
+const INPUT_CHANGED_OR_MISSING = new Set(['input_changed', 'input_missing']);
 
 /**
  * Whether an encode in one piece was killed although it kept within its own bound of memory. The failure of a chunked one
@@ -57,8 +57,8 @@ export function afterFailure(failure: Failure, attempt: number, mustEnd: boolean
   if (isShortage(failure)) return shortages < MAX_SHORTAGES ? 'hold' : 'failed';
   const isLast = !lostFolder && (attempt + 1) % MAX_ATTEMPTS === 0;
   if (isLast && mustEnd) return 'failed';
-  if (MOVED_ON.has(type)) return 'look';
-  if (!NOT_THE_FILM.has(type) && !retryable) return 'failed';
+  if (INPUT_CHANGED_OR_MISSING.has(type)) return 'look';
+  if (!UNRELATED_TO_FILE.has(type) && !retryable) return 'failed';
   return isLast ? 'rest' : 'hold';
 }
 
@@ -68,7 +68,7 @@ export function afterTaskFailure(
   attempt: number,
   mustEnd: boolean,
 ): NextStep {
-  const mayPass = NOT_THE_SENT_FILE.has(failure.type) || (BAD_TOKEN.has(failure.type) && !mustEnd);
+  const mayPass = UNRELATED_TO_SENT_FILE.has(failure.type) || (BAD_TOKEN.has(failure.type) && !mustEnd);
   if (!failure.isSent || !mayPass) return 'failed';
   const next = afterFailure({ ...failure, retryable: true }, attempt, mustEnd);
   // No other file would fare better meanwhile.

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
-import { isRemote, look, writtenNow } from './folder.js';
+import { isRemote, scanFolder, writtenNow } from './folder.js';
 
 vi.mock('./folder.js', { spy: true });
 
@@ -47,7 +47,7 @@ function watch(count) {
 it('lists a folder once for all its files, and once to see that none is left', async () => {
   const { names, finishAll } = watch(20);
   expect(await finishAll()).toEqual(names);
-  expect(look).toHaveBeenCalledTimes(2);
+  expect(scanFolder).toHaveBeenCalledTimes(2);
 });
 
 it.each([
@@ -57,9 +57,9 @@ it.each([
   const { poll, finishAll } = watch(3);
   if (isShare) isRemote.mockReturnValue(true);
   await finishAll();
-  look.mockClear();
+  scanFolder.mockClear();
   for (let polls = 0; polls < 90; polls += 1) await poll();
-  expect(look).toHaveBeenCalledTimes(listings);
+  expect(scanFolder).toHaveBeenCalledTimes(listings);
 });
 
 it.each([
@@ -116,7 +116,7 @@ it("does not trust a folder's times within a tick of its last change", async () 
   writeFileSync(inFolder('.DS_Store'), 'x');
   await poll(0);
   await poll(0);
-  expect(look).toHaveBeenCalledTimes(2);
+  expect(scanFolder).toHaveBeenCalledTimes(2);
 });
 
 it('begins no file that was changed, removed or opened for writing since the listing', async () => {
@@ -126,7 +126,7 @@ it('begins no file that was changed, removed or opened for writing since the lis
   const writer = openSync(inFolder('002.txt'), 'a');
   onTestFinished(() => closeSync(writer));
   expect(await backlog.next(NONE, 1)).toMatchObject({ ready: [{ name: '003.txt' }], waiting: 106, growing: 2 });
-  expect(look).toHaveBeenCalledTimes(1);
+  expect(scanFolder).toHaveBeenCalledTimes(1);
   rmSync(inFolder('003.txt'));
   expect(await poll()).toBe('004.txt');
 });

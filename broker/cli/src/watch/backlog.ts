@@ -10,13 +10,22 @@ import { afterTaskFailure, type NextStep } from './after-failure.js';
 import { CurrentJobs } from './current-job.js';
 import { EncodeAttempts } from './encode-attempts.js';
 import { FileIdentities } from './file-identities.js';
-import { type Film, isAsListed, isFat, isRemote, look, lookAt, Stillness, writtenNow } from './folder.js';
+import {
+  isAsListed,
+  isFat,
+  isRemote,
+  SettleTracker,
+  scanFolder,
+  statFile,
+  type WatchedFile,
+  writtenNow,
+} from './folder.js';
 import { commandKey } from './identity.js';
 import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, triesBefore, WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
 import { OutNames, stemOf } from './out-names.js';
-import { marksAfter, outputsOf, resultMarks } from './result-marks.js';
+import { fingerprintsAfter, outputsOf, resultFingerprints } from './result-fingerprints.js';
 import { cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
 import { stateFilesOf } from './watch-state.js';
@@ -26,7 +35,7 @@ export type Attempt = Omit<Memo, 'state'>;
 /** What a watch can do now. */
 export interface Work {
   /** The files to begin, oldest first. */
-  readonly ready: readonly Film[];
+  readonly ready: readonly WatchedFile[];
   /** How many more are complete, and wait for their turn. */
   readonly waiting: number;
   /** How many are not complete yet. */
@@ -36,7 +45,7 @@ export interface Work {
 /** Node's timers count whole milliseconds, so a pause until the next scan can end this much too early. */
 const TIMER_SLACK_MS = 2;
 /** The next try of a file that has failed repeatedly for outside causes. */
-const REST_MS = 3_600_000;
+const COOLDOWN_MS = 3_600_000;
 /** A task is taken to edit a file that changes during so many successive jobs. One with `{out}` has another place to write. */
 const SUSPICIOUS_CHANGES = { withOut: 10, withoutOut: 2 } as const;
 const OWN_EDIT =
@@ -46,16 +55,16 @@ export class Backlog {
   readonly tally = { done: 0, failed: 0, skipped: 0 };
   readonly oldResults: OldResults;
   readonly currentJobs: CurrentJobs;
-  readonly #stillness: Stillness;
+  readonly #settleTracker: SettleTracker;
   readonly #stateDir: string;
   readonly #memory: WatchMemory;
   readonly #outNames: OutNames | undefined;
   readonly #identities: FileIdentities;
   readonly #encodes: EncodeAttempts;
   /** When a file may be tried again, by its identity. */
-  readonly #rests = new Map<string, number>();
+  readonly #cooldowns = new Map<string, number>();
   /** The complete files of the last listing that have no outcome yet, by name and oldest first. */
-  #due = new Map<string, Film>();
+  #due = new Map<string, WatchedFile>();
   /** The names of the files that were not complete. Only another listing makes them due. */
   #growing = new Set<string>();
   /** Undefined while there is no listing to rely on. */
@@ -68,7 +77,7 @@ export class Backlog {
     private readonly hold: (reason: string) => void,
   ) {
     const { folder, out, feed, options } = setup;
-    this.#stillness = new Stillness(options.settle);
+    this.#settleTracker = new SettleTracker(options.settle);
     this.#stateDir = runningHost(options).stateDir;
     const { memory, outNames } = stateFilesOf(setup);
     this.#memory = new WatchMemory(memory, options.retry === true);
@@ -110,8 +119,8 @@ export class Backlog {
   }
 
   /** A listing may be a minute old, so each file is checked again just before its job. */
-  async #choose(running: ReadonlySet<string>, slots: number): Promise<Film[]> {
-    const chosen: Film[] = [];
+  async #choose(running: ReadonlySet<string>, slots: number): Promise<WatchedFile[]> {
+    const chosen: WatchedFile[] = [];
     for (const film of this.#due.values()) {
       if (chosen.length >= slots) break;
       if (running.has(film.name)) continue;
@@ -125,7 +134,7 @@ export class Backlog {
   }
 
   /** Gives the file the outcome of its last job, if it is as that job left it and the task edits its files. */
-  #acceptOwnEdit(film: Film): boolean {
+  #acceptOwnEdit(film: WatchedFile): boolean {
     const memo = this.#memory.of(film.name);
     if (memo?.edit === undefined || memo.state === 'again') return false;
     const { job, identity, isOwn } = memo.edit;
@@ -139,7 +148,7 @@ export class Backlog {
 
   /** A change may be a person's. If the job for each change keeps bringing another, the task is taken to make them. */
   #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
-    const film = lookAt(this.setup.folder, name);
+    const film = statFile(this.setup.folder, name);
     const identity = film && this.#identities.of(film);
     if (identity === undefined || identity === before) return undefined;
     const last = this.#memory.of(name)?.edit;
@@ -149,7 +158,7 @@ export class Backlog {
     return { job, identity, count, isOwn, isUnusual: this.#memory.hasLeftAlone };
   }
 
-  #putBack({ name }: Film): void {
+  #putBack({ name }: WatchedFile): void {
     this.#due.delete(name);
     this.#growing.add(name);
   }
@@ -160,7 +169,7 @@ export class Backlog {
     const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
     this.#isOutdated = undefined;
     const listedAt = Date.now();
-    const found = look(folder, out, options.subfolders === true, extensions);
+    const found = scanFolder(folder, out, options.subfolders === true, extensions);
     const { films, links, unnamed, skipped } = found;
     // The folder may be a mount point, whose disk comes and goes.
     const isShare = isRemote(folder);
@@ -177,7 +186,7 @@ export class Backlog {
     }
     this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
     const open = films.filter((film) => !this.#isSettled(film));
-    const still = this.#stillness.sift(open, Date.now(), isShare);
+    const still = this.#settleTracker.sift(open, Date.now(), isShare);
     // Before the wait, during which a job may end.
     this.#due = new Map(still.map((film) => [film.name, film]));
     this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
@@ -186,27 +195,27 @@ export class Backlog {
     const written = slots > 0 ? await writtenNow(still) : new Set();
     const waitedMs = waited();
     for (const film of still) if (written.has(film.path)) this.#putBack(film);
-    const news = open.filter(
+    const arrivals = open.filter(
       ({ name }) => this.#growing.has(name) && !running.has(name) && voice.isNews(name, 'growing'),
     );
-    if (news[0] !== undefined) voice.tell({ event: 'arrived', file: news[0].name, more: news.length - 1 });
+    if (arrivals[0] !== undefined) voice.tell({ event: 'arrived', file: arrivals[0].name, more: arrivals.length - 1 });
     return waitedMs;
   }
 
   /** What `{out}` is for a file, relative to the output folder. */
-  outNameOf({ path, name, birth }: Film): string {
+  outNameOf({ path, name, birth }: WatchedFile): string {
     return this.#outNames?.claim(path, name, birth) ?? stemOf(name);
   }
 
-  attemptAt(film: Film): Attempt {
+  attemptAt(film: WatchedFile): Attempt {
     const { name, birth, inode, mark } = film;
     const identity = this.#identities.of(film);
     const known = this.#memory.of(name);
     const ofVersion: Partial<Memo> = known?.identity === identity ? known : {};
     const { attempt = 0, firstAttempt, supersededUpTo, diskErrors, shortages, wasDone, displaces } = ofVersion;
     const history = { attempt, firstAttempt, supersededUpTo, diskErrors, shortages, wasDone, displaces };
-    const marks = { results: known?.results ?? [], inherited: known?.inherited };
-    return { name, identity, birth, inode, mark, begunAt: Date.now(), ...history, ...marks };
+    const fingerprints = { results: known?.results ?? [], inherited: known?.inherited };
+    return { name, identity, birth, inode, mark, begunAt: Date.now(), ...history, ...fingerprints };
   }
 
   /** An earlier job of the file runs again. The next watch must take its outcome, and not retry it once more. */
@@ -223,7 +232,7 @@ export class Backlog {
   /** @param mayEdit the job was able to change its file */
   record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
     // A restored version must not inherit the delay after one of its earlier jobs.
-    this.#rests.delete(memo.identity);
+    this.#cooldowns.delete(memo.identity);
     this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo) : undefined }, job, outcome);
     setAwaited(this.#stateDir, job, false);
     this.#dropIfSettled(memo.name);
@@ -253,9 +262,9 @@ export class Backlog {
     if (outcome.state === 'completed') {
       const result = fieldsOf(outcome.result);
       const outputs = outputsOf(result);
-      const own = resultMarks(this.#stateDir, job, result, memo.results);
-      const marks = marksAfter(memo, own, result, this.oldResults.needBackup(memo.name, memo.displaces));
-      this.#store({ ...memo, ...marks, state: 'done' });
+      const own = resultFingerprints(this.#stateDir, job, result, memo.results);
+      const fingerprints = fingerprintsAfter(memo, own, result, this.oldResults.needBackup(memo.name, memo.displaces));
+      this.#store({ ...memo, ...fingerprints, state: 'done' });
       this.tally.done += 1;
       const durationMs = numberOf(result['durationMs']) ?? 0;
       return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
@@ -270,7 +279,7 @@ export class Backlog {
     else this.#store({ ...memo, state: 'again', attempt: memo.attempt + 1 });
     if (next === 'hold') return this.hold(message);
     if (next === 'look') return;
-    if (next === 'rest') this.#rests.set(memo.identity, Date.now() + REST_MS);
+    if (next === 'rest') this.#cooldowns.set(memo.identity, Date.now() + COOLDOWN_MS);
     this.tally.failed += 1;
     const reason = next === 'rest' ? `${message}; retrying in an hour` : message;
     this.setup.voice.tell({ event: 'failed', file: memo.name, job, reason });
@@ -282,9 +291,9 @@ export class Backlog {
     this.oldResults.noteOutcome(outcome.name);
   }
 
-  #isSettled(film: Film): boolean {
+  #isSettled(film: WatchedFile): boolean {
     const memo = this.#memory.of(film.name);
     if (memo === undefined || memo.identity !== this.#identities.of(film)) return false;
-    return memo.state !== 'again' || (this.#rests.get(memo.identity) ?? 0) > Date.now();
+    return memo.state !== 'again' || (this.#cooldowns.get(memo.identity) ?? 0) > Date.now();
   }
 }

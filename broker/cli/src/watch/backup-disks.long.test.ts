@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { FaultyDisk, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterEach, describe, expect, test } from 'vitest';
-import { lookAt } from './folder.js';
+import { statFile } from './folder.js';
 import { OldResults } from './old-results.js';
 import { backUpResults } from './task-backups.js';
 
@@ -41,7 +41,7 @@ describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }
       move: (names) => gone.push(...names.gone),
     };
     const results = new OldResults({ folder: disk.dir, options: {} }, memory, undefined, () => 'new');
-    const listing = [lookAt(disk.dir, 'a.mp4')];
+    const listing = [statFile(disk.dir, 'a.mp4')];
     await disk.fail({ call: 'any', lasting: true });
     results.noteListing(listing, []);
     expect(results.needBackup('a.mp4')).toBe(true);

@@ -11,7 +11,7 @@ import { dir } from '../../tests/host.js';
 import { setAwaited } from '../client/awaited-jobs.js';
 import { Backlog } from './backlog.js';
 import { CurrentJobs, UnrecordedJobError } from './current-job.js';
-import { lookAt } from './folder.js';
+import { statFile } from './folder.js';
 import { jobIdOf } from './identity.js';
 import { WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
@@ -177,7 +177,7 @@ it('begins no job while the state cannot be read', async () => {
 it('recognises a new copy from what the backlog records of a real file', async () => {
   writeFileSync(join(dir, FILE.name), 'x');
   const backlog = new Backlog({ folder: dir, out: '', feed: { key: 't' }, options: { stateDir: dir } }, () => {});
-  const film = lookAt(dir, FILE.name);
+  const film = statFile(dir, FILE.name);
   const { mark, begunAt } = backlog.attemptAt(film);
   const next = { ...COPY, mark: film.mark, birth: bornAt(Date.now() + 1) };
   expect(await takeOver({ last: { mark, begunAt }, next, jobs: RESTORED })).toMatchObject(NO_BACKUP);

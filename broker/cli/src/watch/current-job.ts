@@ -16,7 +16,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { jobIdOf } from './identity.js';
 import type { Memo, WatchMemory } from './memory.js';
 import type { OldResults } from './old-results.js';
-import { resultMarks } from './result-marks.js';
+import { resultFingerprints } from './result-fingerprints.js';
 import { knowsResults, type Setup } from './setup.js';
 
 type Attempt = Omit<Memo, 'state'>;
@@ -61,13 +61,14 @@ export class CurrentJobs {
       const kept = typeof job === 'string' ? undefined : job;
       if (kept !== undefined && !ENDED.has(kept.state)) return { waitFor: client.attach(id) };
       supersededUpTo = Math.max(supersededUpTo, kept?.createdAt ?? 0);
-      if (last.state !== 'done') for (const mark of await this.#missedMarks(client, id, kept)) results.add(mark);
+      if (last.state !== 'done')
+        for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
     }
     // A card that returns unchanged keeps its old job.
     const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
-    const isBackupOwed = last.displaces === true && last.state !== 'done';
+    const isBackupPending = last.displaces === true && last.state !== 'done';
     const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
-    const displaces = isBackupOwed || isMovedBack ? true : undefined;
+    const displaces = isBackupPending || isMovedBack ? true : undefined;
     return { ...next, results: [...results], inherited, supersededUpTo, attempt, firstAttempt: attempt, displaces };
   }
 
@@ -109,9 +110,9 @@ export class CurrentJobs {
   }
 
   /** An executor before 0.12.0 notes no marks, so they come from the job's result. */
-  async #missedMarks(client: BrokerClient, id: string, job: KeptJob | undefined): Promise<readonly string[]> {
+  async #missedFingerprints(client: BrokerClient, id: string, job: KeptJob | undefined): Promise<readonly string[]> {
     if (this.setup.options.task !== undefined || job?.state !== 'completed') return [];
-    return resultMarks(this.stateDir, id, (await client.result(id)).result, []);
+    return resultFingerprints(this.stateDir, id, (await client.result(id)).result, []);
   }
 
   /** A restored version has had jobs before, whose results were replaced since. A newer job is another watch's. */

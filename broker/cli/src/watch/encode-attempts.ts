@@ -4,7 +4,7 @@
  * before such a job ends, and only the next run sees its failure.
  */
 import { afterFailure, DISK_UNAVAILABLE, type Failure, isShortage, type NextStep } from './after-failure.js';
-import { lookAt } from './folder.js';
+import { statFile } from './folder.js';
 import { type Memo, triesBefore, type WatchMemory } from './memory.js';
 import type { Setup } from './setup.js';
 
@@ -29,7 +29,7 @@ export class EncodeAttempts {
     const { folder, options } = this.setup;
     const isDiskError = failure.type === DISK_UNAVAILABLE;
     // A watched folder that is itself the mount point stays, and only its files go.
-    const lostFolder = this.#lostFolder(attempt) || (isDiskError && lookAt(folder, attempt.name) === undefined);
+    const lostFolder = this.#lostFolder(attempt) || (isDiskError && statFile(folder, attempt.name) === undefined);
     const diskErrors = isDiskError && !lostFolder ? (attempt.diskErrors ?? 0) + 1 : attempt.diskErrors;
     const shortages = isShortage(failure) ? (attempt.shortages ?? 0) + 1 : attempt.shortages;
     const counts = { diskErrors, shortages };

@@ -18,7 +18,7 @@ import { requireDemands } from '../tasks/job-demands.js';
 import { warnOfOtherValues } from '../tasks/job-variables.js';
 import { lookUpTask, openTaskHost, requireArguments } from '../tasks/task-host.js';
 import { remark } from '../terminal/terminal.js';
-import type { Film } from './folder.js';
+import type { WatchedFile } from './folder.js';
 
 /** The flags of `watch` that say what to do with a file. */
 export interface FeedFlags extends PresetFlags, JobFlags, HostChoice, DistributionFlags {
@@ -30,7 +30,7 @@ export interface FeedFlags extends PresetFlags, JobFlags, HostChoice, Distributi
 /** A complete file. */
 export interface Arrival {
   readonly id: string;
-  readonly film: Film;
+  readonly film: WatchedFile;
   /** The folder of the results; empty for a task without `--out`. */
   readonly out: string;
   /** `{out}`, relative to that folder. */
@@ -94,7 +94,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
 function templateOf(words: readonly string[], preset: string | undefined): readonly string[] {
   const own = withoutProgram(words, 'reelhost watch FOLDER --task NAME');
   if (preset !== undefined && own.length === 0) return findPreset(preset).argv;
-  const has = (place: string): boolean => own.some((word) => word.includes(place));
+  const has = (placeholder: string): boolean => own.some((word) => word.includes(placeholder));
   if (preset === undefined && has('{in}') && has('{out}')) return own;
   const example = '-- -i {in} -c:v libx265 {out}.mkv';
   throw usage(`give either --preset NAME (see: reelhost presets), --task NAME, or a command: ${example}`);

@@ -2,7 +2,7 @@
  * Chooses between a file's two identities, with and without its inode number. The file system decides for a new file.
  * A known file keeps the stored one, because earlier releases counted the inode on FAT and on a share that came late.
  */
-import type { Film } from './folder.js';
+import type { WatchedFile } from './folder.js';
 import { identityOf } from './identity.js';
 import type { WatchMemory } from './memory.js';
 
@@ -15,14 +15,14 @@ export class FileIdentities {
     private readonly memory: WatchMemory,
   ) {}
 
-  of(film: Film): string {
+  of(film: WatchedFile): string {
     const usual = identityOf(this.command, film, !this.#keepsInodes);
     const stored = this.memory.of(film.name)?.identity ?? usual;
     return stored !== usual && stored === identityOf(this.command, film, this.#keepsInodes) ? stored : usual;
   }
 
   /** @param keepsInodes the files will have the same inode numbers after the next mount */
-  noteListing(films: readonly Film[], keepsInodes: boolean): void {
+  noteListing(films: readonly WatchedFile[], keepsInodes: boolean): void {
     this.#keepsInodes = keepsInodes;
     if (keepsInodes) return;
     // A record that counts the inode would hold only until that mount.

@@ -6,14 +6,14 @@ import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { FolderPresence } from './folder-presence.js';
-import { findPlaces } from './setup.js';
+import { resolvePaths } from './setup.js';
 
 const nas = (...names) => join(dir, 'my näs', ...names);
 const mount = () => execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', nas()]);
 const unmount = () => spawnSync('umount', ['-l', nas()]);
 const optionsOf = (out) => ({ out, stateDir: join(dir, 'state') });
 const start = (out = nas('done'), folder = dir) =>
-  findPlaces(folder, { feed: { key: 'audio' }, options: optionsOf(out) });
+  resolvePaths(folder, { feed: { key: 'audio' }, options: optionsOf(out) });
 
 beforeEach(() => void mkdirSync(nas()));
 

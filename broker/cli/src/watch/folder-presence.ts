@@ -7,13 +7,13 @@ import { OutMount } from './out-mount.js';
 import { stateFolderOf } from './watch-state.js';
 
 /** Paths without links. `out` is empty for a task without `--out`. */
-export interface Places {
+export interface WatchPaths {
   readonly folder: string;
   readonly out: string;
 }
 
 export interface MissingFolder {
-  readonly which: keyof Places;
+  readonly which: keyof WatchPaths;
   /** The message for the user, if the cause is an empty mount point. */
   readonly reason?: string;
 }
@@ -29,7 +29,7 @@ export class FolderPresence {
   }
 
   /** @param create the output folder as the user has named it, if it may be created @throws the error of creating it */
-  findMissing({ folder, out }: Places, create?: string): MissingFolder | undefined {
+  findMissing({ folder, out }: WatchPaths, create?: string): MissingFolder | undefined {
     const missingOut = out === '' ? undefined : this.#checkOut(out, create);
     // Both may lie on the share, and advice to create the watched folder would fill the mount point.
     return isReachable(folder) ? missingOut : { ...missingOut, which: 'folder' };

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
-import { look, writtenByLsof, writtenNow } from './folder.js';
+import { scanFolder, writtenByLsof, writtenNow } from './folder.js';
 
 function put(...names) {
   for (const name of names) {
@@ -22,11 +22,13 @@ it('takes or names everything but sidecar files and housekeeping', () => {
     ),
   );
   symlinkSync('day', join(dir, 'linked'));
-  const { films, skipped, links } = look(dir, join(dir, 'out'), true);
+  const { films, skipped, links } = scanFolder(dir, join(dir, 'out'), true);
   expect(films.map(({ name }) => name).sort()).toEqual(taken);
   expect(skipped.map(({ file }) => file).sort()).toEqual(named);
   expect(links).toEqual(['linked']);
-  const folders = look(dir, join(dir, 'out'), false).skipped.filter(({ reason }) => reason.includes('--subfolders'));
+  const folders = scanFolder(dir, join(dir, 'out'), false).skipped.filter(({ reason }) =>
+    reason.includes('--subfolders'),
+  );
   expect(folders).toMatchObject([{ file: 'day' }]);
 });
 
@@ -38,7 +40,7 @@ it.runIf(requires('linux'))('finds a writer under any of its names, and no reade
     const descriptor = openSync(join(dir, name), mode);
     onTestFinished(() => closeSync(descriptor));
   }
-  const written = await writtenNow(look(join(dir, 'in'), '', false).films);
+  const written = await writtenNow(scanFolder(join(dir, 'in'), '', false).films);
   expect([...written].sort()).toEqual([join(dir, 'in/linked.mov'), join(dir, 'in/own.mov')]);
 });
 
@@ -50,5 +52,5 @@ it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the 
     vi.unstubAllEnvs();
     for (const descriptor of open) closeSync(descriptor);
   });
-  expect([...(await writtenByLsof(look(dir, '', false).films))]).toEqual([join(dir, 'März.mov')]);
+  expect([...(await writtenByLsof(scanFolder(dir, '', false).films))]).toEqual([join(dir, 'März.mov')]);
 });

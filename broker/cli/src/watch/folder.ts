@@ -21,7 +21,7 @@ import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
 /** A film as it lies there now. */
-export interface Film {
+export interface WatchedFile {
   /** Relative to the folder. */
   readonly name: string;
   readonly path: string;
@@ -35,8 +35,8 @@ export interface Film {
 }
 
 /** What one look has found. */
-export interface Look {
-  readonly films: readonly Film[];
+export interface Scan {
+  readonly films: readonly WatchedFile[];
   /** Links: whoever put them there may mean any file of this person. */
   readonly links: readonly string[];
   /** Files whose names are not UTF-8, so that no program of ours can open them. */
@@ -54,9 +54,9 @@ export interface Skipped {
 }
 
 const MAX_DEPTH = 32;
-const STILL_MS = 5_000;
+const SETTLE_MS = 5_000;
 /** Another host may write with pauses, and nobody here sees it. */
-const STILL_REMOTE_MS = 60_000;
+const SETTLE_REMOTE_MS = 60_000;
 /** Keeps the command line of lsof within the limit of macOS. */
 const LSOF_BATCH = 200;
 /** Types of file systems whose files another computer may write: NFS, SMB, CIFS, SMB2, AFS, Ceph, 9p, FUSE. */
@@ -78,8 +78,13 @@ export function isFat(folder: string): boolean {
 }
 
 /** Looks once. `except` is the folder of the results, which may lie inside. */
-export function look(folder: string, except: string, withSubfolders: boolean, extensions?: readonly string[]): Look {
-  const films: Film[] = [];
+export function scanFolder(
+  folder: string,
+  except: string,
+  withSubfolders: boolean,
+  extensions?: readonly string[],
+): Scan {
+  const films: WatchedFile[] = [];
   const links: string[] = [];
   const unnamed: string[] = [];
   const skipped: Skipped[] = [];
@@ -117,13 +122,13 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
         .filter(isMedia)
         .map(stemOf),
     );
-    const files = new Set(found.filter((entry) => entry.isFile()).map(({ name }) => name));
+    const fileNames = new Set(found.filter((entry) => entry.isFile()).map(({ name }) => name));
     for (const entry of found) {
       const file = join(within, entry.name);
       if (isHousekeeping(entry.name, entry.isDirectory())) continue;
       if (!entry.isDirectory() && isSidecar(entry.name, stems) && !hasExtension(entry.name, extensions ?? [])) continue;
       try {
-        const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, files, stems);
+        const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, fileNames, stems);
         const reason = isResult
           ? 'it looks like a sidecar of another file; include it with --ext'
           : take(entry, file, depth);
@@ -146,7 +151,7 @@ export function look(folder: string, except: string, withSubfolders: boolean, ex
 }
 
 /** Whether the file is still the one that was listed, with the same size and time. */
-export function isAsListed({ path, mark, inode, device }: Film): boolean {
+export function isAsListed({ path, mark, inode, device }: WatchedFile): boolean {
   try {
     const now = factsOf(lstatSync(path, { bigint: true }));
     return now.mark === mark && now.inode === inode && now.device === device;
@@ -156,7 +161,7 @@ export function isAsListed({ path, mark, inode, device }: Film): boolean {
 }
 
 /** One file as it is now. Undefined if it is gone. */
-export function lookAt(folder: string, name: string): Film | undefined {
+export function statFile(folder: string, name: string): WatchedFile | undefined {
   const path = join(folder, name);
   try {
     return { name, path, ...factsOf(lstatSync(path, { bigint: true })) };
@@ -169,25 +174,25 @@ export function lookAt(folder: string, name: string): Film | undefined {
 export function missingFiles(folder: string, names: readonly string[]): string[] {
   const namesIn = (within: string): string[] => entries(join(folder, within)).map((name) => join(within, name));
   const listed = new Set([...new Set(names.map(dirname))].flatMap(namesIn));
-  return names.filter((name) => !listed.has(name) && lookAt(folder, name) === undefined);
+  return names.filter((name) => !listed.has(name) && statFile(folder, name) === undefined);
 }
 
-function factsOf(seen: BigIntStats): Omit<Film, 'name' | 'path'> {
+function factsOf(seen: BigIntStats): Omit<WatchedFile, 'name' | 'path'> {
   const changedAt = Math.max(Number(seen.mtimeNs), Number(seen.ctimeNs)) / 1e6;
   const birth = String(seen.birthtimeNs || seen.ino);
   return { mark: markOf(seen), inode: String(seen.ino), device: String(seen.dev), birth, changedAt };
 }
 
 /** Remembers how long each film has looked the same. */
-export class Stillness {
+export class SettleTracker {
   #since = new Map<string, { readonly mark: string; readonly at: number }>();
 
   /** @param settleMs replaces the default for the folder's file system */
   constructor(private readonly settleMs: number | undefined) {}
 
   /** The films that have stood still for long enough. `now` is in Unix milliseconds. */
-  sift(films: readonly Film[], now: number, isShare: boolean): Film[] {
-    const stillMs = this.settleMs ?? (isShare ? STILL_REMOTE_MS : STILL_MS);
+  sift(films: readonly WatchedFile[], now: number, isShare: boolean): WatchedFile[] {
+    const stillMs = this.settleMs ?? (isShare ? SETTLE_REMOTE_MS : SETTLE_MS);
     const before = this.#since;
     this.#since = new Map();
     return films.filter(({ name, mark, changedAt }) => {
@@ -202,12 +207,12 @@ export class Stillness {
 }
 
 /** The paths that a process of this user writes; root sees all processes. */
-export async function writtenNow(films: readonly Film[]): Promise<ReadonlySet<string>> {
+export async function writtenNow(films: readonly WatchedFile[]): Promise<ReadonlySet<string>> {
   if (films.length === 0) return new Set();
   return process.platform === 'linux' ? writtenOnLinux(films) : writtenByLsof(films);
 }
 
-function writtenOnLinux(films: readonly Film[]): Set<string> {
+function writtenOnLinux(films: readonly WatchedFile[]): Set<string> {
   // Each disk counts its own inodes: /dev/null, which most processes write, may have the number of a film.
   const byFile = new Map(films.map(({ device, inode, path }) => [`${device}:${inode}`, path]));
   const paths = new Set(films.map(({ path }) => path));
@@ -245,7 +250,7 @@ function entries(folder: string): string[] {
 }
 
 /** Compares device and inode, because lsof escapes names according to its locale. */
-export async function writtenByLsof(films: readonly Film[]): Promise<Set<string>> {
+export async function writtenByLsof(films: readonly WatchedFile[]): Promise<Set<string>> {
   // The PATH of cron lacks this folder, and a missing lsof would find no writer.
   const lsof = systemProgram('lsof', ['/usr/sbin']) ?? 'lsof';
   const written = new Set<string>();

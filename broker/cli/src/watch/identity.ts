@@ -1,6 +1,6 @@
 /** The keys of the watch state. They are stored: a change here would encode every watched file again. */
 import { createHash } from 'node:crypto';
-import type { Film } from './folder.js';
+import type { WatchedFile } from './folder.js';
 
 /** Identifies a watch. `command` is a preset's name, or the user's arguments. */
 export function commandKey(folder: string, out: string, command: string | readonly string[]): unknown {
@@ -8,7 +8,7 @@ export function commandKey(folder: string, out: string, command: string | readon
 }
 
 /** A changed file is another one. On a network folder inode numbers may change by themselves, so they do not count. */
-export function identityOf(command: unknown, { name, mark, inode }: Film, isRemote: boolean): string {
+export function identityOf(command: unknown, { name, mark, inode }: WatchedFile, isRemote: boolean): string {
   return digest([command, name, mark, isRemote ? null : inode]);
 }
 

@@ -3,7 +3,7 @@
  * removed file changes the times of its folder. A file that is overwritten in place does not, so a listing also expires.
  */
 import { type BigIntStats, lstatSync } from 'node:fs';
-import { isAsListed, isFat, isRemote, type Look } from './folder.js';
+import { isAsListed, isFat, isRemote, type Scan } from './folder.js';
 
 const MAX_AGE_MS = 60_000;
 /** A second change within one tick of a file system's clock leaves the same times. The coarsest tick is 2 s. */
@@ -15,7 +15,7 @@ const RECENT_FILES = 100;
  * Call it right after the listing, which began at `listedAt` (Unix milliseconds).
  * @returns a function that tells whether another listing could find something else
  */
-export function outdatedCheck({ films, sources }: Look, listedAt: number): () => boolean {
+export function outdatedCheck({ films, sources }: Scan, listedAt: number): () => boolean {
   if (!areTimesReliable(sources, listedAt)) return () => true;
   const recent = films.slice(-RECENT_FILES);
   return () =>
@@ -25,7 +25,7 @@ export function outdatedCheck({ films, sources }: Look, listedAt: number): () =>
 }
 
 /** A network share caches the times of its folders, and FAT does not store all of them. Either may be a subfolder. */
-function areTimesReliable(sources: Look['sources'], listedAt: number): boolean {
+function areTimesReliable(sources: Scan['sources'], listedAt: number): boolean {
   const byDevice = new Map<bigint, string>();
   for (const [path, { dev, ctimeMs }] of sources) {
     if (Math.abs(listedAt - Number(ctimeMs)) <= TICK_MS) return false;

@@ -17,11 +17,11 @@ export interface Memo {
   readonly name: string;
   /** Identifies the film as it was, see identity.ts. */
   readonly identity: string;
-  /** See `Film`. Since 0.9.0. */
+  /** See `WatchedFile`. Since 0.9.0. */
   readonly birth?: string;
-  /** See `Film`. Since 0.12.0. */
+  /** See `WatchedFile`. Since 0.12.0. */
   readonly inode?: string;
-  /** See `Film`. Since 0.13.0. */
+  /** See `WatchedFile`. Since 0.13.0. */
   readonly mark?: string;
   /** When the watch began this attempt, in Unix milliseconds. Since 0.13.0. */
   readonly begunAt?: number;
@@ -37,7 +37,7 @@ export interface Memo {
   readonly displaces?: boolean | undefined;
   /** Marks of its results. */
   readonly results: readonly string[];
-  /** Those of them that belong to segments of an earlier file of this name, see result-marks.ts. Since 0.13.0. */
+  /** Those of them that belong to segments of an earlier file of this name, see result-fingerprints.ts. Since 0.13.0. */
   readonly inherited?: readonly string[] | undefined;
   /** Set if the file changed during this job of a task. Since 0.8.0. */
   readonly edit?: Edit | undefined;
@@ -73,13 +73,13 @@ export interface Edit {
 }
 
 /** A line about files that have left the folder, or whose results need no backup any more. See old-results.ts. */
-interface Movement {
+interface PresenceChange {
   readonly gone?: readonly string[];
   readonly back?: readonly string[];
 }
 
 /** The fields of all three kinds of line in the file: a memo, a movement and the header. */
-export type StoredLine = Memo & Movement & { readonly version?: number };
+export type StoredLine = Memo & PresenceChange & { readonly version?: number };
 
 /** The memory of one watched folder with one command. */
 export class WatchMemory {
@@ -102,14 +102,14 @@ export class WatchMemory {
         throw new CommandError(ExitCode.unhealthy, `${cause}; upgrade reelhost`);
       }
       if (memo?.name !== undefined) this.#take(memo);
-      else this.#takeMovement(memo ?? {});
+      else this.#applyPresenceChange(memo ?? {});
     }
     // Appended, because a rewrite could lose a line that another watch is adding.
     if (!lines.includes(HEADER)) this.#file.append(`${lines.length === 0 ? '' : '\n'}${HEADER}`);
     const failed = retries ? [...this.#memos.values()].filter(({ state }) => state === 'failed') : [];
     for (const memo of failed) this.#memos.set(memo.name, { ...memo, state: 'again', attempt: memo.attempt + 1 });
     if (failed.length === 0 && lines.length <= 2 * this.#memos.size + 2) return;
-    const gone: Movement[] = this.#gone.size === 0 ? [] : [{ gone: [...this.#gone] }];
+    const gone: PresenceChange[] = this.#gone.size === 0 ? [] : [{ gone: [...this.#gone] }];
     const text = [...this.#memos.values(), ...gone].map((line) => `${JSON.stringify(line)}\n`).join('');
     this.#file.replace(`${HEADER}\n${text}`);
   }
@@ -173,12 +173,12 @@ export class WatchMemory {
     this.#file.append(memos.map((memo) => `\n${JSON.stringify(memo)}`).join(''));
   }
 
-  move(movement: Movement): void {
-    this.#takeMovement(movement);
-    this.#file.append(`\n${JSON.stringify(movement)}`);
+  move(change: PresenceChange): void {
+    this.#applyPresenceChange(change);
+    this.#file.append(`\n${JSON.stringify(change)}`);
   }
 
-  #takeMovement({ gone = [], back = [] }: Movement): void {
+  #applyPresenceChange({ gone = [], back = [] }: PresenceChange): void {
     for (const name of gone) this.#gone.add(name);
     for (const name of back) this.#gone.delete(name);
   }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
-import { lookAt } from './folder.js';
+import { statFile } from './folder.js';
 import { WatchMemory } from './memory.js';
 
 const DONE = { state: 'completed', result: null, resultJson: 'null' };
@@ -42,7 +42,7 @@ describe.each([
       bring('a.wav', 'the next one');
     });
     await backlog.next(new Set(), 0);
-    const attempt = backlog.attemptAt(lookAt(inFolder(), 'a.wav'));
+    const attempt = backlog.attemptAt(statFile(inFolder(), 'a.wav'));
     if (hasGone) rmSync(inFolder('a.wav'));
     backlog.record(attempt, 'job', outcome);
     await backlog.next(new Set(), 0);
@@ -56,7 +56,7 @@ describe.each([
   ])('when it arrives as %s between the start and the first listing', async (name, removed) => {
     bring(name, 'first');
     const earlier = watch('t');
-    earlier.record(earlier.attemptAt(lookAt(inFolder(), name)), 'job', DONE);
+    earlier.record(earlier.attemptAt(statFile(inFolder(), name)), 'job', DONE);
     if (hasGone) rmSync(inFolder(removed), { recursive: true });
     const backlog = watch('t');
     bring(name, 'the next one');
@@ -69,7 +69,7 @@ describe('a file that is missing at the start', () => {
   function finishAndRemove() {
     bring('a.csv', 'first');
     const earlier = watch('t');
-    earlier.record(earlier.attemptAt(lookAt(inFolder(), 'a.csv')), 'job', DONE);
+    earlier.record(earlier.attemptAt(statFile(inFolder(), 'a.csv')), 'job', DONE);
     renameSync(inFolder('a.csv'), join(dir, 'away'));
   }
 

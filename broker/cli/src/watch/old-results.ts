@@ -8,7 +8,7 @@
 import { dirname, join } from 'node:path';
 import { keptResultsText } from '@reelhost/daemon/internal';
 import { isMedia } from './file-kinds.js';
-import { type Film, lookAt, missingFiles } from './folder.js';
+import { missingFiles, statFile, type WatchedFile } from './folder.js';
 import type { Memo, WatchMemory } from './memory.js';
 import type { OutNames } from './out-names.js';
 import { knowsResults, type Setup } from './setup.js';
@@ -26,7 +26,7 @@ export class OldResults {
     private readonly setup: Setup,
     private readonly memory: WatchMemory,
     private readonly outNames: OutNames | undefined,
-    private readonly identityOf: (film: Film) => string,
+    private readonly identityOf: (film: WatchedFile) => string,
   ) {}
 
   /** Whether the results under this name may be those of another file, and the watch keeps backups. */
@@ -53,21 +53,21 @@ export class OldResults {
   }
 
   /** Call it with each listing, and with an empty one while the folder itself is away. */
-  noteListing(films: readonly Film[], running: Iterable<string>): void {
+  noteListing(films: readonly WatchedFile[], running: Iterable<string>): void {
     if (this.#goneAtStart.length > 0) this.memory.move({ gone: this.#goneAtStart });
     this.#goneAtStart = [];
     this.#note(films, [...this.#knownNames(), ...running]);
     if (this.#hasListed) return;
     for (const film of films) {
       const memo = this.memory.of(film.name);
-      if (memo !== undefined && this.#isAnother(film, memo)) this.#replacedUnseen.add(memo);
+      if (memo !== undefined && this.#isDifferentFile(film, memo)) this.#replacedUnseen.add(memo);
     }
     this.#hasListed = true;
   }
 
   /** Call it when the outcome of the file's job is remembered. */
   noteOutcome(name: string): void {
-    const film = lookAt(this.setup.folder, name);
+    const film = statFile(this.setup.folder, name);
     this.#note(film === undefined ? [] : [film], [name]);
   }
 
@@ -84,13 +84,13 @@ export class OldResults {
     return [...this.memory.unsortedNames(), ...claimed];
   }
 
-  #note(films: readonly Film[], known: readonly string[]): void {
+  #note(films: readonly WatchedFile[], known: readonly string[]): void {
     if (!knowsResults(this.setup)) return;
     const { folder } = this.setup;
     const listed = new Map(films.map((film) => [film.name, film]));
     // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
     const hasLeft = (name: string): boolean => {
-      const film = listed.get(name) ?? lookAt(folder, name);
+      const film = listed.get(name) ?? statFile(folder, name);
       // A file that a disk error hides counts as gone, which costs at most a needless backup.
       return film === undefined || this.#wasExchanged(film);
     };
@@ -104,19 +104,19 @@ export class OldResults {
    * Whether another recording has taken this name while no watch ran. A save by renaming looks the same, and editors
    * and rsync save like that all the time, so other kinds of files do not count.
    */
-  #wasExchanged(film: Film): boolean {
+  #wasExchanged(film: WatchedFile): boolean {
     if (this.#hasListed || !isMedia(film.name)) return false;
     const memo = this.memory.of(film.name);
     if (memo === undefined) return (this.outNames?.birthAtClaim(film.path) ?? film.birth) !== film.birth;
-    return this.#isAnother(film, memo);
+    return this.#isDifferentFile(film, memo);
   }
 
-  #isAnother(film: Film, memo: Memo): boolean {
+  #isDifferentFile(film: WatchedFile, memo: Memo): boolean {
     return memo.birth !== film.birth && memo.identity !== this.identityOf(film);
   }
 
   /** Its job has made them, or it was only away, as on a disk that is mounted late. */
-  #ownsResults(film: Film): boolean {
+  #ownsResults(film: WatchedFile): boolean {
     const memo = this.memory.of(film.name);
     return memo?.state === 'done' && memo.wasDone !== true && memo.identity === this.identityOf(film);
   }

@@ -13,7 +13,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 export interface Claim {
   readonly file: string;
   readonly out: string;
-  /** Of the source that has made the claim, see `Film`. Since 0.9.0. */
+  /** Of the source that has made the claim, see `WatchedFile`. Since 0.9.0. */
   readonly birth?: string | undefined;
 }
 

@@ -8,7 +8,7 @@ import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Feed, FeedFlags } from './feed.js';
 import { FolderPresence } from './folder-presence.js';
-import type { Voice } from './voice.js';
+import type { Reporter } from './reporter.js';
 import { noteAllGone } from './watch-state.js';
 
 /** The options of `watch`. */
@@ -31,7 +31,7 @@ export interface Setup {
   readonly out: string;
   readonly feed: Feed;
   readonly options: WatchOptions;
-  readonly voice: Voice;
+  readonly voice: Reporter;
 }
 
 /** False for a task without `{out}`, which may write anywhere. */
@@ -40,51 +40,51 @@ export function knowsResults({ options, feed }: Setup): boolean {
 }
 
 /** The next try, when a folder or the broker has just gone. */
-export const SOON_MS = 5_000;
+export const RETRY_MS = 5_000;
 /** Ends the search in a loop of links. */
 const MAX_LINKS = 40;
 
 /** Absolute paths without links. The watch of an `up` waits for a disk that comes later. @throws CommandError usage */
-export async function findPlaces(
+export async function resolvePaths(
   folder: string,
   { feed, options, voice }: Omit<Setup, 'folder' | 'out'>,
 ): Promise<{ folder: string; out: string }> {
   const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
-  const placesNow = (): { folder: string; out: string } => ({
+  const currentPaths = (): { folder: string; out: string } => ({
     folder: expectedPath(from),
     out: options.out === undefined ? '' : expectedPath(to),
   });
   const presence = new FolderPresence(options);
-  let wasAway = false;
-  for (let told = ''; ; await wait(SOON_MS)) {
-    const missing = presence.findMissing(placesNow(), to === from ? undefined : to);
+  let wasMissing = false;
+  for (let reported = ''; ; await wait(RETRY_MS)) {
+    const missing = presence.findMissing(currentPaths(), to === from ? undefined : to);
     if (missing === undefined) break;
     // Noted at once, because this watch may end before the next card comes.
-    if (missing.which === 'folder' && !wasAway) noteAllGone({ ...placesNow(), feed, options });
-    wasAway ||= missing.which === 'folder';
+    if (missing.which === 'folder' && !wasMissing) noteAllGone({ ...currentPaths(), feed, options });
+    wasMissing ||= missing.which === 'folder';
     const reason = missing.reason ?? `${missing.which === 'out' ? to : from} is not a folder; create it first`;
     if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
-    if (told !== reason) voice.tell({ event: 'held', reason, againInMs: SOON_MS });
-    told = reason;
+    if (reported !== reason) voice.tell({ event: 'held', reason, againInMs: RETRY_MS });
+    reported = reason;
   }
-  const places = placesNow();
+  const paths = currentPaths();
   // A link may have come with the disk, so that only now is the watch's state found.
-  if (wasAway) noteAllGone({ ...places, feed, options });
-  if (places.out !== '' && isSameFile(places.folder, places.out)) {
+  if (wasMissing) noteAllGone({ ...paths, feed, options });
+  if (paths.out !== '' && isSameFile(paths.folder, paths.out)) {
     throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
   }
-  return places;
+  return paths;
 }
 
 /** The real path, or the one that a missing folder will have. A link may lead to a disk that is away. */
 function expectedPath(path: string): string {
-  let [there, rest, links] = [path, '', 0];
-  while (!existsSync(there)) {
-    const target = links < MAX_LINKS ? linkTarget(there) : undefined;
-    if (target === undefined) [there, rest] = [dirname(there), join(basename(there), rest)];
-    else [there, links] = [target, links + 1];
+  let [existing, rest, links] = [path, '', 0];
+  while (!existsSync(existing)) {
+    const target = links < MAX_LINKS ? linkTarget(existing) : undefined;
+    if (target === undefined) [existing, rest] = [dirname(existing), join(basename(existing), rest)];
+    else [existing, links] = [target, links + 1];
   }
-  return join(realpathSync(there), rest);
+  return join(realpathSync(existing), rest);
 }
 
 function linkTarget(path: string): string | undefined {

@@ -185,13 +185,13 @@ async function copyDurably({ path, stats, within }: Change, to: Buffer, number: 
     await flushFolder(to);
   }
   // Another group must not gain the rights of the original's group.
-  const rights = await fs.lchown(to, -1, Number(stats.gid)).then(
+  const permissions = await fs.lchown(to, -1, Number(stats.gid)).then(
     () => 0o777,
     () => 0o707,
   );
   // Some file systems let nobody set these. A link has no mode of its own, and chmod would reach its target.
   await fs.lutimes(to, stats.atime, stats.mtime).catch(() => undefined);
-  if (!stats.isSymbolicLink()) await fs.chmod(to, Number(stats.mode) & rights).catch(() => undefined);
+  if (!stats.isSymbolicLink()) await fs.chmod(to, Number(stats.mode) & permissions).catch(() => undefined);
 }
 
 /** A name in Latin-1 with room for a number. One that is too long ends with a digest, so that it stays unique. */

@@ -62,17 +62,17 @@ export async function removeAbandonedCopies(folder: string): Promise<void> {
 }
 
 async function isAbandoned(folder: string, name: string): Promise<boolean> {
-  const [, place, pid, start] = NAME.exec(name) ?? [];
-  if (place === undefined && !NAME_IN_0_9_0.test(name)) return false;
-  if (place === ownPlace()) return start !== startOf(Number(pid));
+  const [, pidScope, pid, start] = NAME.exec(name) ?? [];
+  if (pidScope === undefined && !NAME_IN_0_9_0.test(name)) return false;
+  if (pidScope === ownPidScope()) return start !== startOf(Number(pid));
   return Date.now() - (await lstat(join(folder, name))).ctimeMs > ABANDONED_AFTER_MS;
 }
 
 function newName(): string {
-  return `.reelhost-${ownPlace()}-${process.pid}-${startOf(process.pid)}-${randomBytes(4).toString('hex')}.partial`;
+  return `.reelhost-${ownPidScope()}-${process.pid}-${startOf(process.pid)}-${randomBytes(4).toString('hex')}.partial`;
 }
 
-function ownPlace(): string {
+function ownPidScope(): string {
   return digest([hostname(), pidNamespace(), process.getuid?.()]).slice(0, 12);
 }
 

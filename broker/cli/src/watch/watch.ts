@@ -29,15 +29,15 @@ import { type Attempt, Backlog, type Work } from './backlog.js';
 import { UnrecordedJobError } from './current-job.js';
 import { type Arrival, feedOf } from './feed.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce, wasDone } from './file-job.js';
-import type { Film } from './folder.js';
+import type { WatchedFile } from './folder.js';
 import { FolderPresence } from './folder-presence.js';
 import { jobIdOf } from './identity.js';
 import { mountPoints } from './out-mount.js';
 import { stemOf } from './out-names.js';
-import { findPlaces, type Setup, SOON_MS, type WatchOptions } from './setup.js';
-import { Voice } from './voice.js';
+import { Reporter } from './reporter.js';
+import { RETRY_MS, resolvePaths, type Setup, type WatchOptions } from './setup.js';
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_MS = 2_000;
 /** The next try, when the cause was not the film. */
 const HELD_MS = 60_000;
 /** Stands among the names of films for what lets all of them wait. No file has this name. */
@@ -49,13 +49,13 @@ const UNCONFINED = '/sandbox';
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const feed = feedOf(words, { ...options, wait: options.once });
   const isSeen = process.stdout.isTTY === true && options.json !== true;
-  const voice = new Voice(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
+  const voice = new Reporter(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
-  const places = await findPlaces(folder, { feed, options, voice });
-  const watcher = new Watcher({ ...places, feed, options, voice });
+  const paths = await resolvePaths(folder, { feed, options, voice });
+  const watcher = new Watcher({ ...paths, feed, options, voice });
   const endSignals = onStopSignal(() => watcher.stop());
-  voice.tell({ event: 'watching', ...places, command: feed.title });
+  voice.tell({ event: 'watching', ...paths, command: feed.title });
   return watcher.run().finally(endSignals);
 }
 
@@ -72,7 +72,7 @@ class Watcher {
   readonly #stopping = new AbortController();
   #isOpening = false;
   /** Set if this watch runs within a job that keeps a file's job from starting. That one stays queued. */
-  #endless: CommandError | undefined;
+  #deadlockError: CommandError | undefined;
   /** Whether something happened since the last pause began. */
   #isWoken = false;
   #endPause: () => void = () => undefined;
@@ -108,7 +108,7 @@ class Watcher {
     while (!this.#isStopped) {
       // The look is valid for these jobs, although one may end during it.
       const inWork = this.#running.size;
-      const { ready, waiting, growing } = await this.#look(this.#isHeld() ? 0 : options.atOnce - inWork);
+      const { ready, waiting, growing } = await this.#scan(this.#isHeld() ? 0 : options.atOnce - inWork);
       // The empty mount point of a pulled card would look like a finished batch.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
@@ -121,12 +121,12 @@ class Watcher {
       wasBusy = isBusy;
       // A host without work may end.
       if (this.#running.size === 0) await this.#leaveHost();
-      await this.#pause(Math.max(Math.min(LOOK_EVERY_MS, options.settle ?? LOOK_EVERY_MS), this.#backlog.msUntilScan));
+      await this.#pause(Math.max(Math.min(POLL_MS, options.settle ?? POLL_MS), this.#backlog.msUntilScan));
     }
-    if (this.#endless !== undefined) throw this.#endless;
+    if (this.#deadlockError !== undefined) throw this.#deadlockError;
     // `up` says itself that it stops.
-    const isTold = options.attached !== true && (options.once !== true || this.#isStopped);
-    if (isTold) voice.tell({ event: 'ends', running: this.#running.size });
+    const shouldReport = options.attached !== true && (options.once !== true || this.#isStopped);
+    if (shouldReport) voice.tell({ event: 'ends', running: this.#running.size });
   }
 
   #isHeld(): boolean {
@@ -146,7 +146,7 @@ class Watcher {
     if (reason !== undefined) throw new CommandError(ExitCode.unhealthy, reason);
   }
 
-  async #look(slots: number): Promise<Work> {
+  async #scan(slots: number): Promise<Work> {
     try {
       this.#requireFolders();
       return await this.#backlog.next(new Set(this.#running.keys()), slots).catch((error: unknown) => {
@@ -156,12 +156,12 @@ class Watcher {
       });
     } catch (error) {
       if (this.setup.options.once === true) throw error;
-      this.#hold((error as Error).message, SOON_MS);
+      this.#hold((error as Error).message, RETRY_MS);
       return { ready: [], waiting: 0, growing: 1 };
     }
   }
 
-  async #begin(film: Film, waiting: number): Promise<void> {
+  async #begin(film: WatchedFile, waiting: number): Promise<void> {
     const { out, feed, options, voice } = this.setup;
     const { name } = film;
     let memo = this.#backlog.attemptAt(film);
@@ -169,9 +169,9 @@ class Watcher {
       const client = await this.#host();
       // The host may have taken long to start. The next poll reports the missing folder.
       if (this.#checkFolders() !== undefined) return;
-      const turn = await this.#backlog.currentJobs.takeOver(client, memo);
-      if ('waitFor' in turn) return this.#waitForEarlier(client, turn.waitFor, name);
-      memo = turn;
+      const takeover = await this.#backlog.currentJobs.takeOver(client, memo);
+      if ('waitFor' in takeover) return this.#waitForEarlier(client, takeover.waitFor, name);
+      memo = takeover;
       const id = jobIdOf(memo.identity, memo.attempt);
       const outName = this.#backlog.outNameOf(film);
       let retried = await findRetried(client, memo);
@@ -192,7 +192,7 @@ class Watcher {
       await this.#backlog.currentJobs.expect(client, memo, retried?.jobId ?? id);
       const job = retried ?? (await submitOnce(client, feed, arrival));
       voice.forget(HELD);
-      const confinement = await this.#tellConfinement(client);
+      const confinement = await this.#reportConfinement(client);
       const skips = continued && skippedStepsText(job.jobId, continued.skipped);
       voice.tell({
         event: 'begins',
@@ -205,7 +205,7 @@ class Watcher {
       });
       this.#open.add(memo);
       const followed = this.#follow(client, job, memo, continued !== undefined).finally(() => this.#open.delete(memo));
-      this.#occupy(name, followed);
+      this.#occupySlot(name, followed);
     } catch (error) {
       if (error === this.#stopping.signal.reason) return;
       if (!(error instanceof CommandError || error instanceof BrokerError)) throw error;
@@ -214,16 +214,16 @@ class Watcher {
         const removed = { type: error.code, message, retryable: false };
         return this.#backlog.record(memo, jobIdOf(memo.identity, memo.attempt), { state: 'discarded', error: removed });
       }
-      const mistake = asCommandError(error) as CommandError;
-      if (mistake.code === ExitCode.usage && options.attached !== true) throw mistake;
+      const commandError = asCommandError(error) as CommandError;
+      if (commandError.code === ExitCode.usage && options.attached !== true) throw commandError;
       // A broker that has just gone is back soon, or the next look starts another one.
       const isBrief = error instanceof BrokerError || error instanceof UnrecordedJobError;
-      this.#hold(error.message, isBrief ? SOON_MS : HELD_MS);
+      this.#hold(error.message, isBrief ? RETRY_MS : HELD_MS);
     }
   }
 
   /** The name takes one place of `--at-once` until `work` ends. */
-  #occupy(name: string, work: Promise<unknown>): void {
+  #occupySlot(name: string, work: Promise<unknown>): void {
     const ended = work.finally(() => {
       this.#running.delete(name);
       this.setup.voice.forget(name);
@@ -236,7 +236,7 @@ class Watcher {
   #waitForEarlier(client: BrokerClient, job: JobHandle, file: string): void {
     const reason = `waiting for the job of its earlier version; to skip that: reelhost cancel ${shortId({ id: job.jobId })}`;
     this.setup.voice.tell({ event: 'waiting', file, job: job.jobId, reason });
-    this.#occupy(file, this.#outcomeOf(client, job, file));
+    this.#occupySlot(file, this.#outcomeOf(client, job, file));
   }
 
   /** @returns false if a folder has gone, or if a task's old results cannot be kept, which fails only this file */
@@ -267,7 +267,7 @@ class Watcher {
     });
     const endless = this.setup.options.once === true ? new EndlessWait(client, () => job.jobId) : undefined;
     void endless?.found.then(() => {
-      this.#endless = endless.error;
+      this.#deadlockError = endless.error;
       this.#isStopped = true;
       this.#wake();
     });
@@ -292,11 +292,11 @@ class Watcher {
     this.#open.delete(memo);
     this.#backlog.record(memo, job.jobId, outcome, mayEdit);
     // A paused host may have started its executor only after the job was submitted.
-    await this.#tellConfinement(client);
+    await this.#reportConfinement(client);
   }
 
   /** Warns once for each cause. A task is the user's own program, for which no sandbox is promised. */
-  async #tellConfinement(client: BrokerClient): Promise<Confinement | undefined> {
+  async #reportConfinement(client: BrokerClient): Promise<Confinement | undefined> {
     const { options, voice } = this.setup;
     if (options.task !== undefined) return undefined;
     const confinement = await readConfinement(client);

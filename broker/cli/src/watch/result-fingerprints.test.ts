@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileMark } from '@reelhost/daemon/local-run';
 import { expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';
-import { marksAfter } from './result-marks.js';
+import { fingerprintsAfter } from './result-fingerprints.js';
 
 const NONE = { results: [] };
 const marksOf = (...names) => names.map((name) => fileMark(join(dir, name)));
@@ -18,7 +18,7 @@ function deliver(earlier, segments, { head = '#EXTM3U', wasOfAnother = false } =
     writeFileSync(join(dir, name), (name === 'list' ? head : '').padEnd(size++));
   }
   const outputs = names.map((name) => ({ path: join(dir, name) }));
-  return marksAfter(earlier, marksOf(...names), { outputs }, wasOfAnother);
+  return fingerprintsAfter(earlier, marksOf(...names), { outputs }, wasOfAnother);
 }
 
 it('keeps no earlier mark without a playlist', () => {

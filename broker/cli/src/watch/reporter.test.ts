@@ -4,8 +4,8 @@ import { expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import * as terminal from '../terminal/terminal.js';
 import { Backlog } from './backlog.js';
-import { lookAt } from './folder.js';
-import { Voice } from './voice.js';
+import { statFile } from './folder.js';
+import { Reporter } from './reporter.js';
 
 it.each([
   ['terminal', '--retry'],
@@ -17,9 +17,9 @@ it.each([
   mkdirSync(folder);
   writeFileSync(join(folder, 'a.mov'), 'x');
   const options = { attached: listener === 'up', stateDir: join(dir, 'state') };
-  const setup = { folder, out: join(dir, 'out'), feed: { key: 'audio' }, options, voice: new Voice(listener) };
+  const setup = { folder, out: join(dir, 'out'), feed: { key: 'audio' }, options, voice: new Reporter(listener) };
   const first = new Backlog(setup, () => undefined);
-  first.record(first.attemptAt(lookAt(folder, 'a.mov')), 'job', { state: 'cancelled', error: {} });
+  first.record(first.attemptAt(statFile(folder, 'a.mov')), 'job', { state: 'cancelled', error: {} });
   setup.voice.tell({ event: 'idle', ...first.tally });
   await new Backlog(setup, () => undefined).next(new Set(), 0);
   expect(lines.join().match(/--retry|touch/g)).toEqual([advice, advice]);

@@ -47,9 +47,9 @@ export type WatchEvent =
   | { readonly event: 'ends'; readonly running: number };
 
 /** The voice of one watch. */
-export class Voice {
+export class Reporter {
   #line: ProgressLine | undefined;
-  readonly #told = new Map<string, string>();
+  readonly #lastReported = new Map<string, string>();
 
   /** `up` adds the time to each sentence itself, and draws nothing. */
   constructor(private readonly listener: 'terminal' | 'up' | 'program') {}
@@ -59,7 +59,7 @@ export class Voice {
       return printJson({ schema: 'reelhost.watch/1', at: new Date().toISOString(), ...event }, true);
     }
     this.#line?.clear();
-    const text = sentence(event, this.listener === 'up');
+    const text = formatEvent(event, this.listener === 'up');
     if (this.listener === 'up' || event.event === 'watching' || event.event === 'ends') print(text);
     else print(`${new Date().toTimeString().slice(0, 5)}  ${text}`);
     if (!('notices' in event)) return;
@@ -69,13 +69,13 @@ export class Voice {
 
   /** Whether `what` differs from the last thing told about a file. */
   isNews(file: string, what: string): boolean {
-    const isNew = this.#told.get(file) !== what;
-    this.#told.set(file, what);
+    const isNew = this.#lastReported.get(file) !== what;
+    this.#lastReported.set(file, what);
     return isNew;
   }
 
   forget(file: string): void {
-    this.#told.delete(file);
+    this.#lastReported.delete(file);
   }
 
   /** Draws how far a film is; only on a terminal. */
@@ -87,7 +87,7 @@ export class Voice {
 }
 
 /** @param isOfHost it is a `[[watch]]`, which has no `--retry` */
-function sentence(event: WatchEvent, isOfHost: boolean): string {
+function formatEvent(event: WatchEvent, isOfHost: boolean): string {
   switch (event.event) {
     case 'watching':
       return `watching ${event.folder}, ${event.command}${event.out === '' ? '' : `, results go to ${event.out}`}`;
