@@ -24,9 +24,9 @@ function watch(count) {
   // The files have been there for a while.
   vi.advanceTimersByTime(600_000);
   const options = { task: 't', subfolders: true, settle: 0, stateDir: join(dir, 'state') };
-  const voice = { isNews: () => false, tell: () => undefined };
+  const reporter = { isNews: () => false, report: () => undefined };
   const backlog = new Backlog(
-    { folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, voice },
+    { folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, reporter },
     () => undefined,
   );
   /** Waits for the next poll, and finishes the file that begins then. */

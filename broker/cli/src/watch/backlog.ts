@@ -85,7 +85,7 @@ export class Backlog {
     this.#encodes = new EncodeAttempts(setup, this.#memory);
     this.#outNames = feed.overwrites ? new OutNames(outNames) : undefined;
     this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
-    this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (film) => this.#identities.of(film));
+    this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (file) => this.#identities.of(file));
     this.currentJobs = new CurrentJobs(setup, this.#memory, this.oldResults, this.#stateDir);
     this.oldResults.noteStart();
   }
@@ -121,35 +121,35 @@ export class Backlog {
   /** A listing may be a minute old, so each file is checked again just before its job. */
   async #choose(running: ReadonlySet<string>, slots: number): Promise<WatchedFile[]> {
     const chosen: WatchedFile[] = [];
-    for (const film of this.#due.values()) {
+    for (const file of this.#due.values()) {
       if (chosen.length >= slots) break;
-      if (running.has(film.name)) continue;
-      if (!isAsListed(film)) this.#putBack(film);
-      else if (!this.#acceptOwnEdit(film)) chosen.push(film);
+      if (running.has(file.name)) continue;
+      if (!isAsListed(file)) this.#putBack(file);
+      else if (!this.#acceptOwnEdit(file)) chosen.push(file);
     }
     const written = await writtenNow(chosen);
     if (written.size === 0) return chosen;
-    for (const film of chosen) if (written.has(film.path)) this.#putBack(film);
+    for (const file of chosen) if (written.has(file.path)) this.#putBack(file);
     return this.#choose(running, slots);
   }
 
   /** Gives the file the outcome of its last job, if it is as that job left it and the task edits its files. */
-  #acceptOwnEdit(film: WatchedFile): boolean {
-    const memo = this.#memory.of(film.name);
+  #acceptOwnEdit(file: WatchedFile): boolean {
+    const memo = this.#memory.of(file.name);
     if (memo?.edit === undefined || memo.state === 'again') return false;
     const { job, identity, isOwn } = memo.edit;
-    if (identity !== this.#identities.of(film) || !(isOwn || this.#memory.editsInPlace)) return false;
+    if (identity !== this.#identities.of(file) || !(isOwn || this.#memory.editsInPlace)) return false;
     // The warning comes first, so that a crash cannot lose it.
-    this.setup.voice.tell({ event: 'warning', file: film.name, job, message: OWN_EDIT });
+    this.setup.reporter.report({ event: 'warning', file: file.name, job, message: OWN_EDIT });
     this.#memory.add({ ...memo, identity, attempt: 0, firstAttempt: 0 });
-    this.#dropIfSettled(film.name);
+    this.#dropIfSettled(file.name);
     return true;
   }
 
   /** A change may be a person's. If the job for each change keeps bringing another, the task is taken to make them. */
   #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
-    const film = statFile(this.setup.folder, name);
-    const identity = film && this.#identities.of(film);
+    const file = statFile(this.setup.folder, name);
+    const identity = file && this.#identities.of(file);
     if (identity === undefined || identity === before) return undefined;
     const last = this.#memory.of(name)?.edit;
     const count = last?.identity === before ? (last.count ?? 1) + 1 : 1;
@@ -165,40 +165,41 @@ export class Backlog {
 
   /** @returns the part of its time that was no work, see {@link cpuWait} */
   async #list(running: ReadonlySet<string>, slots: number): Promise<number> {
-    const { folder, out, options, voice } = this.setup;
+    const { folder, out, options, reporter } = this.setup;
     const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
     this.#isOutdated = undefined;
     const listedAt = Date.now();
     const found = scanFolder(folder, out, options.subfolders === true, extensions);
-    const { films, links, unnamed, skipped } = found;
+    const { files, links, unnamed, skipped } = found;
     // The folder may be a mount point, whose disk comes and goes.
     const isShare = isRemote(folder);
-    this.#identities.noteListing(films, !isShare && !isFat(folder));
-    this.oldResults.noteListing(films, running);
+    this.#identities.noteListing(files, !isShare && !isFat(folder));
+    this.oldResults.noteListing(files, running);
     const advice = options.attached === true ? 'touch it to try again' : 'add --retry';
-    const earlier = films
-      .filter((film) => this.#memory.failedEarlier(film.name) && this.#isSettled(film))
+    const earlier = files
+      .filter((file) => this.#memory.failedEarlier(file.name) && this.#isSettled(file))
       .map(({ name }) => ({ file: name, reason: `it failed in an earlier run; ${advice}` }));
-    for (const file of links) if (voice.isNews(file, 'link')) voice.tell({ event: 'link', file });
-    for (const file of unnamed) if (voice.isNews(file, 'unnamed')) voice.tell({ event: 'unnamed', file });
+    for (const file of links) if (reporter.isNews(file, 'link')) reporter.report({ event: 'link', file });
+    for (const file of unnamed) if (reporter.isNews(file, 'unnamed')) reporter.report({ event: 'unnamed', file });
     for (const { file, reason } of [...skipped, ...earlier]) {
-      if (voice.isNews(file, reason)) voice.tell({ event: 'skipped', file, reason });
+      if (reporter.isNews(file, reason)) reporter.report({ event: 'skipped', file, reason });
     }
     this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
-    const open = films.filter((film) => !this.#isSettled(film));
+    const open = files.filter((file) => !this.#isSettled(file));
     const still = this.#settleTracker.sift(open, Date.now(), isShare);
     // Before the wait, during which a job may end.
-    this.#due = new Map(still.map((film) => [film.name, film]));
+    this.#due = new Map(still.map((file) => [file.name, file]));
     this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
     this.#isOutdated = outdatedCheck(found, listedAt);
     const waited = cpuWait();
     const written = slots > 0 ? await writtenNow(still) : new Set();
     const waitedMs = waited();
-    for (const film of still) if (written.has(film.path)) this.#putBack(film);
+    for (const file of still) if (written.has(file.path)) this.#putBack(file);
     const arrivals = open.filter(
-      ({ name }) => this.#growing.has(name) && !running.has(name) && voice.isNews(name, 'growing'),
+      ({ name }) => this.#growing.has(name) && !running.has(name) && reporter.isNews(name, 'growing'),
     );
-    if (arrivals[0] !== undefined) voice.tell({ event: 'arrived', file: arrivals[0].name, more: arrivals.length - 1 });
+    if (arrivals[0] !== undefined)
+      reporter.report({ event: 'arrived', file: arrivals[0].name, more: arrivals.length - 1 });
     return waitedMs;
   }
 
@@ -207,9 +208,9 @@ export class Backlog {
     return this.#outNames?.claim(path, name, birth) ?? stemOf(name);
   }
 
-  attemptAt(film: WatchedFile): Attempt {
-    const { name, birth, inode, mark } = film;
-    const identity = this.#identities.of(film);
+  attemptAt(file: WatchedFile): Attempt {
+    const { name, birth, inode, mark } = file;
+    const identity = this.#identities.of(file);
     const known = this.#memory.of(name);
     const ofVersion: Partial<Memo> = known?.identity === identity ? known : {};
     const { attempt = 0, firstAttempt, supersededUpTo, diskErrors, shortages, wasDone, displaces } = ofVersion;
@@ -239,21 +240,21 @@ export class Backlog {
   }
 
   #dropIfSettled(name: string): void {
-    const film = this.#due.get(name);
-    if (film !== undefined && this.#isSettled(film)) this.#due.delete(name);
+    const file = this.#due.get(name);
+    if (file !== undefined && this.#isSettled(file)) this.#due.delete(name);
     // Only a new listing can tell that nothing is left.
     if (this.#due.size === 0) this.#isOutdated = undefined;
   }
 
   #remember(memo: Attempt, job: string, outcome: JobOutcome): void {
-    const { voice, options } = this.setup;
+    const { reporter, options } = this.setup;
     const about = { file: memo.name, job };
     if (options.task !== undefined) {
       const { error, state, result } = endOf(job, outcome);
       if (error === undefined) {
         this.#store({ ...memo, state: 'done' });
         this.tally.done += 1;
-        return voice.tell({ event: 'done', ...about, result: result?.value() ?? null });
+        return reporter.report({ event: 'done', ...about, result: result?.value() ?? null });
       }
       const isSent = fieldsOf(error.details)['sentTo'] !== undefined;
       const failure = { ...error, isSent, isCancelled: state === 'cancelled' };
@@ -267,7 +268,7 @@ export class Backlog {
       this.#store({ ...memo, ...fingerprints, state: 'done' });
       this.tally.done += 1;
       const durationMs = numberOf(result['durationMs']) ?? 0;
-      return voice.tell({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
+      return reporter.report({ event: 'done', ...about, outputs, durationMs, notices: noticesOf(result) });
     }
     const isCancelled = outcome.state === 'cancelled';
     const { next, counts } = this.#encodes.afterFailure(memo, { ...outcome.error, isCancelled });
@@ -282,7 +283,7 @@ export class Backlog {
     if (next === 'rest') this.#cooldowns.set(memo.identity, Date.now() + COOLDOWN_MS);
     this.tally.failed += 1;
     const reason = next === 'rest' ? `${message}; retrying in an hour` : message;
-    this.setup.voice.tell({ event: 'failed', file: memo.name, job, reason });
+    this.setup.reporter.report({ event: 'failed', file: memo.name, job, reason });
   }
 
   /** Call it before the outcome is reported, because its reader may bring another file of this name at once. */
@@ -291,9 +292,9 @@ export class Backlog {
     this.oldResults.noteOutcome(outcome.name);
   }
 
-  #isSettled(film: WatchedFile): boolean {
-    const memo = this.#memory.of(film.name);
-    if (memo === undefined || memo.identity !== this.#identities.of(film)) return false;
+  #isSettled(file: WatchedFile): boolean {
+    const memo = this.#memory.of(file.name);
+    if (memo === undefined || memo.identity !== this.#identities.of(file)) return false;
     return memo.state !== 'again' || (this.#cooldowns.get(memo.identity) ?? 0) > Date.now();
   }
 }

@@ -33,8 +33,8 @@ afterEach(() => {
 
 function start(flags = {}) {
   const options = { settle: 0, stateDir: join(dir, 'state'), ...flags };
-  const voice = { isNews: () => false, tell: () => undefined };
-  const setup = { folder: join(dir, 'in'), out: join(dir, 'out'), feed: { key: 'audio' }, options, voice };
+  const reporter = { isNews: () => false, report: () => undefined };
+  const setup = { folder: join(dir, 'in'), out: join(dir, 'out'), feed: { key: 'audio' }, options, reporter };
   const backlog = new Backlog(setup, () => undefined);
   /** By default it waits for longer than any rest. */
   const take = async (afterMs = 7_200_000) => {

@@ -28,13 +28,13 @@ async function watch(
   { retry = false, mayEdit = true, overwrites = false } = {},
 ) {
   const seen = { jobs: '', warned: '' };
-  const tell = ({ event, file }): void => {
+  const report = ({ event, file }): void => {
     if (event === 'warning') seen.warned = [...seen.warned, file].sort().join('');
   };
   const options = { task: 't', settle: 0, retry, stateDir: join(dir, 'state') };
-  const voice = { isNews: () => false, tell };
+  const reporter = { isNews: () => false, report };
   const backlog = new Backlog(
-    { folder: join(dir, 'in'), out: '', feed: { key: 't', overwrites }, options, voice },
+    { folder: join(dir, 'in'), out: '', feed: { key: 't', overwrites }, options, reporter },
     read,
   );
   while (seen.jobs.length < 20) {

@@ -30,7 +30,7 @@ export interface FeedFlags extends PresetFlags, JobFlags, HostChoice, Distributi
 /** A complete file. */
 export interface Arrival {
   readonly id: string;
-  readonly film: WatchedFile;
+  readonly file: WatchedFile;
   /** The folder of the results; empty for a task without `--out`. */
   readonly out: string;
   /** `{out}`, relative to that folder. */
@@ -82,7 +82,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     overwrites: false,
     mayEdit: async () => false,
     open: (signal) => openHost({ ...flags, signal, isWatch: true }, remark),
-    async submit(client, { id, film: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
+    async submit(client, { id, file: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
       const found = { path, mark, results, needsBackup, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
@@ -140,14 +140,14 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
         throw error;
       }
     },
-    async submit(client, { id, film, out, outName }) {
-      const values = { in: film.path, name: film.name, out: join(out, outName) };
+    async submit(client, { id, file, out, outName }) {
+      const values = { in: file.path, name: file.name, out: join(out, outName) };
       if (hasOut) makeOutFolder(dirname(values.out));
       // In valid JSON a placeholder can only stand inside a string.
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
       );
-      const named = await jobOptions(client, { ...flags, name: nameIfSupported(client, film.name) });
+      const named = await jobOptions(client, { ...flags, name: nameIfSupported(client, file.name) });
       const options = { ...named, ...submitter(client), ...(out && { cwd: out }) };
       return client.enqueue({ ...options, id, task, args: raw(text) });
     },

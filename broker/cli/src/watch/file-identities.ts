@@ -15,21 +15,21 @@ export class FileIdentities {
     private readonly memory: WatchMemory,
   ) {}
 
-  of(film: WatchedFile): string {
-    const usual = identityOf(this.command, film, !this.#keepsInodes);
-    const stored = this.memory.of(film.name)?.identity ?? usual;
-    return stored !== usual && stored === identityOf(this.command, film, this.#keepsInodes) ? stored : usual;
+  of(file: WatchedFile): string {
+    const usual = identityOf(this.command, file, !this.#keepsInodes);
+    const stored = this.memory.of(file.name)?.identity ?? usual;
+    return stored !== usual && stored === identityOf(this.command, file, this.#keepsInodes) ? stored : usual;
   }
 
   /** @param keepsInodes the files will have the same inode numbers after the next mount */
-  noteListing(films: readonly WatchedFile[], keepsInodes: boolean): void {
+  noteListing(files: readonly WatchedFile[], keepsInodes: boolean): void {
     this.#keepsInodes = keepsInodes;
     if (keepsInodes) return;
     // A record that counts the inode would hold only until that mount.
-    const migrated = films.flatMap((film) => {
-      const memo = this.memory.of(film.name);
-      if (memo?.state !== 'done' || memo.identity !== identityOf(this.command, film, false)) return [];
-      return { ...memo, identity: identityOf(this.command, film, true) };
+    const migrated = files.flatMap((file) => {
+      const memo = this.memory.of(file.name);
+      if (memo?.state !== 'done' || memo.identity !== identityOf(this.command, file, false)) return [];
+      return { ...memo, identity: identityOf(this.command, file, true) };
     });
     if (migrated.length > 0) this.memory.addAll(migrated);
   }

@@ -22,8 +22,8 @@ it('takes or names everything but sidecar files and housekeeping', () => {
     ),
   );
   symlinkSync('day', join(dir, 'linked'));
-  const { films, skipped, links } = scanFolder(dir, join(dir, 'out'), true);
-  expect(films.map(({ name }) => name).sort()).toEqual(taken);
+  const { files, skipped, links } = scanFolder(dir, join(dir, 'out'), true);
+  expect(files.map(({ name }) => name).sort()).toEqual(taken);
   expect(skipped.map(({ file }) => file).sort()).toEqual(named);
   expect(links).toEqual(['linked']);
   const folders = scanFolder(dir, join(dir, 'out'), false).skipped.filter(({ reason }) =>
@@ -40,7 +40,7 @@ it.runIf(requires('linux'))('finds a writer under any of its names, and no reade
     const descriptor = openSync(join(dir, name), mode);
     onTestFinished(() => closeSync(descriptor));
   }
-  const written = await writtenNow(scanFolder(join(dir, 'in'), '', false).films);
+  const written = await writtenNow(scanFolder(join(dir, 'in'), '', false).files);
   expect([...written].sort()).toEqual([join(dir, 'in/linked.mov'), join(dir, 'in/own.mov')]);
 });
 
@@ -52,5 +52,5 @@ it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the 
     vi.unstubAllEnvs();
     for (const descriptor of open) closeSync(descriptor);
   });
-  expect([...(await writtenByLsof(scanFolder(dir, '', false).films))]).toEqual([join(dir, 'März.mov')]);
+  expect([...(await writtenByLsof(scanFolder(dir, '', false).files))]).toEqual([join(dir, 'März.mov')]);
 });

@@ -36,7 +36,7 @@ export interface WatchedFile {
 
 /** What one look has found. */
 export interface Scan {
-  readonly films: readonly WatchedFile[];
+  readonly files: readonly WatchedFile[];
   /** Links: whoever put them there may mean any file of this person. */
   readonly links: readonly string[];
   /** Files whose names are not UTF-8, so that no program of ours can open them. */
@@ -84,7 +84,7 @@ export function scanFolder(
   withSubfolders: boolean,
   extensions?: readonly string[],
 ): Scan {
-  const films: WatchedFile[] = [];
+  const files: WatchedFile[] = [];
   const links: string[] = [];
   const unnamed: string[] = [];
   const skipped: Skipped[] = [];
@@ -110,7 +110,7 @@ export function scanFolder(
         sources.set(path, seen);
         return 'it is empty so far';
       }
-      films.push({ name, path, ...factsOf(seen) });
+      files.push({ name, path, ...factsOf(seen) });
     }
     return undefined;
   };
@@ -142,7 +142,7 @@ export function scanFolder(
   };
   visit('', 0);
   return {
-    films: films.sort((a, b) => a.changedAt - b.changedAt || (a.name < b.name ? -1 : 1)),
+    files: files.sort((a, b) => a.changedAt - b.changedAt || (a.name < b.name ? -1 : 1)),
     links,
     unnamed,
     skipped,
@@ -191,11 +191,11 @@ export class SettleTracker {
   constructor(private readonly settleMs: number | undefined) {}
 
   /** The films that have stood still for long enough. `now` is in Unix milliseconds. */
-  sift(films: readonly WatchedFile[], now: number, isShare: boolean): WatchedFile[] {
+  sift(files: readonly WatchedFile[], now: number, isShare: boolean): WatchedFile[] {
     const stillMs = this.settleMs ?? (isShare ? SETTLE_REMOTE_MS : SETTLE_MS);
     const before = this.#since;
     this.#since = new Map();
-    return films.filter(({ name, mark, changedAt }) => {
+    return files.filter(({ name, mark, changedAt }) => {
       const known = before.get(name);
       const seen = known?.mark === mark ? known : { mark, at: now };
       this.#since.set(name, seen);
@@ -207,16 +207,16 @@ export class SettleTracker {
 }
 
 /** The paths that a process of this user writes; root sees all processes. */
-export async function writtenNow(films: readonly WatchedFile[]): Promise<ReadonlySet<string>> {
-  if (films.length === 0) return new Set();
-  return process.platform === 'linux' ? writtenOnLinux(films) : writtenByLsof(films);
+export async function writtenNow(files: readonly WatchedFile[]): Promise<ReadonlySet<string>> {
+  if (files.length === 0) return new Set();
+  return process.platform === 'linux' ? writtenOnLinux(files) : writtenByLsof(files);
 }
 
-function writtenOnLinux(films: readonly WatchedFile[]): Set<string> {
+function writtenOnLinux(files: readonly WatchedFile[]): Set<string> {
   // Each disk counts its own inodes: /dev/null, which most processes write, may have the number of a film.
-  const byFile = new Map(films.map(({ device, inode, path }) => [`${device}:${inode}`, path]));
-  const paths = new Set(films.map(({ path }) => path));
-  const inodes = new Set(films.map(({ inode }) => inode));
+  const byFile = new Map(files.map(({ device, inode, path }) => [`${device}:${inode}`, path]));
+  const paths = new Set(files.map(({ path }) => path));
+  const inodes = new Set(files.map(({ inode }) => inode));
   const written = new Set<string>();
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
     for (const descriptor of entries(`/proc/${pid}/fd`)) {
@@ -250,16 +250,16 @@ function entries(folder: string): string[] {
 }
 
 /** Compares device and inode, because lsof escapes names according to its locale. */
-export async function writtenByLsof(films: readonly WatchedFile[]): Promise<Set<string>> {
+export async function writtenByLsof(files: readonly WatchedFile[]): Promise<Set<string>> {
   // The PATH of cron lacks this folder, and a missing lsof would find no writer.
   const lsof = systemProgram('lsof', ['/usr/sbin']) ?? 'lsof';
   const written = new Set<string>();
-  for (let at = 0; at < films.length; at += LSOF_BATCH) {
-    const paths = films.slice(at, at + LSOF_BATCH).map(({ path }) => path);
+  for (let at = 0; at < files.length; at += LSOF_BATCH) {
+    const paths = files.slice(at, at + LSOF_BATCH).map(({ path }) => path);
     const { stdout } = await runShort(lsof, ['-w', '-n', '-F', 'aDi', '--', ...paths]);
     for (const [, device = '', inode] of stdout.matchAll(/^a[wu]\nD(0x[\da-f]+)\ni(\d+)$/gm)) {
       written.add(`${BigInt(device)}:${inode}`);
     }
   }
-  return new Set(films.filter(({ device, inode }) => written.has(`${device}:${inode}`)).map(({ path }) => path));
+  return new Set(files.filter(({ device, inode }) => written.has(`${device}:${inode}`)).map(({ path }) => path));
 }

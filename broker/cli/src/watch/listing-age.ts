@@ -15,9 +15,9 @@ const RECENT_FILES = 100;
  * Call it right after the listing, which began at `listedAt` (Unix milliseconds).
  * @returns a function that tells whether another listing could find something else
  */
-export function outdatedCheck({ films, sources }: Scan, listedAt: number): () => boolean {
+export function outdatedCheck({ files, sources }: Scan, listedAt: number): () => boolean {
   if (!areTimesReliable(sources, listedAt)) return () => true;
-  const recent = films.slice(-RECENT_FILES);
+  const recent = files.slice(-RECENT_FILES);
   return () =>
     Math.abs(Date.now() - listedAt) >= MAX_AGE_MS ||
     [...sources].some(([path, before]) => hasChanged(path, before)) ||

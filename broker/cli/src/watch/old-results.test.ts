@@ -17,12 +17,15 @@ function bring(name, text) {
   renameSync(join(dir, 'draft'), inFolder(name));
 }
 
-function watch(task, tell = () => undefined) {
+function watch(task, report = () => undefined) {
   const out = join(dir, 'out');
   mkdirSync(out, { recursive: true });
   const options = { task, subfolders: true, settle: 0, stateDir: join(dir, 'state') };
   const feed = { key: 't', overwrites: task !== undefined };
-  return new Backlog({ folder: inFolder(), out, feed, options, voice: { isNews: () => false, tell } }, () => undefined);
+  return new Backlog(
+    { folder: inFolder(), out, feed, options, reporter: { isNews: () => false, report } },
+    () => undefined,
+  );
 }
 
 describe.each([

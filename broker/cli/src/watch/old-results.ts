@@ -26,7 +26,7 @@ export class OldResults {
     private readonly setup: Setup,
     private readonly memory: WatchMemory,
     private readonly outNames: OutNames | undefined,
-    private readonly identityOf: (film: WatchedFile) => string,
+    private readonly identityOf: (file: WatchedFile) => string,
   ) {}
 
   /** Whether the results under this name may be those of another file, and the watch keeps backups. */
@@ -53,28 +53,29 @@ export class OldResults {
   }
 
   /** Call it with each listing, and with an empty one while the folder itself is away. */
-  noteListing(films: readonly WatchedFile[], running: Iterable<string>): void {
+  noteListing(files: readonly WatchedFile[], running: Iterable<string>): void {
     if (this.#goneAtStart.length > 0) this.memory.move({ gone: this.#goneAtStart });
     this.#goneAtStart = [];
-    this.#note(films, [...this.#knownNames(), ...running]);
+    this.#note(files, [...this.#knownNames(), ...running]);
     if (this.#hasListed) return;
-    for (const film of films) {
-      const memo = this.memory.of(film.name);
-      if (memo !== undefined && this.#isDifferentFile(film, memo)) this.#replacedUnseen.add(memo);
+    for (const file of files) {
+      const memo = this.memory.of(file.name);
+      if (memo !== undefined && this.#isDifferentFile(file, memo)) this.#replacedUnseen.add(memo);
     }
     this.#hasListed = true;
   }
 
   /** Call it when the outcome of the file's job is remembered. */
   noteOutcome(name: string): void {
-    const film = statFile(this.setup.folder, name);
-    this.#note(film === undefined ? [] : [film], [name]);
+    const file = statFile(this.setup.folder, name);
+    this.#note(file === undefined ? [] : [file], [name]);
   }
 
   /** @throws the error of the file system */
   async backUpForTask(file: string, job: string, outName: string): Promise<void> {
     const backups = await backUpResults(join(this.setup.out, outName));
-    if (backups.length > 0) this.setup.voice.tell({ event: 'warning', file, job, message: keptResultsText(backups) });
+    if (backups.length > 0)
+      this.setup.reporter.report({ event: 'warning', file, job, message: keptResultsText(backups) });
     this.memory.move({ back: [file] });
   }
 
@@ -84,18 +85,18 @@ export class OldResults {
     return [...this.memory.unsortedNames(), ...claimed];
   }
 
-  #note(films: readonly WatchedFile[], known: readonly string[]): void {
+  #note(files: readonly WatchedFile[], known: readonly string[]): void {
     if (!knowsResults(this.setup)) return;
     const { folder } = this.setup;
-    const listed = new Map(films.map((film) => [film.name, film]));
+    const listed = new Map(files.map((file) => [file.name, file]));
     // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
     const hasLeft = (name: string): boolean => {
-      const film = listed.get(name) ?? statFile(folder, name);
+      const file = listed.get(name) ?? statFile(folder, name);
       // A file that a disk error hides counts as gone, which costs at most a needless backup.
-      return film === undefined || this.#wasExchanged(film);
+      return file === undefined || this.#wasExchanged(file);
     };
     const gone = known.filter((name) => !this.memory.hasGone(name) && hasLeft(name));
-    const back = films.filter((film) => this.memory.hasGone(film.name) && this.#ownsResults(film));
+    const back = files.filter((file) => this.memory.hasGone(file.name) && this.#ownsResults(file));
     if (gone.length > 0) this.memory.move({ gone: [...new Set(gone)] });
     if (back.length > 0) this.memory.move({ back: back.map(({ name }) => name) });
   }
@@ -104,20 +105,20 @@ export class OldResults {
    * Whether another recording has taken this name while no watch ran. A save by renaming looks the same, and editors
    * and rsync save like that all the time, so other kinds of files do not count.
    */
-  #wasExchanged(film: WatchedFile): boolean {
-    if (this.#hasListed || !isMedia(film.name)) return false;
-    const memo = this.memory.of(film.name);
-    if (memo === undefined) return (this.outNames?.birthAtClaim(film.path) ?? film.birth) !== film.birth;
-    return this.#isDifferentFile(film, memo);
+  #wasExchanged(file: WatchedFile): boolean {
+    if (this.#hasListed || !isMedia(file.name)) return false;
+    const memo = this.memory.of(file.name);
+    if (memo === undefined) return (this.outNames?.birthAtClaim(file.path) ?? file.birth) !== file.birth;
+    return this.#isDifferentFile(file, memo);
   }
 
-  #isDifferentFile(film: WatchedFile, memo: Memo): boolean {
-    return memo.birth !== film.birth && memo.identity !== this.identityOf(film);
+  #isDifferentFile(file: WatchedFile, memo: Memo): boolean {
+    return memo.birth !== file.birth && memo.identity !== this.identityOf(file);
   }
 
   /** Its job has made them, or it was only away, as on a disk that is mounted late. */
-  #ownsResults(film: WatchedFile): boolean {
-    const memo = this.memory.of(film.name);
-    return memo?.state === 'done' && memo.wasDone !== true && memo.identity === this.identityOf(film);
+  #ownsResults(file: WatchedFile): boolean {
+    const memo = this.memory.of(file.name);
+    return memo?.state === 'done' && memo.wasDone !== true && memo.identity === this.identityOf(file);
   }
 }

@@ -17,10 +17,10 @@ it.each([
   mkdirSync(folder);
   writeFileSync(join(folder, 'a.mov'), 'x');
   const options = { attached: listener === 'up', stateDir: join(dir, 'state') };
-  const setup = { folder, out: join(dir, 'out'), feed: { key: 'audio' }, options, voice: new Reporter(listener) };
+  const setup = { folder, out: join(dir, 'out'), feed: { key: 'audio' }, options, reporter: new Reporter(listener) };
   const first = new Backlog(setup, () => undefined);
   first.record(first.attemptAt(statFile(folder, 'a.mov')), 'job', { state: 'cancelled', error: {} });
-  setup.voice.tell({ event: 'idle', ...first.tally });
+  setup.reporter.report({ event: 'idle', ...first.tally });
   await new Backlog(setup, () => undefined).next(new Set(), 0);
   expect(lines.join().match(/--retry|touch/g)).toEqual([advice, advice]);
 });

@@ -54,7 +54,7 @@ export class Reporter {
   /** `up` adds the time to each sentence itself, and draws nothing. */
   constructor(private readonly listener: 'terminal' | 'up' | 'program') {}
 
-  tell(event: WatchEvent): void {
+  report(event: WatchEvent): void {
     if (this.listener === 'program') {
       return printJson({ schema: 'reelhost.watch/1', at: new Date().toISOString(), ...event }, true);
     }

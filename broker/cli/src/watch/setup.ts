@@ -31,7 +31,7 @@ export interface Setup {
   readonly out: string;
   readonly feed: Feed;
   readonly options: WatchOptions;
-  readonly voice: Reporter;
+  readonly reporter: Reporter;
 }
 
 /** False for a task without `{out}`, which may write anywhere. */
@@ -47,7 +47,7 @@ const MAX_LINKS = 40;
 /** Absolute paths without links. The watch of an `up` waits for a disk that comes later. @throws CommandError usage */
 export async function resolvePaths(
   folder: string,
-  { feed, options, voice }: Omit<Setup, 'folder' | 'out'>,
+  { feed, options, reporter }: Omit<Setup, 'folder' | 'out'>,
 ): Promise<{ folder: string; out: string }> {
   const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
   const currentPaths = (): { folder: string; out: string } => ({
@@ -64,7 +64,7 @@ export async function resolvePaths(
     wasMissing ||= missing.which === 'folder';
     const reason = missing.reason ?? `${missing.which === 'out' ? to : from} is not a folder; create it first`;
     if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
-    if (reported !== reason) voice.tell({ event: 'held', reason, againInMs: RETRY_MS });
+    if (reported !== reason) reporter.report({ event: 'held', reason, againInMs: RETRY_MS });
     reported = reason;
   }
   const paths = currentPaths();

@@ -49,13 +49,13 @@ const UNCONFINED = '/sandbox';
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const feed = feedOf(words, { ...options, wait: options.once });
   const isSeen = process.stdout.isTTY === true && options.json !== true;
-  const voice = new Reporter(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
+  const reporter = new Reporter(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
-  const paths = await resolvePaths(folder, { feed, options, voice });
-  const watcher = new Watcher({ ...paths, feed, options, voice });
+  const paths = await resolvePaths(folder, { feed, options, reporter });
+  const watcher = new Watcher({ ...paths, feed, options, reporter });
   const endSignals = onStopSignal(() => watcher.stop());
-  voice.tell({ event: 'watching', ...paths, command: feed.title });
+  reporter.report({ event: 'watching', ...paths, command: feed.title });
   return watcher.run().finally(endSignals);
 }
 
@@ -99,7 +99,7 @@ class Watcher {
   }
 
   async #poll(): Promise<void> {
-    const { folder, options, voice } = this.setup;
+    const { folder, options, reporter } = this.setup;
     const needsMount = options.once === true && mountPoints().includes(folder);
     await this.#backlog.oldResults.removeAbandonedCopies();
     // Says at once when this computer has no ffmpeg. `up` tries again by itself.
@@ -112,11 +112,11 @@ class Watcher {
       // The empty mount point of a pulled card would look like a finished batch.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
-      for (const [at, film] of (this.#isHeld() ? [] : ready).entries()) {
-        if (!this.#isStopped) await this.#begin(film, waiting + ready.length - at - 1);
+      for (const [at, file] of (this.#isHeld() ? [] : ready).entries()) {
+        if (!this.#isStopped) await this.#begin(file, waiting + ready.length - at - 1);
       }
       const isBusy = inWork + ready.length + waiting + growing > 0;
-      if (!isBusy && (wasBusy || options.once === true)) voice.tell({ event: 'idle', ...this.#backlog.tally });
+      if (!isBusy && (wasBusy || options.once === true)) reporter.report({ event: 'idle', ...this.#backlog.tally });
       if (!isBusy && options.once === true) break;
       wasBusy = isBusy;
       // A host without work may end.
@@ -126,7 +126,7 @@ class Watcher {
     if (this.#deadlockError !== undefined) throw this.#deadlockError;
     // `up` says itself that it stops.
     const shouldReport = options.attached !== true && (options.once !== true || this.#isStopped);
-    if (shouldReport) voice.tell({ event: 'ends', running: this.#running.size });
+    if (shouldReport) reporter.report({ event: 'ends', running: this.#running.size });
   }
 
   #isHeld(): boolean {
@@ -161,10 +161,10 @@ class Watcher {
     }
   }
 
-  async #begin(film: WatchedFile, waiting: number): Promise<void> {
-    const { out, feed, options, voice } = this.setup;
-    const { name } = film;
-    let memo = this.#backlog.attemptAt(film);
+  async #begin(file: WatchedFile, waiting: number): Promise<void> {
+    const { out, feed, options, reporter } = this.setup;
+    const { name } = file;
+    let memo = this.#backlog.attemptAt(file);
     try {
       const client = await this.#host();
       // The host may have taken long to start. The next poll reports the missing folder.
@@ -173,7 +173,7 @@ class Watcher {
       if ('waitFor' in takeover) return this.#waitForEarlier(client, takeover.waitFor, name);
       memo = takeover;
       const id = jobIdOf(memo.identity, memo.attempt);
-      const outName = this.#backlog.outNameOf(film);
+      const outName = this.#backlog.outNameOf(file);
       let retried = await findRetried(client, memo);
       const continued = retried === undefined ? await continueSteps(client, memo, options.timeout) : undefined;
       if (continued !== undefined) {
@@ -184,17 +184,17 @@ class Watcher {
       const needsBackup = this.#backlog.oldResults.needBackup(name, memo.displaces);
       if (needsBackup && memo.wasDone !== false) memo = { ...memo, wasDone: await wasDone(client, id) };
       const inherited = options.backup === false ? undefined : memo.inherited;
-      const arrival = { id, film, out, outName, results: memo.results, needsBackup, inherited };
+      const arrival = { id, file, out, outName, results: memo.results, needsBackup, inherited };
       if (needsBackup && feed.overwrites && retried === undefined) {
         if (!(await this.#backUp(client, memo, arrival))) return;
         memo = { ...memo, displaces: undefined };
       }
       await this.#backlog.currentJobs.expect(client, memo, retried?.jobId ?? id);
       const job = retried ?? (await submitOnce(client, feed, arrival));
-      voice.forget(HELD);
+      reporter.forget(HELD);
       const confinement = await this.#reportConfinement(client);
       const skips = continued && skippedStepsText(job.jobId, continued.skipped);
-      voice.tell({
+      reporter.report({
         event: 'begins',
         file: name,
         job: job.jobId,
@@ -226,7 +226,7 @@ class Watcher {
   #occupySlot(name: string, work: Promise<unknown>): void {
     const ended = work.finally(() => {
       this.#running.delete(name);
-      this.setup.voice.forget(name);
+      this.setup.reporter.forget(name);
       this.#wake();
     });
     this.#running.set(name, ended);
@@ -235,7 +235,7 @@ class Watcher {
   /** The outcome is not reported, because it says nothing about the file as it is now. The file stays due. */
   #waitForEarlier(client: BrokerClient, job: JobHandle, file: string): void {
     const reason = `waiting for the job of its earlier version; to skip that: reelhost cancel ${shortId({ id: job.jobId })}`;
-    this.setup.voice.tell({ event: 'waiting', file, job: job.jobId, reason });
+    this.setup.reporter.report({ event: 'waiting', file, job: job.jobId, reason });
     this.#occupySlot(file, this.#outcomeOf(client, job, file));
   }
 
@@ -259,11 +259,11 @@ class Watcher {
   }
 
   async #outcomeOf(client: BrokerClient, job: JobHandle, file: string): Promise<JobOutcome | undefined> {
-    const { voice } = this.setup;
+    const { reporter } = this.setup;
     const shown = followProgress(job, ({ stage, percent, detail, ...fields }) => {
-      if (stage === 'waiting' && detail !== undefined && voice.isNews(file, withoutFigures(detail)))
-        voice.tell({ event: 'waiting', file, job: job.jobId, reason: withShortIds(detail) });
-      voice.progress(file, percent, detail, fields);
+      if (stage === 'waiting' && detail !== undefined && reporter.isNews(file, withoutFigures(detail)))
+        reporter.report({ event: 'waiting', file, job: job.jobId, reason: withShortIds(detail) });
+      reporter.progress(file, percent, detail, fields);
     });
     const endless = this.setup.options.once === true ? new EndlessWait(client, () => job.jobId) : undefined;
     void endless?.found.then(() => {
@@ -279,13 +279,13 @@ class Watcher {
   }
 
   async #follow(client: BrokerClient, job: JobHandle, memo: Attempt, isContinued: boolean): Promise<void> {
-    const { voice } = this.setup;
+    const { reporter } = this.setup;
     const outcome = await this.#outcomeOf(client, job, memo.name);
     if (outcome === undefined) return;
     if (isContinued && outcome.state === 'discarded' && (await hasChangedStep(client, job.jobId).catch(() => false)))
       return this.#backlog.startAfresh(memo, job.jobId);
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
-      voice.tell({ event: 'warning', file: memo.name, job: job.jobId, message });
+      reporter.report({ event: 'warning', file: memo.name, job: job.jobId, message });
     const mayEdit = await this.setup.feed.mayEdit(client);
     // The job may have noticed a missing folder before the next poll.
     if (outcome.state === 'discarded') this.#checkFolders();
@@ -297,19 +297,19 @@ class Watcher {
 
   /** Warns once for each cause. A task is the user's own program, for which no sandbox is promised. */
   async #reportConfinement(client: BrokerClient): Promise<Confinement | undefined> {
-    const { options, voice } = this.setup;
+    const { options, reporter } = this.setup;
     if (options.task !== undefined) return undefined;
     const confinement = await readConfinement(client);
     const { sandbox, unconfined: reason } = confinement;
-    const isNews = sandbox !== null && voice.isNews(UNCONFINED, reason ?? sandbox);
-    if (isNews && reason !== undefined) voice.tell({ event: 'unconfined', reason });
+    const isNews = sandbox !== null && reporter.isNews(UNCONFINED, reason ?? sandbox);
+    if (isNews && reason !== undefined) reporter.report({ event: 'unconfined', reason });
     return confinement;
   }
 
   /** Lets all films wait. The reason is told once. */
   #hold(reason: string, againInMs = HELD_MS): void {
     this.#heldUntil = Date.now() + againInMs;
-    if (this.setup.voice.isNews(HELD, reason)) this.setup.voice.tell({ event: 'held', reason, againInMs });
+    if (this.setup.reporter.isNews(HELD, reason)) this.setup.reporter.report({ event: 'held', reason, againInMs });
   }
 
   async #host(): Promise<BrokerClient> {
