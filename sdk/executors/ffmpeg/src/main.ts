@@ -12,8 +12,8 @@ import { type ExecutorHost, type Opened, type SessionExecutor, serveSessions } f
 import type { GpuSettings } from './core/gpu.js';
 import { FONTSET_VERSION, TEXT_FILTERS } from './fonts.js';
 import { runLocally } from './local-run.js';
-import { Crowd } from './ops/crowd.js';
 import { faultError, ffmpeg, ffprobe } from './ops/media-ops.js';
+import { MemoryContention } from './ops/memory-contention.js';
 import type { MediaOwnServices } from './ops/services.js';
 import { OPTIONS } from './options.js';
 import { brokenFilterText } from './probe/capabilities.js';
@@ -85,7 +85,7 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
   const services: MediaOwnServices = {
     ...first,
     gpu,
-    crowd: new Crowd(() => performance.now()),
+    crowd: new MemoryContention(() => performance.now()),
     brokerSocket: options.socket,
     canPin: () => services.sandbox.protectsPins === true,
     programLost: (program, message) => watch.report(programFault(program, message)),

@@ -23,8 +23,8 @@ import { ProgressMeter, ProgressParser, withoutSuspension } from '../core/progre
 import { waitForFonts } from '../font-folder.js';
 import { brokenFilterText } from '../probe/capabilities.js';
 import type { SandboxCommand } from '../sandbox/sandbox.js';
-import { runInCrowd } from './crowd.js';
 import { devicesFor, gpuProblem } from './gpu-access.js';
+import { runUnderContention } from './memory-contention.js';
 import { withRebuiltArgv } from './rebuilt-argv.js';
 import type { MediaServices } from './services.js';
 import { removeUnfinished } from './unfinished-outputs.js';
@@ -217,7 +217,7 @@ export async function execute(
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
   let end: ProgramEnd;
   try {
-    end = await runInCrowd(op.services, op, {
+    end = await runUnderContention(op.services, op, {
       ...wrapped,
       ...sinks,
       name,

@@ -6,7 +6,7 @@ import type { GpuSettings } from '../core/gpu.js';
 import type { Capabilities } from '../probe/capabilities.js';
 import type { Programs } from '../probe/programs.js';
 import type { Sandbox } from '../sandbox/sandbox.js';
-import type { CompetingJob, Crowd } from './crowd.js';
+import type { CompetingJob, MemoryContention } from './memory-contention.js';
 
 /** Shared by all ops of one ffmpeg executor. */
 export interface MediaOwnServices extends Pick<Services, 'canPin'> {
@@ -21,7 +21,7 @@ export interface MediaOwnServices extends Pick<Services, 'canPin'> {
   /** Who may use the graphics processor, and its render node. */
   gpu: GpuSettings;
   /** Undefined for a job that neither waits for memory nor is waited for. */
-  crowd?: Crowd | undefined;
+  crowd?: MemoryContention | undefined;
   /** Set for a local job. */
   competingJob?: CompetingJob | undefined;
   /** Where a chunked encode enqueues its steps. */

@@ -1,17 +1,17 @@
 import { beforeEach, expect, it } from 'vitest';
-import { Crowd, type Place } from './crowd.js';
+import { MemoryContention, type QueuePosition } from './memory-contention.js';
 
 let now = 0;
-let crowd: Crowd;
+let contention: MemoryContention;
 beforeEach(() => {
-  crowd = new Crowd(() => now);
+  contention = new MemoryContention(() => now);
 });
 
 it.each([
   ['was killed just before it', 10, true],
   ['has ended long before it', 60_000, false],
 ])('tells whether a program ended among others, if its neighbour %s', (_, gapMs, hadOthers) => {
-  const [first, second] = [crowd.enter(), crowd.enter()];
+  const [first, second] = [contention.enter(), contention.enter()];
   now += 5_000;
   expect(first.end(5_000)).toBeDefined();
   // The processes of the second take a while to go.
@@ -20,31 +20,31 @@ it.each([
 });
 
 it('does not take the probe before an encode for its neighbour', () => {
-  crowd.enter().end(0);
-  const encode = crowd.enter();
+  contention.enter().end(0);
+  const encode = contention.enter();
   now += 10;
   expect(encode.end(10)).toBeUndefined();
 });
 
 it('calls one waiting job at a time, and none in the gap between two programs', () => {
-  const program = crowd.enter();
-  const places = [crowd.lineUp(0), crowd.lineUp(0), crowd.lineUp(0)];
+  const program = contention.enter();
+  const positions = [contention.lineUp(0), contention.lineUp(0), contention.lineUp(0)];
   const dueAfter = (ms: number): boolean[] => {
     now += ms;
-    return places.map((place) => place.tryRestart());
+    return positions.map((position) => position.tryRestart());
   };
   expect(dueAfter(60_000)).toEqual([false, false, false]);
   program.end(60_000);
   expect(dueAfter(100)).toEqual([false, false, false]);
-  places[1]?.leave();
+  positions[1]?.leave();
   expect(dueAfter(60_000)).toEqual([true, false, false]);
   expect(dueAfter(60_000)).toEqual([false, false, false]);
-  places[0]?.leave();
+  positions[0]?.leave();
   expect(dueAfter(0)).toEqual([false, false, true]);
 });
 
 it("reports the others' memory from the last poll at which the killed program lived", () => {
-  const [killed] = [crowd.enter(), crowd.enter()];
+  const [killed] = [contention.enter(), contention.enter()];
   killed.onMeasured(900, 500);
   killed.onMeasured(900, 400);
   killed.onMeasured(0, 30);
@@ -52,13 +52,13 @@ it("reports the others' memory from the last poll at which the killed program li
 });
 
 /** Runs a program that uses the next of these sizes each second. @returns the second in which each job starts over */
-function restartSeconds(places: Place[], sizes: number[]): (number | undefined)[] {
-  const program = crowd.enter();
-  const seconds: (number | undefined)[] = places.map(() => undefined);
+function restartSeconds(positions: QueuePosition[], sizes: number[]): (number | undefined)[] {
+  const program = contention.enter();
+  const seconds: (number | undefined)[] = positions.map(() => undefined);
   for (const [second, bytes] of sizes.entries()) {
     now += 1_000;
     program.onMeasured(bytes, 0);
-    for (const [index, place] of places.entries()) if (place.tryRestart()) seconds[index] = second;
+    for (const [index, position] of positions.entries()) if (position.tryRestart()) seconds[index] = second;
   }
   return seconds;
 }
@@ -73,6 +73,6 @@ it.each([
   ['a small job that has started over blocks no other', [100, 100], steady(1), [10, 21]],
   ['a job that still lacks memory blocks no other', [10, 100], steady(10), [undefined, 10]],
 ])('%s', (_, othersAtKill, sizes, expected) => {
-  const places = othersAtKill.map((bytes) => crowd.lineUp(bytes));
-  expect(restartSeconds(places, sizes)).toEqual(expected);
+  const positions = othersAtKill.map((bytes) => contention.lineUp(bytes));
+  expect(restartSeconds(positions, sizes)).toEqual(expected);
 });

@@ -19,7 +19,7 @@ const LOW_USAGE_MS = 10_000;
 export type CompetingJob = Omit<MemoryCompetitor, 'onMeasured'>;
 
 /** The `memory_limit` of a program that was killed within its own bound while others ran. */
-export class CrowdedOut extends TaskError {
+export class MemoryContentionError extends TaskError {
   /** @param othersBytes the memory of the other programs at the kill */
   constructor(
     { code, message, details = {} }: TaskError,
@@ -30,7 +30,7 @@ export class CrowdedOut extends TaskError {
 }
 
 /** A job's place in the line. It keeps the place while it runs again, so that such jobs take turns. */
-export interface Place {
+export interface QueuePosition {
   /** Records the job's restart if it is due. @returns whether the job may start now */
   tryRestart(): boolean;
   /** Undefined while the job waits, and after it has left. */
@@ -55,9 +55,12 @@ interface KilledJob {
   restartedAt?: number;
 }
 
-/** Runs a program that counts in this crowd, if there is one. @throws CrowdedOut, and the errors of `runProgram` */
-export function runInCrowd(
-  { crowd, competingJob }: { readonly crowd?: Crowd | undefined; readonly competingJob?: CompetingJob | undefined },
+/** Runs a program that counts in this crowd, if there is one. @throws MemoryContentionError, and the errors of `runProgram` */
+export function runUnderContention(
+  {
+    crowd,
+    competingJob,
+  }: { readonly crowd?: MemoryContention | undefined; readonly competingJob?: CompetingJob | undefined },
   run: OpRun,
   request: ProgramRequest,
 ): Promise<ProgramEnd> {
@@ -75,12 +78,12 @@ export function runInCrowd(
       othersBytes = program?.end(durationMs);
     },
   }).catch((error: unknown) => {
-    throw othersBytes !== undefined && wasKilledForRoom(error) ? new CrowdedOut(error, othersBytes) : error;
+    throw othersBytes !== undefined && wasKilledForRoom(error) ? new MemoryContentionError(error, othersBytes) : error;
   });
 }
 
-export class Crowd {
-  readonly #line = new Set<KilledJob>();
+export class MemoryContention {
+  readonly #queue = new Set<KilledJob>();
   #running = 0;
   #usedBytes = 0;
   #lastEnd = Number.NEGATIVE_INFINITY;
@@ -111,32 +114,32 @@ export class Crowd {
   }
 
   /** @param othersBytes the memory of the other programs at the job's kill */
-  lineUp(othersBytes: number): Place {
+  lineUp(othersBytes: number): QueuePosition {
     const job: KilledJob = { thresholdBytes: othersBytes / 2 };
-    this.#line.add(job);
+    this.#queue.add(job);
     return {
       tryRestart: () => this.#tryRestart(job),
-      restartedAt: () => (this.#line.has(job) ? job.restartedAt : undefined),
-      leave: () => void this.#line.delete(job),
+      restartedAt: () => (this.#queue.has(job) ? job.restartedAt : undefined),
+      leave: () => void this.#queue.delete(job),
     };
   }
 
   #recordUsage(bytes: number): void {
     this.#usedBytes = bytes;
-    for (const job of this.#line) job.lowSince = bytes < job.thresholdBytes ? (job.lowSince ?? this.now()) : undefined;
+    for (const job of this.#queue) job.lowSince = bytes < job.thresholdBytes ? (job.lowSince ?? this.now()) : undefined;
   }
 
   #tryRestart(job: KilledJob): boolean {
     if (job !== this.#nextDue()) return false;
     job.restartedAt = this.now();
     // The job needs time to take its memory, so the others must not count on the same free memory.
-    for (const other of this.#line) other.lowSince = undefined;
+    for (const other of this.#queue) other.lowSince = undefined;
     return true;
   }
 
   #nextDue(): KilledJob | undefined {
-    const waiting = [...this.#line].filter(({ restartedAt }) => restartedAt === undefined);
-    if (waiting.length === this.#line.size && this.#isEmpty()) return waiting[0];
+    const waiting = [...this.#queue].filter(({ restartedAt }) => restartedAt === undefined);
+    if (waiting.length === this.#queue.size && this.#isEmpty()) return waiting[0];
     return waiting.find(({ lowSince }) => lowSince !== undefined && this.now() - lowSince >= LOW_USAGE_MS);
   }
 
