@@ -16,6 +16,9 @@ test.each([
   ['python -c code generated.py', []],
   ['node -e code bundle.js', []],
   ['sh -euc code generated.sh', []],
+  ['uv run --with torch text.py state.db', ['/w/text.py']],
+  ['uv run --frozen worker state.db', []],
+  ['node --enable-source-maps dist/main state.db', []],
   ['node --watch main.js', []],
 ])('the script of "%s" is among %j', (command, paths) => {
   const [file, ...args] = command.split(' ');

@@ -11,7 +11,7 @@ const INTERPRETER =
 const SOURCE_FILE = /\.(?:py|[cm]?[jt]s|sh|rb|pl|php|lua|go|jar|exs|jl|R)$/;
 /** With these options the code is in the command itself, or the interpreter reloads it after an edit. */
 const NO_SCRIPT_OPTION = /^(?:-[a-z]?c|-e|--eval|--watch|--watch-path|--hot)(?:=|$)/;
-const PRELOAD_OPTION = /^(?:-r|--require|--import|--loader)$/;
+const OPTION_WITH_VALUE = /^(?:-[rWX]|--require|--import|--loader)$/;
 const OPTION_WITHOUT_VALUE = /^(?:-[BOeux]+|--|--[^=]+=.*)$/;
 /** An update of a launcher such as `docker` is no edit of the executor. */
 const SYSTEM_PROGRAM = /^\/(?:usr\/|snap\/)?s?bin\//;
@@ -34,6 +34,7 @@ function isInterpreter(word: string): boolean {
 
 function interpretedFiles([interpreter = '', ...args]: readonly string[]): string[] {
   const isShell = SHELL.test(basename(interpreter));
+  let mayBePastScript = false;
   for (const [at, word] of args.entries()) {
     const previous = args[at - 1] ?? '';
     if (isShell ? /^-[a-z]*c/.test(word) : NO_SCRIPT_OPTION.test(word)) return [];
@@ -41,11 +42,14 @@ function interpretedFiles([interpreter = '', ...args]: readonly string[]): strin
       const module = word.replaceAll('.', '/');
       return [`${module}/__main__.py`, `${module}.py`];
     }
-    if (word.startsWith('-') || (word === 'run' && at === 0) || PRELOAD_OPTION.test(previous)) continue;
+    if (word.startsWith('-') || (word === 'run' && at === 0) || OPTION_WITH_VALUE.test(previous)) continue;
     // As in `uv run python text.py`.
     if (isInterpreter(word)) return interpretedFiles(args.slice(at));
     const mayBeOptionValue = previous.startsWith('-') && !OPTION_WITHOUT_VALUE.test(previous);
-    if (!mayBeOptionValue || SOURCE_FILE.test(word)) return [word];
+    if (SOURCE_FILE.test(word)) return [word];
+    if (!mayBeOptionValue) return mayBePastScript ? [] : [word];
+    // If the option takes no value, as in `uv run --frozen worker state.db`, the next words are the script's arguments.
+    mayBePastScript = true;
   }
   return [];
 }
