@@ -12,6 +12,7 @@ import { refuseTakenSegment } from './segments.js';
 const ALIKE = {
   location: '-metadata location=+48.1+011.5/',
   title: '-metadata title=Holiday',
+  date: '-metadata creation_time=2025-06-01T10:00:00Z',
   language: '-metadata:s:a language=deu',
   handler: '-metadata:s:v handler_name=Core_Media_Video',
   bitrate: '-vf negate,noise=alls=50 -b:a 8k',
@@ -72,9 +73,11 @@ describe.runIf(requires('system-ffmpeg'))("the header of a clip's playlist", () 
     fc.assert(
       fc.property(types, fc.nat(), fc.integer({ min: 1, max: 255 }), (type, position, bits) => {
         const start = header.indexOf(type) - 4;
+        const offset = position % header.readUInt32BE(start);
+        const isDate = type === 'tkhd' && offset >= 12 && offset < 20;
         const changed = Buffer.from(header);
-        changed[start + (position % header.readUInt32BE(start))] ^= bits;
-        expect(areHeadersInterchangeable(header, changed)).toBe(false);
+        changed[start + offset] ^= bits;
+        expect(areHeadersInterchangeable(header, changed)).toBe(isDate);
         expect(areHeadersInterchangeable(header, header.subarray(0, position % header.length))).toBe(false);
       }),
     );

@@ -1,6 +1,6 @@
 /**
  * Compares two headers of fragmented MP4 (ISO/IEC 14496-12), and ignores what no decoder needs: user data, handlers,
- * languages and stated bit rates. All other bytes must be equal, including those of unknown or malformed boxes.
+ * dates, languages and stated bit rates. All other bytes must be equal, including those of unknown or malformed boxes.
  *
  * The walk takes linear time for any input, because it descends only along the fixed paths of `CONTAINERS`.
  */
@@ -41,6 +41,9 @@ const BIT_RATE_BOX_BYTES = 20;
 const BEFORE_DESCRIPTOR_RATES = /^.{5}\x80{3}.{5}\x80{3}.{3}/s;
 /** The buffer size, the maximum and the average. */
 const DESCRIPTOR_RATES_BYTES = 11;
+/** These boxes begin with a version and flags, followed by the dates of creation and modification. */
+const DATED: ReadonlySet<string> = new Set(['moov/mvhd', 'moov/trak/tkhd']);
+const VERSION_AND_FLAGS_BYTES = 4;
 const LANGUAGE_BYTES = 2;
 
 /** Whether the segments that belong to one header decode alike with the other. It accepts any bytes. */
@@ -77,11 +80,17 @@ function boxContent(box: Box, path: string): Content {
 }
 
 function leafContent({ type, body }: Box, path: string): Content {
+  if (DATED.has(path)) return withoutDates(body);
   // Version 1 has times of 64 bits before the language.
-  if (path === `${MEDIA}/mdhd`) return without(body, body[0] === 1 ? 32 : 20, LANGUAGE_BYTES);
+  if (path === `${MEDIA}/mdhd`) return withoutDates(without(body, body[0] === 1 ? 32 : 20, LANGUAGE_BYTES));
   if (path === `${CODECS}/${type}`) return withoutBitRateBox(body);
   const before = type === 'esds' ? BEFORE_DESCRIPTOR_RATES.exec(body.toString('latin1')) : null;
   return before === null ? body : without(body, before[0].length, DESCRIPTOR_RATES_BYTES);
+}
+
+/** Each of the two dates has 64 bits in version 1, and otherwise 32. */
+function withoutDates(body: Buffer): Buffer {
+  return without(body, VERSION_AND_FLAGS_BYTES, body[0] === 1 ? 16 : 8);
 }
 
 /** Each codec's entry has its own fields, so its children cannot be found from the front. ffmpeg writes `btrt` last. */
@@ -91,6 +100,6 @@ function withoutBitRateBox(entry: Buffer): Buffer {
   return isBitRate ? entry.subarray(0, -BIT_RATE_BOX_BYTES) : entry;
 }
 
-function without(bytes: Buffer, start: number, length: number): Content {
-  return [bytes.subarray(0, start), bytes.subarray(start + length)];
+function without(bytes: Buffer, start: number, length: number): Buffer {
+  return Buffer.concat([bytes.subarray(0, start), bytes.subarray(start + length)]);
 }
