@@ -91,9 +91,12 @@ describeWithEngine('an engine on a small disk', () => {
   });
 
   it('reports a disk without a free byte as full, and recovers', async () => {
+    const volumes = async () => (await testDocker(engine).listVolumes()).Volumes.map(({ Name }) => Name);
+    const earlier = await volumes();
+    const newVolumes = async () => (await volumes()).filter((name) => !earlier.includes(name));
     const kit = await open();
     // The probe's volume is removed in the background, which would free some space.
-    await expect.poll(async () => (await testDocker(engine).listVolumes()).Volumes, { timeout: 60_000 }).toEqual([]);
+    await expect.poll(newVolumes, { timeout: 60_000 }).toEqual([]);
     const session = kit.session();
     fillDisk(0);
     expect(await refusalOf(kit.open(session))).toBe('disk_full');
