@@ -1,7 +1,7 @@
 /** The engine client's requests, which follow the proxy of the environment and the CA of `withCa`. */
 import { send as sendAs } from '@reelhost/daemon/internal/http-client';
 import { KnownStores } from '@reelhost/daemon/internal/network-limits';
-import { USER_AGENT } from './user-agent.js';
+import { USER_AGENT } from '../user-agent.js';
 
 export { withCa } from '@reelhost/daemon/internal/http-client';
 

@@ -6,7 +6,8 @@ export const USER_AGENT: string = `reelhost/${ownVersion() ?? 'unknown'}`;
 /** Undefined if a user has bundled this library, so that its manifest is gone. */
 function ownVersion(): string | undefined {
   try {
-    const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+    // Our bundles are one folder below their manifest, so this file must be too.
+    const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
     const { name, version } = JSON.parse(text) as { readonly name: string; readonly version: string };
     return name.startsWith('@reelhost/') ? version : undefined;
   } catch {
