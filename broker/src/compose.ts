@@ -204,8 +204,8 @@ export async function serveLocked(
     spaceWatch.run();
     if (!options.borrow) address.draft(socketLocation.path, loginSocket);
     journalGuard.noteUse();
-    // The sweep takes longer with each stored command, so it precedes the restore. The core has no schedules yet.
-    orders.sweep(opened.state.schedules);
+    // The sweep takes longer with each stored command, so it precedes the restore. The core is still empty.
+    orders.sweep(opened.state);
     try {
       // The executors' time to return begins here, so the rest of the start must not wait for a flush.
       engine.restore(opened.state, options.borrow, now());

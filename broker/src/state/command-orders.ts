@@ -16,7 +16,7 @@ import {
 } from '@reelhost/daemon/internal';
 import { flushFolderSync } from '@reelhost/daemon/platform';
 import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
-import type { Engine, Schedule } from '../core/index.js';
+import type { Engine, StoredState } from '../core/index.js';
 import type { MaintenanceTask } from '../guards/housekeeping.js';
 import type { Journal } from '../journal/journal.js';
 
@@ -74,16 +74,18 @@ export class CommandOrders implements MaintenanceTask {
     this.#attempt(() => this.forget(jobId));
   }
 
-  /** Compares all files with the journal. Before the core is restored, the caller must pass the stored schedules. */
-  sweep(schedules: Iterable<Pick<Schedule, 'cancelledAt' | 'definition'>> = this.view().schedules.values()): void {
+  /** Compares all files with the journal. Before the core is restored, the caller must pass the stored state. */
+  sweep(stored?: Pick<StoredState, 'jobs' | 'schedules'>): void {
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {
       // Listed first: a file is written after its claim, and a claim is released after its job is in the journal.
       const names = readdirSync(ordersFolder(this.stateDir));
       const claimed = new Set(readClaims(this.stateDir).flatMap((claim) => (claim.isAlive() ? claim.jobId : [])));
-      const { jobs } = this.view();
+      // Unfinished jobs are not looked up, because a damaged index could report them as missing.
+      const jobs = stored ? new Set(stored.jobs.map(({ id }) => id)) : this.view().jobs;
+      const schedules = stored?.schedules ?? [...this.view().schedules.values()];
       const scheduled = new Set(
-        [...schedules].filter((each) => each.cancelledAt === null).map((each) => scheduleOrderId(each.definition.args)),
+        schedules.filter((each) => each.cancelledAt === null).map((each) => scheduleOrderId(each.definition.args)),
       );
       const unused: StoredFile[] = [];
       for (const name of names) {

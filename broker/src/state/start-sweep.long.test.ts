@@ -5,6 +5,7 @@ import { RawPeer } from '@reelhost/conformance';
 import { claimJob, openClaims, orderFile, ordersFolder } from '@reelhost/daemon/internal';
 import { BrokerHome, until } from '@reelhost/fixtures/harness';
 import { scheduleOrderArgs } from '@reelhost/protocol/internal';
+import SQLite from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 const RESUME_WINDOW_MS = 2_000;
@@ -56,4 +57,28 @@ test("a start keeps a schedule's command, and removes one without a schedule", a
   await first.kill();
   await home.start();
   expect(files.map((file) => existsSync(file))).toEqual([true, false]);
+});
+
+test("a start keeps a queued job's command if a bit of its id is flipped in the journal's index", async () => {
+  const first = await home.start();
+  const client = await RawPeer.client(home.socket);
+  const { job_id: id } = await client.request('enqueue', { task: 't', args: {} });
+  await first.stop();
+  openClaims(home.stateDir);
+  const file = orderFile(home.stateDir, id, 'command');
+  writeFileSync(file, '');
+
+  const path = join(home.stateDir, 'broker.sqlite');
+  const database = new SQLite(path);
+  const indexOffset = database
+    .prepare("SELECT pgoffset FROM dbstat WHERE name = 'sqlite_autoindex_jobs_1'")
+    .pluck()
+    .get();
+  database.close();
+  const bytes = readFileSync(path);
+  bytes[bytes.indexOf(id, indexOffset)] ^= 1;
+  writeFileSync(path, bytes);
+
+  await home.start();
+  expect(existsSync(file)).toBe(true);
 });
