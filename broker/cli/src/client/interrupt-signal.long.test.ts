@@ -6,6 +6,7 @@ import { eventually, Owner } from '../../tests/owner.js';
 const STOPPING = 'echo stopping; exit 1';
 const WAIT = 'submit --wait -- true';
 const ENCODE = 'run -- ffmpeg -f lavfi -i color=s=16x16:d=1';
+const LINES = ['a', 'b'];
 const hasFfmpeg = requires('system-ffmpeg');
 let owner: Owner;
 let commands = 0;
@@ -13,7 +14,7 @@ let commands = 0;
 beforeAll(async () => {
   owner = new Owner();
   owner.write('bin/systemctl', '#!/bin/sh\n[ "$*" = is-system-running ] && eval "$ANSWER"\n', 0o700);
-  owner.write('lines', 'a\nb\n');
+  owner.write('lines', LINES.join('\n'));
   await owner.up(hasFfmpeg ? '[[executor]]\nname = "ffmpeg"\n' : '[[task]]\nname = "t"\ncommand = ["true"]\n');
   await owner.ok('pause');
 }, 120_000);
@@ -37,7 +38,7 @@ async function interrupt(command: string, answer: string, signal: NodeJS.Signals
     const { data } = await owner.ask((client) => client.inspect('jobs', { limit: 100 }));
     return data.filter((job) => job.name === name).map(({ state }) => state);
   };
-  await eventually(async () => expect(await states()).not.toEqual([]));
+  await eventually(async () => expect(await states()).toHaveLength(args.includes('--batch') ? LINES.length : 1));
   // Unlike submit, run listens for signals only once it waits.
   if (verb === 'run') await says('waiting');
   child.kill(signal);
