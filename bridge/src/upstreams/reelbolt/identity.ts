@@ -1,7 +1,7 @@
 /**
- * The identity in `hello`: a paired device with its Ed25519 key, or a pool worker with the pool credential (Connection
- * handshake and authentication). Secrets come from files that only their owner can read. They stay in memory and go
- * into `hello.auth` only.
+ * Loads the identity for `hello`: a paired device with its Ed25519 key, or a pool worker with the pool credential
+ * (specification: Connection handshake and authentication). Secrets come from files that only their owner can read.
+ * They stay in memory and go into `hello.auth` only.
  */
 import { createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { readSecretFile } from '@reelhost/daemon/owned-file';
@@ -12,7 +12,7 @@ export type Identity = {
   readonly kind: 'device' | 'pool';
   /** Device id or worker name. */
   readonly name: string;
-  /** The identity in words that its owner can compare with the gateway's records. */
+  /** A description of the identity, which the owner can compare with the gateway's records. */
   readonly label: string;
   readonly authFor: (gatewayHost: string, wallMs: number) => Auth;
 };

@@ -1,4 +1,4 @@
-/** The flags that share a model server with the gateway. */
+/** Declares and validates the flags that share a model server with the gateway. */
 import { MAX_RESOURCE_COUNT, RESOURCE_NAME } from '@reelhost/protocol';
 import { LLM_LIMITS } from '@reelhost/reelbolt-protocol/internal';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -59,7 +59,7 @@ function splitResource(text: string): [name: string, value: string | undefined] 
   return [name, rest.length === 0 ? undefined : rest.join('=')];
 }
 
-/** Undefined unless a server is named. @throws ConfigError */
+/** Returns the relay's configuration, or undefined without `--model-url`. @throws ConfigError */
 export function relayOf(
   command: Command,
   kind: Settings['kind'],

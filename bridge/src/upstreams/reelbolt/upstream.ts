@@ -1,4 +1,4 @@
-/** `reelbolt.runner.v1` as an upstream. The machine in core/ alone knows the rules of the protocol. */
+/** Defines the upstream for `reelbolt.runner.v1`. The protocol's rules are all in the state machine in core/. */
 import { randomUUID } from 'node:crypto';
 import { type Auth, CONNECT_PATH, gatewayHostOf, MAX_MESSAGE_BYTES, SUBPROTOCOL } from '@reelhost/reelbolt-protocol';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -91,7 +91,7 @@ function configure(command: Command): ConfiguredUpstream {
         slots: raw.slots,
         jobTypes: raw.jobType,
         labels: raw.label,
-        // A dashboard shows only this text. Comparisons with a minimum version skip letters.
+        // The suffix names reelhost on dashboards, which show only this text. Version comparisons ignore its letters.
         agentVersion: `${version}+reelhost`,
         os: process.platform === 'darwin' ? 'darwin' : 'linux',
         arch: process.arch === 'arm64' ? 'arm64' : 'amd64',
@@ -120,7 +120,7 @@ function identityOf(raw: Raw): Identity {
 }
 
 function upstreamOf(state: BridgeState, identity: Identity, gateway: URL): Upstream {
-  /** Made for each hello, because the signature holds the time. */
+  /** Creates the credentials anew for each `hello`, because the signature covers the time. */
   const authNow = (): Auth | null => {
     try {
       return identity.authFor(gatewayHostOf(gateway.href), Date.now());
@@ -132,7 +132,7 @@ function upstreamOf(state: BridgeState, identity: Identity, gateway: URL): Upstr
     step: (input, at, random) =>
       step(state, input.kind === 'linkUpgraded' ? { ...input, auth: authNow() } : input, at, random),
     status: (at) => statusOf(state, at),
-    // A teardown closes its session itself, with its own grace period and reason.
+    // A session in teardown counts as owned, because the teardown closes it with its own grace period and reason.
     ownsSession: (localId) =>
       state.teardowns.has(localId) ||
       [...state.jobs.values()].some((job) => job.session?.localId === localId && job.ending === null),

@@ -1,13 +1,14 @@
 /**
- * The offered tasks that our own gateway knows from `hello`, and that nothing serves now. They stay listed and blocked while
- * their executor restarts, so their jobs wait for this host as for a busy one. docs/reference/fleet-tasks.md, Failures.
+ * Tracks the offered tasks that `hello` has declared to reelhost's gateway, but that no executor serves now. They stay
+ * listed as blocked while their executor restarts, so their jobs wait as they would for a busy host. See Failures in
+ * docs/reference/fleet-tasks.md.
  */
 import { OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import type { RegisteredRuntime } from '../../../core/work.js';
 import type { BridgeState } from './state.js';
 import { openLink, type StepContext } from './step-context.js';
 
-/** A task whose executor is away for longer is withdrawn. */
+/** A task is withdrawn if its executor is disconnected for longer than this. */
 const RESTART_WITHIN_MS = 60_000;
 
 /** Notes since when each task of the owner's configuration has had no executor. */

@@ -1,6 +1,6 @@
 /**
- * Builds `op.response` and keeps it under the payload limit. An error replaces an answer that is too large. What the
- * gateway once refused as too large is never sent again.
+ * Builds `op.response` and keeps it under the payload limit. An error replaces an answer that is too large. An answer
+ * that the gateway has rejected as too large is never sent again.
  */
 import { type OpError, RawJson, type Written } from '@reelhost/reelbolt-protocol';
 import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
@@ -29,8 +29,8 @@ export function tooLarge(op: string, sizes?: string): Failure {
 }
 
 /**
- * Answers an op of the gateway's session. An error replaces an answer over the payload limit. A large answer waits for
- * its turn (pacing.ts). Returns false when there is no connection.
+ * Answers an op of the gateway's session. An error replaces an answer over the payload limit. A large answer waits in
+ * the send queue (pacing.ts). Returns false when there is no connection.
  */
 export function answer(
   context: StepContext,
@@ -52,10 +52,10 @@ export function answer(
     written = write(tooLarge(op, sizes));
   } else if (!written.ok) written = write(problem('invalid_result', 'the answer cannot be sent', false));
   if (!written.ok) return true;
-  // An ending job gets no further request, and its `fail` must not overtake the answer.
+  // The answer of an ending job may skip the queue: it causes no further request, and `fail` must not overtake it.
   const keepsTurn = job.ending === null && link.unpacedJobs.has(job);
   const message: Answer = { job, opId, messageId: id, text: written.text, bytes: written.payloadBytes, keepsTurn };
-  // This answer ends the job, so nobody waits for an earlier one.
+  // A successful `close` ends the job, so the job's queued answers are no longer needed.
   const isLast = op === 'close' && outcome.ok;
   if (isLast) link.answers.withdraw((waiting) => waiting.job === job);
   if (isLast || !link.answers.defer(message)) writeAnswer(context, link, message);
@@ -67,7 +67,7 @@ export function writeAnswer(context: StepContext, link: OpenLink, { job, opId, m
   job.lastResponse = { seq: link.seq, messageId, opId, bytes };
 }
 
-/** The error for an op whose answer has proven unable to cross the line, or null. */
+/** Returns an error if earlier tries have shown that the connection is too slow for this op's answer, else null. */
 function tooSlow(context: StepContext, { jobId, interrupted }: Assignment, opId: string, op: string): Failure | null {
   if (interrupted?.opId !== opId || !cannotCross(interrupted.lostMs, LEASE_MS)) return null;
   const message = slowLineText('answer', interrupted.bytes, LEASE_MS);
@@ -97,7 +97,10 @@ function errorOf(op: string, { code, message, retryable, notStarted }: Failure):
   };
 }
 
-/** The gateway refused a message as too large. The largest answer that may have been it is never sent again. */
+/**
+ * Handles a close for an oversized message. The largest unconfirmed answer is assumed to be the cause, and is never
+ * sent again.
+ */
 export function blameOversized(context: StepContext): void {
   const [worst] = [...context.state.jobs.values()].sort(
     (a, b) => (b.lastResponse?.bytes ?? 0) - (a.lastResponse?.bytes ?? 0),

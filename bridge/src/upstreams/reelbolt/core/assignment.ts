@@ -1,4 +1,4 @@
-/** What the machine knows of a job. Times are those of state.ts. */
+/** Declares the state of an assigned job. state.ts describes the clock of its times. */
 import type { Assign, GatewayMessage } from '@reelhost/reelbolt-protocol';
 import type { OpOutcome, Progress } from '../../../core/work.js';
 
@@ -21,27 +21,27 @@ export type RequestedOp = { readonly sessionId: string; readonly opId: string; r
 
 /** How a job ends. See phase.ts. */
 export type Ending = {
-  /** Null: the gateway did not resume the job, so nothing is owed unless it sends a cancel. */
+  /** Null if the gateway did not resume the job. No message is then sent, unless the gateway sends a cancel. */
   readonly terminal: Terminal | null;
-  /** The message is sent when the local work has stopped, and at this time in any case. */
+  /** The terminal message is sent when the local work has stopped, or at this time if it has not. */
   sendBy: number;
-  /** Its number among the messages of the present connection. Null while unsent. */
+  /** The terminal message's sequence number on the current connection, or null while it is unsent. */
   sent: number | null;
-  /** The engine's `close` op. The gateway may have missed its answer, so the bridge can repeat it. */
+  /** The id of the engine's `close` op. It lets the bridge repeat the answer if the gateway has missed it. */
   readonly closeOpId: string | null;
-  /** The number of that answer among the messages of the present connection. */
+  /** The sequence number of the answer to `close` on the current connection. */
   closeAnswer?: number | undefined;
-  /** Ops that the end has cut off. They are answered right before the message. */
+  /** The ops that the job's end has left unanswered. They are answered right before the terminal message. */
   cutOff?: readonly RequestedOp[] | undefined;
 };
 
 /** The session of a job, once the first op named it. */
 export type Session = {
-  /** Its id at the gateway. */
+  /** The session's id at the gateway. */
   readonly sessionId: string;
-  /** Its id at the broker: the same, unless an earlier epoch used that id. */
+  /** The session's id at the broker. It derives from `sessionId`, with a suffix if an earlier epoch used that id. */
   localId: string;
-  /** `reopening`: an earlier process had it open. A new, empty session must not take its place. */
+  /** `reopening` means that an earlier bridge process had the session open, so a new, empty one must not replace it. */
   state: 'opening' | 'reopening' | 'open';
   /** Absolute path of the session directory. Empty while the session opens. */
   dir: string;
@@ -52,7 +52,7 @@ export type RunningOp = {
   readonly op: string;
   /** The arguments as JSON text, with a reference in place of each presigned URL. */
   readonly argsText: string;
-  /** It asks for an offered task, and the gateway has named itself as a reelhost gateway. */
+  /** The op requests an offered task, and the gateway has named itself as a reelhost gateway. */
   readonly mayRunTask: boolean;
   /** The presigned URLs by the name of their reference. They stay in memory. */
   readonly secrets: Readonly<Record<string, string>>;
@@ -83,22 +83,22 @@ export type Assignment = {
   readonly specText: string;
   readonly display?: Assign['display'];
   readonly orgId?: string | undefined;
-  /** The execution and step. The job that an engine client creates for a replay has the same. */
+  /** Identifies the engine's execution and step. A job that replays this one has the same `workId`. */
   readonly workId?: string | undefined;
-  /** Whose gateway assigned it. Absent in rows up to 0.4.0. */
+  /** Whether a reelhost gateway assigned the job. Absent in rows up to 0.4.0. */
   atOwnGateway?: boolean;
   readonly acceptedAt: number;
   /**
-   * It was held through `pause --now`, or as a Remotion session through any `drain`. Such a job, like one with
+   * The job was held through `pause --now`, or as a Remotion session through any `drain`. Such a job, like one with
    * `suspendedMs`, may outlast its timeout.
    */
   wasSuspended?: boolean;
-  /** The sum of its suspensions up to `suspendedAt`, which is set during one. */
+  /** The job's total suspended time up to `suspendedAt`, which is set only during a suspension. */
   suspendedMs?: number;
   suspendedAt?: number | undefined;
   /** Until when the gateway waits for the running op. `isRepeat`: its first request has timed out. */
   wait?: { readonly opId: string; readonly until: number; readonly isRepeat: boolean } | undefined;
-  /** End of the lease: time of asking plus 45 s. */
+  /** The end of the lease: 45 s after the assignment arrived, or after the last answered heartbeat was sent. */
   leaseUntil: number;
   lastOpAt: number;
   session: Session | null;
@@ -106,15 +106,15 @@ export type Assignment = {
   /** Requests that came while another op was in progress. The broker looks up their ops. */
   parked: readonly OpRequest[];
   ending: Ending | null;
-  /** The last unconfirmed `op.response` on the present connection. A close with 1009 is blamed on it. */
+  /** The last unconfirmed `op.response` on the current connection. It is the suspected cause of a close with 1009. */
   lastResponse: {
     readonly seq: number;
     readonly messageId: string;
     readonly opId: string;
     readonly bytes: number;
   } | null;
-  /** Ops whose answer was too large for the gateway. It is never sent again. */
+  /** The ids of ops whose answers were too large for the gateway. Those answers are never sent again. */
   readonly oversized: string[];
-  /** The last answer that was on the line when a connection ended, and how long all its tries took. */
+  /** The last answer that was in transit when a connection ended, and how long all its tries took. */
   interrupted?: { readonly opId: string; readonly bytes: number; readonly lostMs: number };
 };

@@ -1,7 +1,7 @@
 /**
- * Keeps the gateway's picture of this host true. ReelBolt's engine chooses any connected desktop that lists the job type
- * and has not sent `drain`, whatever its free slots, and fails the step if nobody takes it. So a host that cannot work
- * sends `drain`. Only a new connection undoes that or changes the capabilities.
+ * Keeps the gateway informed of whether this host can take work. ReelBolt's engine chooses any connected desktop that
+ * lists the job type and has not sent `drain`, whatever its free slots, and fails the step if nobody takes it. So a
+ * host that cannot work sends `drain`. Only a new connection undoes that or changes the capabilities.
  */
 import { absentTaskOps, isRestarting } from './absent-tasks.js';
 import { MAX_BLOCKED_OPS, sameCapabilities } from './capabilities.js';
@@ -15,7 +15,7 @@ import { isBoundToReplica } from './replica.js';
 import type { Blocker, BridgeState, OpenLink } from './state.js';
 import { freeSlots, hasCalls, log, nextId, openLink, type StepContext, send, usedSlots } from './step-context.js';
 
-/** How long an obstacle must last before `drain`. A restart of the broker or a short exclusive job is over sooner. */
+/** How long a blocker must last before `drain` is sent. A broker's restart or a short exclusive job ends sooner. */
 const GRACE_MS: Readonly<Record<Blocker, number>> = {
   paused_by_user: 0,
   update_required: 0,
@@ -24,19 +24,25 @@ const GRACE_MS: Readonly<Record<Blocker, number>> = {
   host_taken: 5_000,
   work_cancelled: 0,
 };
-/** An obstacle that returns this soon is a relapse. Each one in a row doubles how long the host must then be well. */
+/** A blocker that returns within this time is flapping. Each consecutive return doubles the stabilization time. */
 const FLAPPING_MS = 60_000;
 const FIRST_STABILIZATION_MS = 2_000;
 const MAX_STABILIZATION_MS = 30_000;
-/** How long changed capabilities must last before a renewal. Losses wait longer: an executor may just restart. */
+/**
+ * How long a change of capabilities must last before the connection is renewed. A loss waits longer, because the
+ * executor may only be restarting.
+ */
 const GAIN_DEBOUNCE_MS = 1_000;
 const LOSS_DEBOUNCE_MS = 5_000;
-/** Shortest time between two such renewals. */
+/** The minimum age of a connection before it is renewed for changed capabilities. */
 const RENEW_MS = 3_000;
-/** If the gaps between relayed requests have been too short for a dial this long, it begins during a request. */
+/** If a renewal has waited this long for a gap between relayed requests, it dials during a request. */
 const EARLY_DIAL_MS = 30_000;
 
-/** Sends `drain` once a connection, when the bridge stops or an obstacle has lasted. Our gateway gets each new cause. */
+/**
+ * Sends `drain` once per connection, when the bridge stops or a blocker has outlasted its grace period. reelhost's own
+ * gateway gets another `drain` for each new cause.
+ */
 export function announceDrain(context: StepContext): void {
   const { state, now } = context;
   const { drain, availability } = state;
@@ -65,7 +71,7 @@ export function announceDrain(context: StepContext): void {
   }
 }
 
-/** Busy slots are no obstacle. Nor is a missing executor: the next `hello` leaves out its job types. */
+/** Busy slots are not a blocker. Nor is a missing executor, because the next `hello` omits its job types. */
 function blockersOf(state: BridgeState): Blocker[] {
   const blockers: Blocker[] = [];
   if (state.paused || state.isPausedByGateway) blockers.push('paused_by_user');
@@ -73,12 +79,15 @@ function blockersOf(state: BridgeState): Blocker[] {
   if (state.lowSpace !== null || state.broker === 'full') blockers.push('disk_full');
   if (drainsForCancel(state)) blockers.push('work_cancelled');
   if (state.broker !== 'ready') blockers.push('broker_unavailable');
-  // Our own engine client waits for a busy host, and gives up on a draining one.
+  // Do not drain at reelhost's gateway, whose engine client waits for a busy host but gives up on a draining one.
   if (state.isHostTaken && !isOwnGateway(state)) blockers.push('host_taken');
   return blockers;
 }
 
-/** See hand-back.ts. Our own gateway offers a rejected job to another host. */
+/**
+ * Whether the host drains so that work which its owner has cancelled does not come back (hand-back.ts). reelhost's
+ * gateway needs no drain, because it offers a rejected job to another host.
+ */
 export function drainsForCancel(state: BridgeState): boolean {
   return state.cancelledWork.size > 0 && openLink(state) !== null && !isOwnGateway(state);
 }
@@ -93,12 +102,12 @@ function sendDrain(context: StepContext, link: OpenLink, payload: { reason: stri
   link.announced = null;
 }
 
-/** Replaces a connection whose `drain` or `hello` is no longer true. */
+/** Replaces the connection if the `drain` or `hello` that was sent on it is out of date. */
 export function renewWhenDue(context: StepContext, link: OpenLink): void {
   const { state, now } = context;
   if (link.hasMissedReplica && !isBoundToReplica(state)) link.renewAfter = 0;
   if (link.successor !== null || now < link.renewAfter) return;
-  // A large message would start over on the new connection.
+  // Wait for a large message in transit, because it would start over on the new connection.
   if (link.answers.crossing !== undefined || link.receivingSince !== null) return;
   const isRecovered = now >= recoveredAt(state, link);
   const isNeeded = isRecovered || now >= outdatedAt(context, link);
@@ -138,12 +147,14 @@ function modelsOutdatedAt(state: BridgeState, link: OpenLink): number {
   return Math.max(modelsChangedAt(state.relay), link.openedAt + RENEW_MS);
 }
 
-/** Our own gateway relays nothing. */
+/** Whether the model relay is in use. reelhost's own gateway sends no model requests. */
 function isRelaying(state: BridgeState): boolean {
   return state.relay !== null && !isOwnGateway(state);
 }
 
-/** Tells the gateway when it has a wrong number of free slots. Our own gateway also learns which tasks are blocked. */
+/**
+ * Sends the number of free slots if the gateway's count is outdated. reelhost's gateway also gets the blocked tasks.
+ */
 export function announceSlots(context: StepContext): void {
   const link = openLink(context.state);
   const free = freeSlots(context.state);
@@ -151,7 +162,8 @@ export function announceSlots(context: StepContext): void {
   const reported = isOwnGateway(context.state) ? context.state.blockedOps : undefined;
   const blockedOps = absent.length === 0 ? reported : [...absent, ...(reported ?? [])].slice(0, MAX_BLOCKED_OPS);
   if (link === null || (link.announced === free && link.announcedBlocked === blockedOps?.join())) return;
-  // ReelBolt's gateway subtracts from `ready` each job accepted since the last heartbeat, even a closed one.
+  // Send a heartbeat instead, because ReelBolt's gateway subtracts from `ready` each job that was accepted since the
+  // last heartbeat, even a closed one.
   if (free > 0 && link.hasAcceptedSinceHeartbeat && !isOwnGateway(context.state)) return sendHeartbeat(context);
   send(context, {
     type: 'ready',

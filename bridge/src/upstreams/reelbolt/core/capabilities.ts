@@ -1,6 +1,7 @@
 /**
- * What this host can do, and whether an offered job fits it. The bridge announces a job type while an executor that
- * serves it is connected to the broker (Capabilities). The operator must name job types that are not in the document.
+ * Derives the host's capabilities, and checks an offered job against them. The bridge announces a job type while an
+ * executor that serves it is connected to the broker (specification: Capabilities). The operator must name any job type
+ * that the specification does not define.
  */
 import { jobTypeOfTask, sessionTaskKey } from '@reelhost/protocol';
 import {
@@ -17,7 +18,7 @@ import type { RegisteredRuntime } from '../../../core/work.js';
 
 type HelloCapabilities = Extract<RunnerDraft, { type: 'hello' }>['payload']['capabilities'];
 type Fixed = 'protocolVersion' | 'agentVersion' | 'os' | 'arch' | 'slots';
-/** `hello.capabilities` without the parts that never change (Capabilities). */
+/** `hello.capabilities` without the parts that never change (specification: Capabilities). */
 export type Capabilities = Readonly<Omit<HelloCapabilities, Fixed>>;
 
 export const NO_CAPABILITIES: Capabilities = {
@@ -29,11 +30,13 @@ export const NO_CAPABILITIES: Capabilities = {
   maxOutputBytes: 0,
 };
 
-/** Longest version or digest in `hello`, in characters. A longer one must not make the whole `hello` invalid. */
+/** A version or digest is cut to this many characters, so that a longer one does not make `hello` invalid. */
 const TEXT_LENGTH = 256;
 const NAME = /^[\w.:-]{1,64}$/;
 const MAX_HARDWARE_ENCODERS = 64;
-/** Of each list as JSON. With the labels they stay within the 32 KiB of capabilities that a gateway stores. */
+/**
+ * The size limit of each list as JSON. Lists and labels together fit the 32 KiB of capabilities that a gateway stores.
+ */
 const LIST_BYTES = { encoders: 6_000, filters: 10_000, ops: 3_000, hardwareEncoders: 2_000 } as const;
 export const MAX_BLOCKED_OPS = 64;
 const MAX_LIST_ENTRIES = 2_048;
@@ -41,13 +44,13 @@ const MAX_LIST_ENTRIES = 2_048;
 /**
  * Reads the capabilities from the registry. Any executor of a job type may get the job, so the lowest version and the
  * smallest limit are announced. An executor without `maxOutputBytes` has no limit of its own. A workspace session needs
- * a container runtime (Capabilities, first rule). `named`: further job types that the gateway knows.
+ * a container runtime (specification: Capabilities, first rule). `named`: further job types that the gateway knows.
  */
 export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: readonly string[] = []): Capabilities {
   const served = runtimes.flatMap((runtime) =>
     Object.entries(runtime.tasks).flatMap(([key, task]) => {
       const jobType = jobTypeOfTask(key);
-      // An executor that lists its ops only adds them to the sessions of others.
+      // An executor that lists its ops only adds them to other executors' sessions, so it provides no job type.
       if (jobType === undefined || task.ops !== undefined) return [];
       if (![...JOB_TYPES, ...named].includes(jobType)) return [];
       return [{ jobType, attributes: task.attributes ?? {} }];
@@ -70,7 +73,7 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
     .map((task) => task.attributes['maxOutputBytes'])
     .filter((value): value is number => typeof value === 'number' && Number.isSafeInteger(value) && value >= 0);
   const jobTypes = [...new Set(offered.map((task) => task.jobType))].sort();
-  // An executor of another kind of work has no ffmpeg, and must not hide what the host's ffmpeg can do.
+  // Leave out custom job types. Their executors have no ffmpeg, and would empty the lists of common features.
   const withFfmpeg = media.filter(({ jobType }) => JOB_TYPES.some((known) => known === jobType));
   const ops = jobTypes.flatMap((jobType) => {
     const own = commonNames(
@@ -97,7 +100,10 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
   };
 }
 
-/** The ops that their executors report as unable to start. An executor on standby watches nothing, so it blocks nothing. */
+/**
+ * Returns the ops that their executors report as unable to start. The report of an executor on standby is ignored,
+ * because it is no longer updated.
+ */
 export function blockedOpsOf(runtimes: readonly RegisteredRuntime[]): string[] | undefined {
   const reports = runtimes.flatMap(({ tasks, standby }) =>
     Object.values(tasks).flatMap(({ ops, attributes: { blockedOps } = {} }) =>
@@ -142,7 +148,7 @@ export function unofferedOf(
   const found = new Map<string, string>();
   for (const [key, { ops }] of runtimes.flatMap(({ tasks }) => Object.entries(tasks))) {
     const jobType = jobTypeOfTask(key);
-    // `reelhost run`: nobody expects a gateway to know it.
+    // Skip built-in tasks such as that of `reelhost run`, which are not meant for a gateway.
     if (key.startsWith('reelhost.')) continue;
     if (jobType === undefined)
       found.set(key, `for local clients, because it is not named ${sessionTaskKey('<job type>')}`);
@@ -154,14 +160,20 @@ export function unofferedOf(
   return [...found].map(([task, reason]) => ({ task, reason }));
 }
 
-/** Whether both lead to the same `hello`, but for some ops. {@link capabilitiesOf} makes all of them, in one order. */
+/**
+ * Whether `a` and `b` produce the same `hello`, apart from `exceptOps`. Comparing their JSON is enough, because
+ * {@link capabilitiesOf} always writes the fields in one order.
+ */
 export function sameCapabilities(a: Capabilities, b: Capabilities, exceptOps: readonly string[] = []): boolean {
   const textOf = ({ ops = [], ...rest }: Capabilities): string =>
     JSON.stringify([rest, ops.filter((op) => !exceptOps.includes(op))]);
   return a === b || textOf(a) === textOf(b);
 }
 
-/** Why a job does not fit, or null. The gateway has matched it; a runner checks again (Routing and targets). */
+/**
+ * Returns why this host cannot run the job, or null. A runner repeats the gateway's check (specification: Routing and
+ * targets).
+ */
 export function mismatchOf(
   capabilities: Capabilities,
   { jobType, requires, limits }: Assign,

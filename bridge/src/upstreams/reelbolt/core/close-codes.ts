@@ -1,40 +1,44 @@
-/** What a close code of the gateway means for the held jobs, for the next dial and for the owner of this computer. */
+/**
+ * Maps the gateway's close codes to the wait before the next dial, a message for the owner, and whether jobs are lost.
+ */
 import { CLOSE_CODES, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
 import { between } from '../../../core/back-off.js';
 import type { Problem } from './state.js';
 
 /** How long to wait before the next dial, where a close code prescribes it. Milliseconds. */
 export const REDIAL = {
-  /** 1001 and 4408: soon, but not all runners in the same instant. */
+  /** The longest wait after 1001 or 4408. The wait is random, so that the runners do not all dial at once. */
   promptMs: 5_000,
   /** After this many failures in a row, 1001 and 4408 get the ordinary back-off. */
   promptCount: 5,
-  /** 4409: another connection uses this identity. */
+  /** The wait after 4409, which means that another connection has taken over this identity. */
   supersededMs: [60_000, 90_000],
-  /** After the second take-over. Both pauses of the other host together fit into `conflictWindowMs`. */
+  /** The wait after a second takeover. The other host's first and second waits together fit into `conflictWindowMs`. */
   supersededAgainMs: [420_000, 480_000],
-  /** 4429: doubled with each failure in a row, up to the cap. */
+  /** The wait after 4429. Its upper bound doubles with each consecutive failure, up to `rateLimitedCapMs`. */
   rateLimitedMs: [60_000, 120_000],
   rateLimitedCapMs: 600_000,
-  /** 4400, 4401, 4403: only a person or an update can change the outcome. */
+  /** The wait after 4400, 4401 or 4403. It is long, because only a person or an update can change the outcome. */
   refusedMs: [300_000, 600_000],
   /** This many take-overs within the window stop the dialling. */
   conflictCount: 3,
   conflictWindowMs: 600_000,
-  /** After a flood of useless messages, while no lease runs. */
+  /** The wait after a flood of invalid messages, if the bridge holds no lease. */
   floodedMs: [60_000, 120_000],
-  /** A clock that is off by this much explains a refused signature. */
+  /** If the clocks differ by more than this, a rejected signature is attributed to clock skew. */
   skewMs: HELLO_SKEW_SEC * 1_000,
 } as const;
 
-/** A gateway closes a connection whose `hello` has not arrived within this time (Connection handshake). */
+/**
+ * A gateway closes a connection whose `hello` has not arrived within this time (specification: Connection handshake).
+ */
 const HELLO_TIMEOUT_MS = 10_000;
 
 export type Verdict = {
   /** Milliseconds until the next dial. Null: the ordinary back-off. */
   readonly waitMs: number | null;
   readonly problem: Pick<Problem, 'code' | 'message'>;
-  /** We do not hold the jobs any more. Stop them at once. */
+  /** The runner has lost its leases, so its jobs must stop at once. */
   readonly dropJobs: boolean;
 };
 
@@ -77,7 +81,7 @@ const MEANINGS: Readonly<Record<number, Meaning>> = {
   [CLOSE_CODES.forbidden]: [refusedWait, 'forbidden', 'the organisation is disabled at the gateway'],
 };
 
-/** Judges a close code (Transport and envelope, close codes). */
+/** Interprets a close code (specification: Transport and envelope, close codes). */
 export function verdictOf(code: number, facts: CloseFacts): Verdict {
   if (code === CLOSE_CODES.unauthenticated) return unauthenticated(facts);
   const [wait, problemCode, message] = meaningOf(code, facts);
@@ -93,14 +97,15 @@ export function verdictOf(code: number, facts: CloseFacts): Verdict {
 }
 
 function meaningOf(code: number, { handshakeMs = 0 }: CloseFacts): Meaning {
-  // A gateway also sends 4400 for a late `hello`. The long wait for an incompatible gateway would then cost every lease.
+  // A gateway also sends 4400 for a late `hello`. The long wait for an incompatible gateway would then cost every
+  // lease.
   if (code === CLOSE_CODES.badHello && handshakeMs >= HELLO_TIMEOUT_MS) {
     return [() => null, 'unreachable', 'the handshake with the gateway took too long'];
   }
   return MEANINGS[code] ?? [() => null, 'unreachable', `the connection was closed (${code})`];
 }
 
-/** Null if the gateway gave no more than the name of the code. */
+/** Quotes the gateway's close reason. Returns null if the reason is empty or only names the close code. */
 function quoted({ reason = '' }: CloseFacts): string | null {
   return ['', 'unauthenticated', 'forbidden'].includes(reason.trim()) ? null : `it says "${reason}"`;
 }

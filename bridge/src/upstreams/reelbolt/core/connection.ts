@@ -1,9 +1,9 @@
 /**
- * The one connection and its phases: down → dialling → greeting → open → (closing) → down, or halted.
+ * Manages the connection to the gateway: down → dialling → greeting → open → (closing) → down, or halted.
  *
- * Every event names the generation of its connection. step.ts drops events of older ones. After 45 s without an
- * envelope the socket is destroyed, not closed, because a frozen peer never answers a close. The back-off returns to
- * its beginning only after a connection that lasted.
+ * Every event names the generation of its connection, and step.ts drops the events of older ones. After 45 s without a
+ * message the socket is destroyed, not closed, because a frozen peer never answers a close. The back-off is reset only
+ * after a connection has proved stable.
  */
 import {
   type Auth,
@@ -28,7 +28,7 @@ import { isOverrun, noteInterruptedAnswer, transferAllowanceMs, transferDeadline
 import { type BridgeState, type Declared, type Link, OpenLink, type Problem } from './state.js';
 import { holdsLease, log, nextId, openLink, type StepContext, send } from './step-context.js';
 
-/** Limit of a dial, upgrade included. It is shorter while a lease runs out. */
+/** The timeout of a dial, including the upgrade. The shorter `DIAL_HELD_MS` applies while the bridge holds a lease. */
 export const DIAL_MS = 10_000;
 const DIAL_HELD_MS = 5_000;
 /** Limit for the answer to `hello`. */
@@ -38,9 +38,11 @@ const CLOSE_MS = 2_000;
 /** Longest heartbeat interval that keeps a lease of 45 s alive. */
 const MAX_HEARTBEAT_MS = 30_000;
 
-/** A gateway cannot make us give up a silent connection sooner than this, and so dial without pause. */
+/**
+ * The minimum timeout for a silent connection, so that a gateway's settings cannot make the bridge redial constantly.
+ */
 const MIN_SILENCE_MS = 15_000;
-/** What must be left of a lease for the move to another gateway. */
+/** The lease time that must remain to resume a job at another gateway. */
 const MOVE_MS = 15_000;
 
 export function dialWhenDue(context: StepContext): void {
@@ -107,7 +109,7 @@ export function welcomed(context: StepContext, welcome: Welcome): void {
   if (isTooOld) log(context, 'error', 'update.required', { minAgentVersion });
   resumed(context, state.link, new Map(welcome.resumed.map((job) => [job.jobId, job.leaseEpoch])));
   if (state.jobs.size > 0) sendHeartbeat(context);
-  // The heartbeat renews the leases. `ready` follows in any case.
+  // Force a `ready`, even if the heartbeat that renews the leases has already declared the free slots.
   state.link.announced = null;
 }
 
@@ -150,12 +152,15 @@ function factsOf({ state, random }: StepContext, attempt: number): CloseFacts {
   return { attempt, random, skewMs: state.skewMs, identity: state.settings.identity };
 }
 
-/** Several take-overs mean that two computers share one identity. Another dial would only end the other connection. */
+/**
+ * Waits after another connection has taken over this identity. Repeated takeovers halt the bridge, because they mean
+ * that two hosts share the identity, and each dial would only disconnect the other host.
+ */
 function backOffAfterTakeover(context: StepContext, firstPauseMs: number): void {
   const { state, now } = context;
   const recent = [...state.supersededAt.filter((at) => at > now - REDIAL.conflictWindowMs), now];
   const pauseMs = recent.length === 1 ? firstPauseMs : between(REDIAL.supersededAgainMs, context.random);
-  // Only a connected bridge can be taken over, so the window stands still during the pause.
+  // Shift the times so that the pause does not count towards the window: only a connected bridge can be taken over.
   state.supersededAt = recent.map((at) => at + pauseMs);
   goDown(context, pauseMs);
   if (recent.length < REDIAL.conflictCount) return;
@@ -169,9 +174,9 @@ function backOffAfterTakeover(context: StepContext, firstPauseMs: number): void 
 }
 
 /**
- * When a silent connection is given up. A bridge with jobs does not wait until its leases are over too: after two
- * heartbeat intervals it still has the time to go on at another gateway. Other messages renew no lease, so with an
- * unanswered heartbeat it also leaves when the first lease is about to end. A large message gets more time (pacing.ts).
+ * Returns when a silent connection is given up. With jobs that is after two heartbeat intervals, so that their leases
+ * leave time to resume at another gateway. Other messages renew no lease, so with an unanswered heartbeat the bridge
+ * also disconnects when the first lease is about to end. A large message gets more time (pacing.ts).
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
   const { deadAfterMs, lastSeenAt } = link;
@@ -247,7 +252,7 @@ export function closeGracefully(context: StepContext, reason: string, waitMs: nu
   close(context, 1000, reason, waitMs);
 }
 
-/** Closes the connection when the specification demands it for this message. */
+/** Logs a malformed message, and closes the connection if the specification requires that. */
 export function refuse(context: StepContext, malformed: Malformed): void {
   const { link } = context.state;
   recordNoise(context, 'warn', 'message.malformed', {
@@ -261,7 +266,10 @@ export function refuse(context: StepContext, malformed: Malformed): void {
   context.state.attempt += 1;
 }
 
-/** Leaves a gateway that floods us, and dials it again slowly. While a lease runs, the pace of the leases holds. */
+/**
+ * Disconnects from a gateway that floods the bridge with invalid messages. The next dial waits long, unless a lease
+ * must be renewed.
+ */
 export function closeIfFlooded(context: StepContext): void {
   const { link, noise: received, attempt } = context.state;
   if (received.count < MAX_NOISE || (link.phase !== 'open' && link.phase !== 'greeting')) return;
@@ -274,7 +282,7 @@ export function closeIfFlooded(context: StepContext): void {
   setProblem(context, 'unreachable', 'the gateway sent too many invalid messages');
 }
 
-/** Cuts off a gateway for which too many answers wait. */
+/** Drops the connection if too many answers are queued because the gateway does not read them. */
 export function closeIfOverrun(context: StepContext): void {
   const link = openLink(context.state);
   if (link === null || !isOverrun(context.state, link)) return;
@@ -293,7 +301,7 @@ function destroy({ state, effects }: StepContext): void {
   effects.push({ kind: 'destroyLink', generation: state.generation });
 }
 
-/** Every loss of a connection ends here. `waitMs` null: the ordinary back-off. */
+/** Handles every loss of a connection, and schedules the next dial. A null `waitMs` selects the ordinary back-off. */
 function goDown(context: StepContext, waitMs: number | null): void {
   const { state, now } = context;
   const attempt = isProven(state.link) ? 0 : state.attempt;
@@ -305,7 +313,7 @@ function goDown(context: StepContext, waitMs: number | null): void {
   log(context, 'info', 'link.redial', { waitMs: wait, attempt: attempt + 1 });
 }
 
-/** Offers, unconfirmed messages and a handover end with their connection. */
+/** Drops the connection's offers and handover, and marks its unconfirmed terminal messages as unsent. */
 export function detach(context: StepContext): void {
   const successor = openLink(context.state)?.successor;
   if (successor != null) context.effects.push({ kind: 'destroyLink', generation: successor.generation });

@@ -1,6 +1,6 @@
 /**
- * What our own gateway learns with a `drain`: the exact cause, its age and end, and the owner's note. Only a gateway that
- * names itself gets them.
+ * Builds the extra fields of a `drain`: the exact cause, its age and end, and the owner's note. Only a gateway that
+ * identifies itself as reelhost's gets them.
  */
 import type { PauseDetails } from '../../../core/upstream.js';
 import type { Blocker, BridgeState, OpenLink } from './state.js';
@@ -8,7 +8,7 @@ import type { StepContext } from './step-context.js';
 
 type DrainDetails = { cause?: string; ageSec?: number; remainingSec?: number; note?: string };
 
-/** Records when each cause began. That outlasts a connection. */
+/** Records when each cause began. The times are kept across connections. */
 export function trackCauses({ state, now }: StepContext, blockers: readonly Blocker[]): void {
   const { availability } = state;
   if (blockers.length === 0 && availability.causes.size === 0) return;

@@ -1,10 +1,10 @@
 /**
- * Takes no new work. A signal drains the runner for good, and so does the gateway of a pool worker. A drain by a
- * desktop's gateway ends with the connection. At the gateway's deadline a desktop takes its jobs to a new connection.
+ * Drains the runner, so that it takes no new work. A signal ends the process, and so does a gateway's `drain` to a pool
+ * worker. For a desktop, the gateway's drain ends with the connection, and at its deadline the jobs move to a new one.
  *
- * Order of an end: `drain` and `ready` with 0 slots → idle sessions end soon, running ones at the limit → terminal
- * messages → their confirmation, for a short while → `bye` → close 1000 → exit 0. A second signal skips all waiting and
- * exits with 75.
+ * A shutdown has these steps: send `drain`, and `ready` with 0 slots → end idle sessions soon, and running ones at the
+ * limit → send the terminal messages → wait briefly for their confirmation → `bye` → close with 1000 → exit with 0. A
+ * second signal skips all waiting, and exits with 75.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { backoffMs } from '../../../core/back-off.js';
@@ -24,11 +24,11 @@ const CONFIRM_MS = 3_000;
 const OFFLINE_MS = 20_000;
 /** After its limit a drain ends within this time, even if something hangs. */
 const EXIT_TIMEOUT_MS = 20_000;
-/** The same after a second signal. */
+/** Replaces `EXIT_TIMEOUT_MS` after a second signal. */
 const FORCED_EXIT_TIMEOUT_MS = 8_000;
 /** How long after its limit a drain waits for the model to be unloaded. `up` allows a bridge 10 s. */
 const UNLOAD_MS = 8_000;
-/** A desktop stays away from a draining gateway for at least this time. */
+/** The minimum wait before a desktop without jobs redials a gateway that has drained it. */
 const MIN_DISCONNECTED_MS = 5_000;
 
 /** Begins a drain: after a signal, or when the gateway drains a pool worker. The second request ends all waiting. */
@@ -51,7 +51,8 @@ export function gatewayDrained(
   deadlineSec: number | undefined,
 ): void {
   recordNoise(context, 'info', 'drain.requested', { reason: reason.slice(0, 120) });
-  // ReelBolt's remote control of a runner. It cannot end a pause that was asked for on this host.
+  // ReelBolt pauses and resumes a runner remotely with these reasons. They cannot end a pause that was set on this
+  // host.
   if (reason === 'paused_by_user' || reason === 'resumed_by_user') {
     context.state.isPausedByGateway = reason === 'paused_by_user';
     return;
@@ -78,7 +79,8 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
   const open = [...context.state.jobs.values()].filter(({ ending }) => ending === null);
   const lastAt = Math.max(...open.map((job) => abandonAt(context, drain, job)));
   for (const job of open) {
-    // To end such a session before the other jobs would lose its workspace, and the drain would be no shorter.
+    // Keep a session that cannot be rebuilt until the last job ends. Ending it sooner would lose its workspace without
+    // shortening the drain.
     if (context.now < (cannotBeRebuilt(context.state, job) ? lastAt : abandonAt(context, drain, job))) continue;
     if (drain.fast) endForOwner(context, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
     else
@@ -89,7 +91,7 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
       });
   }
   if (context.now >= hardEndOf(drain)) return exit(context, drain);
-  // The broker continues to close a session that did not stop. It does not delay the end.
+  // A session that has not stopped in time does not delay the exit, because the broker goes on closing it.
   const stuck = [...context.state.teardowns.values()].filter((teardown) => teardown.tries > 0).length;
   const isBusy = usedSlots(context.state) > stuck || hasCalls(context.state);
   if (!drain.fast && context.now < drain.deadline + UNLOAD_MS && holdsModel(context)) return;
@@ -98,7 +100,7 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
     if (context.state.link.phase === 'closing') return;
     const giveUpAt = Math.min(drain.since + OFFLINE_MS, drain.deadline);
     const shouldGiveUp = drain.fast || context.now >= giveUpAt || !holdsLease(context.state, context.now);
-    // After our `bye`.
+    // The bridge has sent `bye`, and the connection has closed.
     const isLeft = context.state.link.phase === 'down' && context.state.link.redialAt === Number.POSITIVE_INFINITY;
     if (isLeft || (shouldGiveUp && context.state.teardowns.size === stuck)) exit(context, drain);
     return;
@@ -114,12 +116,18 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
   closeGracefully(context, drain.reason, Number.POSITIVE_INFINITY);
 }
 
-/** The hold ends with this process, so the server must have stopped and unloaded its model before. */
+/**
+ * Whether the model server still works on an abandoned call or has its model loaded. A shutdown waits for both to end,
+ * because the relay's hold ends with this process.
+ */
 function holdsModel({ state: { relay } }: StepContext): boolean {
   return relay !== null && (relay.abandoned.size > 0 || relay.model !== 'unloaded');
 }
 
-/** ReelBolt's engine closes a media session with its step, so an idle one waits for the engine's own part of the work. */
+/**
+ * Returns when a drain ends the job. By default an idle media session of ReelBolt has until the deadline, because the
+ * engine closes it with its step, so it is idle only while the engine does its own part of the work.
+ */
 function abandonAt(context: StepContext, drain: Drain, job: Assignment): number {
   const { drainIdleMs, unreplayedIdleMs } = context.state.settings;
   const idleMs = isReplayed(job) === false ? unreplayedIdleMs : drainIdleMs;

@@ -1,13 +1,13 @@
 /**
- * How jobs end (phases: phase.ts). A job gets exactly one terminal message. It is committed first, sent when the local
- * work has stopped or at a deadline, and kept until a later heartbeat is answered (leases.ts).
+ * Ends jobs (phase.ts lists the phases). A job gets exactly one terminal message. The message is committed first, sent
+ * when the local work has stopped or at a deadline, and kept until a later heartbeat is answered (leases.ts).
  *
- * A `close` of the engine ends a job as succeeded, a cancel as cancelled, everything else with `fail`.
+ * The engine's `close` ends a job as succeeded, a cancel ends it as cancelled, and anything else ends it with `fail`.
  *
- * A gateway releases a waiting op at a cancel, but ReelBolt's does not at `fail`. So such ops are answered with
- * `op_expired`, on which an engine rebuilds the session. That happens right before the `fail`: by then the op has
- * stopped here, and the job is over before the engine opens the next. An answer after the `fail` is discarded, so the
- * `fail` of a busy session without a waiting op waits a moment for the next one.
+ * A gateway stops waiting for an op at a cancel, but ReelBolt's does not at `fail`. So the bridge answers such ops with
+ * `op_expired`, on which an engine rebuilds the session. It does so right before the `fail`, so that the op has stopped
+ * here, and the job is over before the engine opens the next. The gateway discards an answer after the `fail`, so if a
+ * busy session has no open op, its `fail` waits briefly for the next op.
  */
 import { CANCEL_GRACE_SEC, type Cancel, CONTAINER_JOB_TYPE, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
@@ -28,29 +28,32 @@ import {
   tearDown,
 } from './step-context.js';
 
-/** Time between our answer to a cancel and its deadline, for a slow network. */
+/** A cancel is answered this long before its deadline, to allow for a slow network. */
 const ANSWER_MARGIN_MS = 800;
-/** Time between killing the work and our answer, for cleaning up. */
+/** The time for cleaning up between killing the work and answering the cancel. */
 const CLEAN_MARGIN_MS = 1_200;
 /** After a cancel, a process that ignores SIGTERM is killed after this time at the latest. */
 const MAX_KILL_GRACE_MS = 8_000;
 /** After a resume the gateway has this time to ask again for unanswered ops. */
 const REPLAY_MS = 2_000;
 /**
- * ReelBolt's gateway takes up to 5 s to end a job after the answer to `close`, and discards a later `complete`. Another
- * gateway may still wait for it.
+ * The delay of `complete` after the answer to `close`. ReelBolt's gateway takes up to 5 s to end the job, and then
+ * discards the `complete`. It is still sent, because another gateway may wait for it.
  */
 const LATE_COMPLETE_MS = 6_000;
-/** A session that was answered this recently is busy: its engine's next op may be under way. */
+/** A session whose last op was answered this recently counts as busy, because its next op may be in transit. */
 const NEXT_OP_MS = 2_000;
 /** How long ReelBolt's engine remembers that a desktop is online for a job type. */
 const CHOICE_CACHE_MS = 5_000;
-/** More ops than this of an ending job are answered at once. */
+/** The most ops whose answers wait for a job's `fail`. Further ops are answered at once. */
 const MAX_CUT_OFF = 16;
 /** After this many requests to close a session, its slot is given back with an error in the log. */
 const TEARDOWN_TRIES = 12;
 
-/** Error codes for bad input of a job. Every other failure is the runner's own (Error and failure classes). */
+/**
+ * Error codes for bad input of a job. Every other failure is the runner's own (specification: Error and failure
+ * classes).
+ */
 const INPUT_CODES: ReadonlySet<string> = new Set(['invalid_media', 'input_unreadable', 'input_invalid']);
 
 /** Makes a `fail` message. Failures of the input are never retryable. */
@@ -92,7 +95,10 @@ function openOps({ session, op, parked }: Assignment): RequestedOp[] {
     : [{ sessionId: session.sessionId, opId: op.opId, op: op.op }, ...waiting];
 }
 
-/** An op of a job that is ending. It does not run. */
+/**
+ * Handles an op of an ending job without running it. The op gets `op_expired`, now or right before the `fail`, unless
+ * the job was cancelled or not resumed.
+ */
 export function opCutOff(context: StepContext, job: Assignment, requested: RequestedOp): void {
   const { ending } = job;
   if (ending?.terminal == null || isCancelled(ending)) return;
@@ -107,7 +113,7 @@ function expire(context: StepContext, job: Assignment, terminal: Terminal, reque
   answer(context, job, requested.sessionId, requested, problem('op_expired', message, false));
 }
 
-/** The answer to `close` was the last message sent. */
+/** Records that the message just sent was the answer to `close`, and schedules `complete`. */
 export function closeAnswered(context: StepContext, { ending }: Assignment): void {
   if (ending === null) return;
   ending.closeAnswer = openLink(context.state)?.seq;
@@ -125,8 +131,8 @@ function stopOps(job: Assignment, ending: Ending): void {
 }
 
 /**
- * The gateway cancelled the job. `cancel` has no epoch: it means the job as we hold it now. But `lease_lost` is also the
- * answer to a late message of an earlier epoch, so for a job that was just assigned again a heartbeat's reply decides.
+ * Handles the gateway's `cancel`. It has no epoch, so it applies to the current assignment. But `lease_lost` may also
+ * answer a late message of an earlier epoch, so for a job that was just reassigned, a heartbeat's reply decides.
  */
 export function cancelled(context: StepContext, jobId: string, cancel: Cancel): void {
   const answerMs = Math.max(0, Math.min(CANCEL_GRACE_SEC, cancel.graceSec) * 1_000 - ANSWER_MARGIN_MS);
@@ -140,7 +146,7 @@ export function cancelled(context: StepContext, jobId: string, cancel: Cancel): 
     return;
   }
   const ending = job?.ending;
-  // Each ending is committed, so a repeated cancel must not begin another one.
+  // Ignore a repeated cancel unless it shortens the deadline, because each `endJob` writes to the journal.
   const isRepeated = ending != null && isCancelled(ending) && context.now + answerMs >= ending.sendBy;
   const note = job === undefined || isRepeated ? recordNoise : log;
   note(context, 'info', 'cancel.received', { jobId, reason: cancel.reason, held: job !== undefined });
@@ -162,7 +168,7 @@ export function deliverEndings(context: StepContext): void {
     if (link.answers.hasWaiting(job) && !isCancelled(ending)) continue;
     const { terminal } = ending;
     const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
-    // Our gateway releases the op itself, and would record an `op_expired` as a failure.
+    // At a hand-back, reelhost's gateway ends the open op itself, and would record an `op_expired` as a failure.
     if (!isHandBack || !isOwnGateway(context.state)) {
       const notBefore = Math.max(
         link.resendsUntil,
@@ -187,14 +193,17 @@ function nextOpBy({ state }: StepContext, { ending, lastOpAt }: Assignment): num
   return (ending?.cutOff ?? []).length > 0 || state.drain?.fast === true ? 0 : lastOpAt + NEXT_OP_MS;
 }
 
-/** Until then ReelBolt's engine would queue a replay for this host, in spite of its `drain`. It chose before it assigned. */
+/**
+ * Returns the time until which ReelBolt's engine may still queue a replay for this host in spite of its `drain`. The
+ * engine cached its choice of a host before it assigned the job.
+ */
 function choiceCachedUntil({ state }: StepContext): number {
   if (state.drain?.fast === true) return 0;
   const sessions = [...state.jobs.values()].filter(({ jobType }) => jobType === CONTAINER_JOB_TYPE);
   return Math.max(0, ...sessions.map(({ acceptedAt }) => acceptedAt + CHOICE_CACHE_MS));
 }
 
-/** The connection is lost. Its unconfirmed messages are owed again. A job that is owed nothing is forgotten. */
+/** Marks unconfirmed terminal messages as unsent after a lost connection, and drops the jobs that were not resumed. */
 export function unsendEndings(context: StepContext): void {
   for (const job of context.state.jobs.values()) {
     if (phaseOf(context.state, job) === 'silent') loseJob(context, job, 'not_resumed');
@@ -263,7 +272,9 @@ function tooOldAt(job: Assignment): number {
   return job.wasSuspended === true || job.suspendedMs !== undefined ? tokenLimitOf(job) : ageLimitOf(job);
 }
 
-/** Repeats the requests to close a session whose reply is overdue. `all`: the broker is back. */
+/**
+ * Repeats the overdue requests to close a session. With `all`, after the broker has reconnected, it repeats every one.
+ */
 export function retryTeardowns(context: StepContext, all: boolean): void {
   for (const teardown of context.state.teardowns.values()) {
     if (!all && context.now < teardown.retryAt) continue;

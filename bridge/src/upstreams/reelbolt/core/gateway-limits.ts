@@ -1,15 +1,15 @@
-/** How long the gateway still listens for an op and for its job, less the time that ending the job takes. */
+/** Computes how long the gateway waits for an op and for its job, less the time that ending the job takes. */
 import type { Assignment, OpRequest } from './state.js';
 import type { StepContext } from './step-context.js';
 
-/** Time to continue a suspended op before the gateway's timeout for the op. */
+/** A suspended op is continued this long before the gateway's timeout for it. */
 const OP_MARGIN_MS = 3_000;
 /** A job token lasts 300 s longer than the job's timeout. The last 15 s are left for ending the job. */
 const TOKEN_GRACE_MS = 285_000;
 /** The bridge ends old and idle sessions this much later than the gateway should. */
 export const BACKSTOP_MS = 15_000;
 
-/** For a job that was never suspended. */
+/** Returns when the bridge times out a job that was never suspended. */
 export function ageLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
   return acceptedAt + timeoutSec * 1_000 + BACKSTOP_MS;
 }
@@ -18,7 +18,7 @@ export function tokenLimitOf({ acceptedAt, timeoutSec }: Assignment): number {
   return acceptedAt + timeoutSec * 1_000 + TOKEN_GRACE_MS;
 }
 
-/** Records how long the gateway waits for this op. A request that it resends after a reconnect has no more time. */
+/** Records how long the gateway waits for this op. Resending the request after a reconnect does not extend the wait. */
 export function trackWait({ now }: StepContext, job: Assignment, { payload }: OpRequest): void {
   const { opId, timeoutSec = job.timeoutSec } = payload;
   const isRepeat = job.wait?.opId === opId;

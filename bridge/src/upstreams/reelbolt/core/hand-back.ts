@@ -1,9 +1,10 @@
 /**
- * What becomes of a job when the host's owner wants the machine. To end it, its session is closed at once, and `fail`
- * follows when its work has stopped.
+ * Ends a job when the host's owner wants the machine back. The job's session is closed at once, and `fail` follows when
+ * its work has stopped.
  *
- * That is a hand-back only if the engine replays the session: ours does for every job, ReelBolt's only for Remotion,
- * and only if it finds another machine at that moment. So a pause keeps all of ReelBolt's jobs (suspension.ts).
+ * That is a hand-back only if the engine replays the session. reelhost's engine client does so for every job,
+ * ReelBolt's only for Remotion, and only if it finds another machine at that moment. So a pause keeps all of ReelBolt's
+ * jobs (suspension.ts).
  *
  * ReelBolt's engine queues a replay for the desktops while one has not sent `drain`, and waits only 120 s for it. So
  * the host drains there for as long as it rejects cancelled work (availability.ts).
@@ -15,14 +16,16 @@ import { writeCancelledWork } from './records.js';
 import { type Assignment, HANDED_BACK } from './state.js';
 import { dropRow, type StepContext } from './step-context.js';
 
-/** `answerMs`: limit for the work to stop. After it `fail` is sent anyway, and says so. */
+/**
+ * `answerMs` limits the wait for the work to stop. After it, `fail` is sent anyway, and warns that work may still run.
+ */
 const STOP_LIMITS = { answerMs: 30_000, killMs: 2_000 };
 /** How long the replay of cancelled work is rejected here. */
 const REJECT_CANCELLED_MS = 120_000;
 /** The close reason of a session whose workflow run fails with it. */
 export const OWNER_STOPPED = 'owner_stopped';
 
-/** `reelhost cancel`. A broker client that cancels one op ends only that op. */
+/** Handles `reelhost cancel` for a whole remote job. A broker client that cancels one op ends only that op. */
 export function ownerCancelled(context: StepContext, jobId: string, epoch: number): void {
   const { state, now, rows } = context;
   const job = state.jobs.get(jobId);
@@ -32,7 +35,7 @@ export function ownerCancelled(context: StepContext, jobId: string, epoch: numbe
     state.cancelledWork.set(work.workId, work.rejectUntil);
     const id = rowIdOf(work.workId);
     rows.push({ id, validUntil: work.rejectUntil, text: writeCancelledWork(id, work) });
-    // Before the `fail`, which may leave in this step.
+    // Send `drain` now, so that it precedes the `fail`, which this step may also send.
     announceDrain(context);
   }
   endForOwner(context, job, "the host's owner cancelled it there", STOP_LIMITS);
@@ -47,7 +50,10 @@ export function forgetCancelledWork(context: StepContext): void {
   }
 }
 
-/** Runs in every step, so it also covers the jobs that a restarted bridge has restored. */
+/**
+ * Hands back the jobs of reelhost's gateway during `pause --now`. It runs in every step, so it also covers the jobs
+ * that a restarted bridge has restored.
+ */
 export function handBackWhilePaused(context: StepContext): void {
   if (!context.state.isPausedNow) return;
   for (const job of context.state.jobs.values()) {
@@ -56,7 +62,7 @@ export function handBackWhilePaused(context: StepContext): void {
   }
 }
 
-/** The session's close reason tells the host's history whether the work moves. */
+/** Ends a job at the owner's request. The close reason records in the host's history whether the work is replayed. */
 export function endForOwner(context: StepContext, job: Assignment, message: string, limits: typeof STOP_LIMITS): void {
   const isLost = isReplayed(job) === false;
   const closeReason = isLost ? OWNER_STOPPED : HANDED_BACK;

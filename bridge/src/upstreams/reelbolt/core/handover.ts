@@ -1,13 +1,13 @@
 /**
- * Moves to a new connection without a gap, because ReelBolt's gateway reports a session as lost, or fails a model request,
- * when it finds the runner disconnected.
+ * Moves to a new connection without a gap, because ReelBolt's gateway reports a session as lost, or fails a model
+ * request, when it finds the runner disconnected.
  *
- * Order: dial while the old connection works on → retire the old one when the new one is upgraded → `hello` → destroy
- * the old one at the next `welcome`. A retired connection stays open and unread. The gateway repeats its ops after the
- * resume, and its 4409 is not taken for another host.
+ * The steps are: dial while the old connection stays in use → retire the old one when the new one is upgraded → `hello`
+ * → destroy the old one at the next `welcome`. A retired connection stays open and unread. The gateway repeats its ops
+ * after the resume, and its close with 4409 does not count as a takeover by another host.
  *
- * A relayed request cannot be resumed, and the `hello` ends it. So the `hello` waits for a gap between requests.
- * With one of ReelBolt's jobs, the old connection is retired only at the `welcome` (replica.ts).
+ * A relayed request cannot be resumed, and the `hello` ends it. So the `hello` waits for a gap between requests. While
+ * a job of ReelBolt is held, the old connection is retired only at the `welcome` (replica.ts).
  */
 import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
 import { backoffMs } from '../../../core/back-off.js';
@@ -21,9 +21,9 @@ import type { OpenLink, Successor } from './state.js';
 import { hasCalls, log, openLink, type StepContext } from './step-context.js';
 
 const MIN_RETRY_MS = 1_000;
-/** How long a new connection waits for a gap. A gateway wants its `hello` within 10 s. */
+/** How long a new connection waits for a gap between relayed requests. A gateway requires `hello` within 10 s. */
 const GAP_TIMEOUT_MS = 7_000;
-/** After this time without a relayed request, the next one is no more likely now than later. */
+/** After this time without a relayed request, `hello` is sent at once, because waiting would not make it safer. */
 const QUIET_MS = 2_000;
 
 export function beginHandover(context: StepContext, link: OpenLink, isOptional: boolean): void {
@@ -88,7 +88,7 @@ export function chooseConnection(context: StepContext, input: UpstreamInput): vo
     return successorFailed(context, link, 'the new connection reached another replica than the running job');
   }
   answerDeferred(context, true);
-  // Destroying the old connection could lose those answers.
+  // Close the old connection gracefully, because destroying it could lose the answers that were just sent.
   effects.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason: 'resumed' });
   retire(context, link);
   state.retired = null;
@@ -106,27 +106,27 @@ function retire(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * A request that crosses the `hello` is lost. That is least likely right after an answer, once a pong shows that the
- * gateway has read it.
+ * Whether now is a good moment for `hello`, which loses any relayed request in transit. A request is least likely right
+ * after a response, once a pong shows that the gateway has read it.
  */
 function isGap({ state, now, effects }: StepContext, successor: Successor, upgradedAt: number): boolean {
   const { relay, generation } = state;
   if (hasCalls(state)) return false;
   if (relay === null || now >= relay.activeAt + QUIET_MS) return true;
   if (relay.activeAt < upgradedAt) return false;
-  // The marks of the send window are positive.
+  // A negative number cannot collide with the send window's pings, whose numbers are positive.
   const sequenceNumber = -relay.lastNumber;
   if (successor.pingMark !== sequenceNumber) effects.push({ kind: 'ping', generation, mark: sequenceNumber });
   successor.pingMark = sequenceNumber;
   return successor.pongMark === sequenceNumber;
 }
 
-/** The old connection goes on, and the next try follows after a back-off of at least `waitSec`. */
+/** Abandons the new connection and keeps the old one. The next try follows after a back-off of at least `waitSec`. */
 export function successorFailed(context: StepContext, link: OpenLink, reason: string, waitSec = 0): void {
   if (link.successor === null) return;
   log(context, 'warn', 'link.failed', { reason });
   link.failedHandovers += 1;
-  // Refusing relayed requests would not help this renewal.
+  // Restart the wait after which relayed requests are rejected, because they did not cause this failure.
   link.renewalWaitsSince = null;
   const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, backoffMs(link.failedHandovers, context.random, false));
   dropSuccessor(context, link, waitMs);

@@ -6,12 +6,12 @@ import { declareModels } from './relay/model-offer.js';
 import type { BridgeState, Declared } from './state.js';
 import { nextId, type StepContext } from './step-context.js';
 
-/** What a `hello` that is sent now declares. */
+/** Returns the capabilities and models that a `hello` would declare now. */
 export function declaredOf({ capabilities, relay }: BridgeState): Declared {
   return { capabilities, models: relay?.list ?? null };
 }
 
-/** Returns why it cannot be sent, or null. `auth` is null when the identity file cannot be read any more. */
+/** Sends `hello`, and returns null or why that failed. `auth` is null if the identity file is no longer readable. */
 export function sayHello(context: StepContext, auth: Auth | null, generation: number): string | null {
   if (auth === null) return 'the identity file cannot be read any more';
   const { settings, supersededAt, relay } = context.state;

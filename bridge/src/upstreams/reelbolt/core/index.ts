@@ -1,6 +1,6 @@
 /**
- * The machine of `reelbolt.runner.v1`, without a clock and without chance: an input, the time and one random number go
- * in; rows and orders come out.
+ * Exports the pure state machine of `reelbolt.runner.v1`, which turns an input, the time and a random number into rows
+ * and effects.
  */
 export * from './capabilities.js';
 export { verdictOf } from './close-codes.js';

@@ -1,9 +1,9 @@
-/** What the host's owner is shown of a job. The texts come from the gateway, so they are bounded and printable. */
+/** Derives the names that the owner sees for a job. They come from the gateway, so they are cut and made printable. */
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { JobNames } from '../../../core/work.js';
 import type { Assignment } from './state.js';
 
-/** UTF-16 units of a name. Two such names always fit the labels of a session. */
+/** The longest name, in UTF-16 units. Two such names always fit into the labels of a session. */
 const MAX_NAME_LENGTH = 200;
 
 export function namesOf({ display = {}, orgId }: Assignment): JobNames {

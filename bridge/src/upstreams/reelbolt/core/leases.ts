@@ -1,9 +1,9 @@
 /**
- * Heartbeats, and what their answers prove. A lease is trusted for 45 s from the time of asking. After that the job is
- * stopped and nothing more is sent for it.
+ * Sends heartbeats, and renews leases from their answers. A lease is trusted for 45 s from when its heartbeat was sent.
+ * After that the job is stopped, and nothing more is sent for it.
  *
  * The gateway reads in order. So the answer to a heartbeat confirms every terminal message that was sent before it on
- * the same connection, unless the answer says that it could not be written down yet.
+ * the same connection, unless the answer says that the gateway has not stored that message yet.
  */
 import { type GatewayHeartbeat, HEARTBEAT_SEC, LEASE_SEC } from '@reelhost/reelbolt-protocol';
 import { LEASE_LOST } from '../../../core/work.js';
@@ -22,13 +22,13 @@ import {
   tearDown,
 } from './step-context.js';
 
-/** Duration of a lease in ms (Job lifecycle, transitions 2 and 4). */
+/** Duration of a lease in ms (specification: Job lifecycle, transitions 2 and 4). */
 export const LEASE_MS = LEASE_SEC * 1_000;
 
 /** How long the work of a lost job may take to stop. */
 const LOST_GRACE_MS = 2_000;
 
-/** The jobs in these phases whose lease runs, as the gateway knows them. */
+/** Lists the jobs in these phases that have a valid lease, in the format of `hello` and `heartbeat`. */
 export function listedJobs(
   { state, now }: StepContext,
   phases: readonly Phase[],
@@ -45,7 +45,10 @@ export function loseJob(context: StepContext, job: Assignment, why: string): voi
   if (job.session !== null) tearDown(context, job.jobId, job.session.localId, LOST_GRACE_MS, lossReasonOf(job, why));
 }
 
-/** The session's close reason, for the host's history. A gateway also ends the lease of a run that its user cancelled. */
+/**
+ * Returns the session's close reason for the host's history. It is usually the neutral `LEASE_LOST`, because a gateway
+ * also ends the lease of a run that its user has cancelled.
+ */
 export function lossReasonOf(job: Assignment, why: string): string | undefined {
   if (!hasWorkLeft(job)) return undefined;
   if (why !== 'expired' || job.atOwnGateway !== false) return LEASE_LOST;
@@ -57,7 +60,7 @@ export function sendHeartbeat(context: StepContext): void {
   const link = openLink(context.state);
   if (link === null) return;
   const { now } = context;
-  // Without the jobs whose terminal message is on its way.
+  // `running` omits the jobs whose terminal message has been sent.
   const running = listedJobs(context, ['held', 'stopping', 'owed']);
   const ended = listedJobs(context, ['sent']);
   const free = freeSlots(context.state);
@@ -72,14 +75,14 @@ export function sendHeartbeat(context: StepContext): void {
   link.nextHeartbeatAt = now + link.heartbeatMs;
 }
 
-/** Asks whether the gateway still gives us this epoch, unless a heartbeat that lists it awaits its answer. */
+/** Sends a heartbeat to check that this epoch is still valid, unless a pending heartbeat already lists it. */
 export function confirmLease(context: StepContext, { jobId, epoch }: Assignment): void {
   if (!openLink(context.state)?.asks.some(({ epochs }) => epochs.get(jobId) === epoch)) sendHeartbeat(context);
 }
 
 /**
- * Takes the gateway's answer. It belongs to the oldest heartbeat without one; a newer one would extend the lease too
- * far. An answer without a heartbeat renews nothing, but its `ok: false` counts.
+ * Handles the answer to a heartbeat. It is matched to the oldest pending heartbeat, because a newer one could extend
+ * the leases too far. An unsolicited answer renews nothing, but its `ok: false` still ends a lease.
  */
 export function heartbeatAnswered(context: StepContext, link: OpenLink, answer: GatewayHeartbeat): void {
   const [pending, ...stillPending] = link.asks;
@@ -99,7 +102,7 @@ export function heartbeatAnswered(context: StepContext, link: OpenLink, answer: 
     }
     if (pending === undefined) continue;
     if (listedEpoch === job.epoch) link.reassigned.delete(job);
-    // A bridge that stops does not wait to send a `complete` that the answer to `close` has made needless.
+    // During a shutdown, a confirmed answer to `close` is enough, so the bridge does not wait to send `complete`.
     const finalSeq = job.ending?.sent ?? (context.state.drain === null ? undefined : job.ending?.closeAnswer);
     if (finalSeq !== undefined && finalSeq < pending.seq && !unsettled.has(job.jobId)) {
       log(context, 'info', 'job.delivered', { jobId: job.jobId, epoch: job.epoch });

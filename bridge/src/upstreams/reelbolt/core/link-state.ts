@@ -1,4 +1,4 @@
-/** What the machine knows of its connection. Times are those of state.ts. */
+/** Declares the state of the connection to the gateway. state.ts describes the clock of its times. */
 import type { Auth } from '@reelhost/reelbolt-protocol';
 import { SendQueue } from '@reelhost/reelbolt-protocol/internal';
 import type { Assignment } from './assignment.js';
@@ -10,7 +10,7 @@ import { SendWindow } from './relay/send-window.js';
 export type PendingHeartbeat = {
   readonly at: number;
   readonly seq: number;
-  /** That of the last large answer before it. */
+  /** The sequence number of the last large answer that was sent before this heartbeat. */
   readonly mark: number;
   readonly epochs: ReadonlyMap<string, number>;
 };
@@ -22,6 +22,7 @@ export type Answer = {
   readonly messageId: string;
   readonly text: string;
   readonly bytes: number;
+  /** The answer must not overtake any queued answer, however small it is. */
   readonly keepsTurn: boolean;
 };
 
@@ -30,14 +31,14 @@ export type Declared = { readonly capabilities: typeof NO_CAPABILITIES; readonly
 /** A connection that is to replace the open one. See handover.ts. */
 export type Successor = {
   readonly generation: number;
-  /** It is not worth the risk of losing a relayed request, and is dropped if one comes. */
+  /** The handover is not worth the risk of losing a relayed request, so it is abandoned if one arrives. */
   readonly isOptional: boolean;
   giveUpAt: number;
-  /** Set while it is open and its `hello` waits for a gap between relayed requests. */
+  /** Set once the WebSocket is open. Its `hello` then waits for a gap between relayed requests. */
   upgrade?: { readonly at: number; readonly skewMs: number | null; readonly auth: Auth };
-  /** Set from its `hello` on: what that has declared. */
+  /** The capabilities and models in this connection's `hello`, once that has been sent. */
   declared?: Declared;
-  /** The mark of the ping that follows the last relayed answer. */
+  /** The sequence number of the ping that follows the last relayed response. `pongMark` is that of the latest pong. */
   pingMark?: number;
   pongMark?: number | undefined;
 };
@@ -47,16 +48,20 @@ export class OpenLink {
   readonly phase = 'open';
   lastSeenAt: number;
   nextHeartbeatAt: number;
+  /** The unanswered heartbeats, oldest first. */
   asks: readonly PendingHeartbeat[] = [];
   /** Number of messages sent on this connection. */
   seq = 0;
   /** The free slots that the gateway knows of. Null before the first `ready`. */
   announced: number | null = null;
-  /** Number of the message that declared them. */
+  /** The sequence number of the message that last declared the free slots. */
   announcedSeq = 0;
   /** The blocked tasks in the latest `ready`, joined by commas. */
   announcedBlocked: string | undefined;
-  /** A gateway keeps a rejected job from this connection for 15 s, so the absent task's return needs a new one. */
+  /**
+   * A job was rejected because its task had no executor. The gateway does not offer it on this connection for 15 s, so
+   * the bridge reconnects when the task returns.
+   */
   hasRejectedTask = false;
   hasAcceptedSinceHeartbeat = false;
   drainSent = false;
@@ -66,34 +71,40 @@ export class OpenLink {
   isPausedByOperator = false;
   /** The gateway sent `drain`: no new work on this connection. */
   gatewayDrains = false;
-  /** The gateway's deadline for its drain. Held jobs then move to another connection. Infinity: it named none. */
+  /** The deadline of the gateway's drain, or Infinity if it named none. Held jobs then move to another connection. */
   leaveBy = Number.POSITIVE_INFINITY;
-  /** A heartbeat was answered that left at least one period after the opening. The back-off then begins again. */
+  /**
+   * The connection is stable, which resets the back-off: the gateway has answered a heartbeat that was sent at least
+   * one interval after `welcome`.
+   */
   proven = false;
   /** The socket is full. No progress is sent until it drains. */
   hasBackpressure = false;
   readonly relayWindow = new SendWindow();
   readonly answers = new SendQueue<Answer>();
-  /** The jobs whose latest request was large and came unpaced. */
+  /** The jobs whose latest request was large, and came from a gateway that does not pace its requests (pacing.ts). */
   readonly unpacedJobs = new WeakSet<Assignment>();
   /** Assignments with an epoch above 1 that no heartbeat has confirmed. A cancel may still answer an earlier epoch. */
   readonly reassigned = new WeakSet<Assignment>();
   /** Since when a large message of the gateway has been arriving. */
   receivingSince: number | null = null;
-  /** See gateway-kind.ts. */
+  /** Whether the gateway is reelhost's own, judging by its `welcome`. See gateway-kind.ts. */
   gatewayKind: 'own' | 'maybeOwn' | 'other' = 'other';
   /** The replica that this connection has reached. */
   gatewayInstance = '';
-  /** Until then the gateway may still repeat the ops of resumed jobs. */
+  /** The time until which the gateway may still resend the ops of resumed jobs. */
   resendsUntil = 0;
   successor: Successor | null = null;
-  /** Successors whose `hello` got no `welcome`. The gateway may still close this connection for one, with 4409. */
+  /**
+   * The number of replacement connections whose `hello` got no `welcome`. Any of them may still make the gateway close
+   * this connection with 4409.
+   */
   unansweredHellos = 0;
-  /** The last successor reached another replica, so `renewAfter` holds only while a job needs this one. */
+  /** The last handover reached another replica, so `renewAfter` applies only while a job needs the current replica. */
   hasMissedReplica = false;
   failedHandovers = 0;
   renewAfter = 0;
-  /** Since when a due renewal has waited for relayed requests. */
+  /** When a due renewal of the connection began to wait for a gap between relayed requests. */
   renewalWaitsSince: number | null = null;
 
   /**
@@ -118,5 +129,5 @@ export type Link =
   | { readonly phase: 'dialling' | 'greeting'; readonly giveUpAt: number }
   | OpenLink
   | { readonly phase: 'closing'; readonly giveUpAt: number; readonly redialAt: number }
-  /** No more dials: two computers share one identity. */
+  /** The bridge has stopped dialling, because two hosts share one identity. */
   | { readonly phase: 'halted' };

@@ -1,7 +1,7 @@
 /**
- * Messages that come to nothing: the bridge cannot read them, or they name jobs that it does not hold. The first few of
- * a kind in a minute are logged one by one, the rest as one number. A gateway that sends them at full speed loses the
- * connection (connection.ts).
+ * Rate-limits the logging of useless messages, such as those that are malformed or name a job that is not held. The
+ * first few of each kind in a minute are logged, and the rest are only counted. The bridge disconnects from a gateway
+ * that floods it with them (connection.ts).
  */
 import type { LogFields } from '../../../core/upstream.js';
 import { log, type StepContext } from './step-context.js';
@@ -26,7 +26,7 @@ export function recordNoise(
   received.byEvent.set(event, seen);
 }
 
-/** Logs the numbers of the last window and begins the next. */
+/** Once a window has ended, logs how many lines it suppressed, and begins the next window. */
 export function logNoiseSummary(context: StepContext): void {
   const { since, count, byEvent } = context.state.noise;
   if (count === 0 || context.now < since + WINDOW_MS) return;

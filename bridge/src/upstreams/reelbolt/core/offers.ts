@@ -1,7 +1,7 @@
 /**
- * `assign` → `accept` or `reject`, always within 10 s. Reasons to reject are checked at once. Before an accept, the
- * broker must answer a probe: a frozen broker must not collect jobs. The job is committed before `accept` is sent.
- * An op that comes meanwhile runs after the `accept`, or is answered before the `reject`.
+ * Answers `assign` with `accept` or `reject`, always within 10 s. Reasons to reject are checked at once. Before an
+ * accept, the broker must answer a probe, so that a host with a frozen broker takes no jobs. The job is committed
+ * before `accept` is sent. An op that comes meanwhile runs after the `accept`, or is answered before the `reject`.
  */
 import {
   ASSIGN_ANSWER_SEC,
@@ -29,11 +29,13 @@ import {
   stopReasonOf,
 } from './step-context.js';
 
-/** Limit for the probe of the broker; well within the 10 s of an assign (Job lifecycle, transition 3). */
+/**
+ * Limit for the probe of the broker; well within the 10 s of an assign (specification: Job lifecycle, transition 3).
+ */
 const PROBE_MS = 6_000;
-/** A slot that is still being cleaned after this time makes the answer `busy`. */
+/** If an offer's slot is still being cleaned up after this time, the offer is rejected as `busy`. */
 const SLOT_MS = 8_500;
-/** After this time the gateway has taken our silence for a reject. Nothing is sent any more. */
+/** After this time the gateway treats an unanswered offer as rejected, so the bridge sends no answer. */
 const ANSWER_MS = ASSIGN_ANSWER_SEC * 1_000;
 const MAX_WORK_ID_LENGTH = 1_024;
 
@@ -62,7 +64,7 @@ export function assigned(context: StepContext, message: AssignMessage): void {
   if (refusal !== null) return reject(context, message.id, job, refusal);
   const link = openLink(state);
   const required: unknown[] = [payload.requires['ops']].flat();
-  // A gateway before 0.7.0 ignores `blockedOps`.
+  // A blocked task may still be assigned, because a gateway before 0.7.0 ignores `blockedOps`.
   if (link !== null && absentTaskOps(state).some((op) => required.includes(op))) {
     link.hasRejectedTask = true;
     return reject(context, message.id, job, { reason: 'busy', message: 'no executor serves the task now' });
@@ -82,7 +84,10 @@ export function probed(context: StepContext, jobId: string, epoch: number, alive
   offer.answerBy = offer.job.acceptedAt + SLOT_MS;
 }
 
-/** Accepts the offers whose slot is free. A gateway may assign the next job as soon as it reads `complete`. */
+/**
+ * Accepts each offer that has passed the broker's probe and has a free slot. The slot may be late, because a gateway
+ * can assign the next job as soon as it reads `complete`.
+ */
 export function acceptProven(context: StepContext): void {
   const { offers, settings } = context.state;
   for (const offer of offers.values()) {
@@ -138,7 +143,10 @@ function decline(context: StepContext, offer: Offer, refusal: Refusal): void {
   reject(context, assignId, job, refusal);
 }
 
-/** `replaces`: we hold the job with a lower epoch. Its new assignment takes over the slot while the old work stops. */
+/**
+ * Returns why the offer must be rejected, or null. `replaces` means that the job is held with a lower epoch, whose slot
+ * the new assignment takes over while the old work stops.
+ */
 function refusalOf(context: StepContext, payload: Assign, replaces: boolean): Refusal | null {
   const stop = stopReasonOf(context.state);
   if (stop !== null) return stop;
@@ -155,15 +163,18 @@ function accept(context: StepContext, assignId: string, job: Assignment): void {
 }
 
 /**
- * The gateway counts too: an assign takes a slot, a reject gives it back. So neither needs a `ready`, and the gateway
- * does not offer a rejected job again at once.
+ * Mirrors the gateway's own count of free slots, in which an assign takes one and a reject returns it. So neither needs
+ * a `ready`, and the gateway does not offer a rejected job again at once.
  */
 function expectSlots(context: StepContext, change: number): void {
   const link = openLink(context.state);
   if (link !== null && link.announced !== null) link.announced = Math.max(0, link.announced + change);
 }
 
-/** A gateway counts an offer twice if we declared our slots while it was open. So they are declared again. */
+/**
+ * Declares the free slots again if they were declared while this offer was open, because the gateway has then counted
+ * the offer twice.
+ */
 function recountSlots({ state }: StepContext, { seq }: Offer): void {
   const link = openLink(state);
   if (link !== null && link.announcedSeq > seq && link.announced !== 0) link.announced = null;
@@ -171,7 +182,7 @@ function recountSlots({ state }: StepContext, { seq }: Offer): void {
 
 function rejectCancelled(context: StepContext, assignId: string, job: Assignment): void {
   reject(context, assignId, job, { reason: 'busy', message: "the host's owner has just cancelled this work" });
-  // The slot is free for other work. A gateway waits 15 s or more before it offers this job here again.
+  // Declare the slot as free for other work. A gateway waits at least 15 s before it offers this job here again.
   const link = openLink(context.state);
   if (link !== null) link.announced = null;
 }

@@ -1,6 +1,7 @@
 /**
- * `op.request` → one local job → `op.response`. A session runs one op at a time. A repeated opId never runs again: a
- * request for the running op shares its answer, and the broker answers for earlier ops from its journal.
+ * Runs each `op.request` as one local job, and sends its `op.response`. A session runs one op at a time. A repeated
+ * opId never runs again: a request for the running op shares its answer, and the broker answers for earlier ops from
+ * its journal.
  *
  * An answer is sent only on the connection that is open at that time. After a resume the gateway asks again for what it
  * missed.
@@ -22,7 +23,9 @@ import { fenceOf, keepJob, log, nextId, openLink, type StepContext, send } from 
 
 /** The broker settles an op within 10 s of its timeout. After this time the bridge answers `timeout` itself. */
 export const TIMEOUT_BACKSTOP_MS = 15_000;
-/** An op's timeout counts from its start. So the backstop is this much later while its executor has to leave standby. */
+/**
+ * The backstop is this much later if the executor is on standby, because an op's timeout counts only from its start.
+ */
 const WAKE_MS = 45_000;
 /** `close` computes nothing, so it gets no more time than this. */
 const CLOSE_TIMEOUT_MS = 30_000;
@@ -35,8 +38,8 @@ const STAGE_LENGTH = 256;
 const DETAIL_LENGTH = 4_096;
 
 /**
- * Requests of a job that may wait for the broker to look up their ops: all that a gateway can repeat after a reconnect.
- * A gateway should send one at a time, so their arguments together have a limit too (characters).
+ * The most requests of a job that may wait for the broker to look up their ops. It covers all that a gateway can repeat
+ * after a reconnect. A gateway should send one at a time, so the total characters of their arguments are limited too.
  */
 const MAX_PARKED = OP_CACHE_SIZE;
 const MAX_PARKED_LENGTH = 4 * MAX_PAYLOAD_BYTES;
@@ -70,7 +73,7 @@ export function opRequested(context: StepContext, message: OpRequest): void {
   start(context, job, message);
 }
 
-/** ReelBolt's engine can send an op from the moment of the assignment. */
+/** Keeps an op that arrives before `accept`, because ReelBolt's engine can send one as soon as the job is assigned. */
 function keepWithOffer(context: StepContext, message: OpRequest): void {
   const { jobId, sessionId, payload } = message;
   const offer = context.state.offers.get(jobId);
@@ -83,8 +86,8 @@ function keepWithOffer(context: StepContext, message: OpRequest): void {
 }
 
 /**
- * Another op is in progress. Both may be repeats that the broker answers from its journal. So the request waits until
- * the broker has replied about both.
+ * Queues a request that arrives during another op, until the broker has replied about both. It is not rejected at once,
+ * because either op may be a repeat that the broker answers from its journal.
  */
 function park(context: StepContext, job: Assignment, message: OpRequest): void {
   const { opId } = message.payload;
@@ -95,7 +98,7 @@ function park(context: StepContext, job: Assignment, message: OpRequest): void {
   if (job.session?.state === 'open') recall(context, job, job.session, opId);
 }
 
-/** The gateway should refuse these itself. After many of them the rest gets no answer. */
+/** Rejects an op while another runs, as the gateway itself should have. After `MAX_REFUSED`, requests get no answer. */
 function refuseBusy(context: StepContext, job: Assignment, message: OpRequest): void {
   const { jobId, op } = job;
   if (op === null || op.refused > MAX_REFUSED) return;
@@ -105,7 +108,9 @@ function refuseBusy(context: StepContext, job: Assignment, message: OpRequest): 
   answer(context, job, message.sessionId, message.payload, outcome);
 }
 
-/** The broker replied how an earlier op ended, or null. A new op starts if no other is in progress. */
+/**
+ * Handles the broker's lookup of a queued op. Without a stored outcome, the op starts unless another is in progress.
+ */
 export function opRecalled(context: StepContext, ref: OpRef, outcome: OpOutcome | null): void {
   const job = context.state.jobs.get(ref.jobId);
   const message = job?.parked.find((one) => one.payload.opId === ref.opId);
@@ -180,7 +185,7 @@ export function opSettled(context: StepContext, ref: OpRef, local: OpOutcome, co
   if (op.deferred !== undefined) return;
   if (conflict) log(context, 'warn', 'op.conflict', { jobId: job.jobId, opId: op.opId });
   const outcome = op.op === 'close' ? closeOutcome(local) : local;
-  // The executor's `op.settled` has the exit code of the program. Here an answer is an answer.
+  // Log only an error code. The program's exit code is in the executor's own `op.settled` line.
   const code = outcome.ok ? {} : { code: outcome.code };
   log(context, 'info', 'op.answered', { jobId: job.jobId, opId: op.opId, ...code });
   if (!outcome.ok && outcome.code === 'session_lost') return loseSession(context, job, outcome.message);
@@ -192,7 +197,7 @@ export function opSettled(context: StepContext, ref: OpRef, local: OpOutcome, co
   } else finish(context, job, session, op, outcome);
 }
 
-/** Answers each `close` that need not wait for a new connection any longer, or `all`. */
+/** Answers each deferred `close` that no longer needs to wait for a new connection or, with `all`, every one. */
 export function answerDeferred(context: StepContext, all: boolean): void {
   const isOver = all || (openLink(context.state) !== null && !isDrainOutdated(context.state));
   for (const job of context.state.jobs.values()) {
@@ -237,11 +242,11 @@ export function opProgressed(context: StepContext, ref: OpRef, progress: Progres
   const job = context.state.jobs.get(ref.jobId);
   if (job === undefined || job.epoch !== ref.epoch || job.op?.opId !== ref.opId) return;
   job.op.pending = progress;
-  // An executor that stops gracefully withdraws its tasks, but finishes this op.
+  // Progress proves that the job is served: a stopping executor withdraws its tasks, but still finishes this op.
   context.state.unserved.delete(job);
 }
 
-/** Sends waiting progress, at most four times a second per op, and none while the line is full. */
+/** Sends pending progress, at most four times a second per op, and never during backpressure. */
 export function flushProgress(context: StepContext): void {
   for (const job of context.state.jobs.values()) {
     const op = job.op;

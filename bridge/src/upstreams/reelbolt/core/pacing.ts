@@ -1,6 +1,8 @@
 /**
- * Keeps the leases alive while large messages cross a slow line. No lease is renewed during such a message, in either
- * direction. So each one starts with fresh leases, and the largest may use nearly all of their time.
+ * Keeps the leases alive while large messages cross a slow connection. No lease is renewed during such a message, in
+ * either direction. So each one starts with fresh leases, and the largest may use nearly all of their time.
+ *
+ * A receipt is the pong or heartbeat reply which proves that the gateway has read a large answer.
  */
 import { MAX_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol';
 import { LARGE_MESSAGE_BYTES } from '@reelhost/reelbolt-protocol/internal';
@@ -12,23 +14,26 @@ import { phaseOf } from './phase.js';
 import type { BridgeState, OpenLink } from './state.js';
 import { keepJob, log, openLink, type StepContext } from './step-context.js';
 
-/** Around large messages, heartbeats are at most this many times as frequent. */
+/** The most heartbeats per normal interval while large messages are in transit. */
 const HEARTBEATS_PER_INTERVAL = 4;
-/** What must be left of a lease to renew it on a new connection. */
+/** The lease time that must remain to renew the lease on a new connection. */
 const RECONNECT_MS = 5_000;
 /** 0.8 Mbit/s, which leaves a margin on the slowest supported line. */
 const SLOW_LINE_BYTES_PER_MS = 100;
-/** A request that arrives faster holds up no receipt for long. */
+/** Only a request that takes longer than this to arrive counts as delaying the gateway's acknowledgements. */
 const SLOW_ARRIVAL_MS = 500;
-/** A session waits for one answer. These are for a gateway that repeats earlier ops too. */
+/**
+ * How many answers of the largest size may be queued beyond one per slot, for a gateway that also repeats earlier ops.
+ */
 const SPARE_ANSWERS = 8;
 const MAX_WAITING_PER_SLOT = 2_000;
 
-/** Sends the answers whose turn has come, and the heartbeats that large messages need. */
+/** Sends the queued answers that may go now, and the extra heartbeats that large messages need. */
 export function pace(context: StepContext, link: OpenLink): void {
   const { state, now } = context;
   const { answers } = link;
-  // The replies wait behind the arriving message, and give the next one its time.
+  // Keep sending heartbeats while a large message arrives. Their replies queue behind it, and so renew the leases
+  // before the next one.
   if (link.receivingSince !== null && state.jobs.size > 0) refreshLeases(context, link);
   // A session is not idle while its engine waits for an answer.
   for (const { message } of answers.unread) message.job.lastOpAt = now;
@@ -49,7 +54,10 @@ export function pace(context: StepContext, link: OpenLink): void {
   );
 }
 
-/** ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. A heartbeat's reply may wait. */
+/**
+ * Asks the gateway to acknowledge a large answer. ReelBolt's gets a heartbeat instead of a ping, because it drops the
+ * connection if a pong waits 5 s behind a large request, while a heartbeat's reply may wait.
+ */
 function requestReceipt(context: StepContext, sequenceNumber: number): void {
   if (isOwnGateway(context.state))
     context.effects.push({ kind: 'ping', generation: context.state.generation, mark: sequenceNumber });
@@ -57,8 +65,9 @@ function requestReceipt(context: StepContext, sequenceNumber: number): void {
 }
 
 /**
- * Each answer to a large request can bring the next one. If those answers overtook the waiting ones, a gateway that does
- * not pace its requests would hold up every receipt.
+ * Records whether a job's request was large and came from a gateway that does not pace its requests. The answer must
+ * then not overtake queued ones, because each answer can trigger the next large request, which delays every
+ * acknowledgement.
  */
 export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, bytes: number): void {
   const job = state.jobs.get(jobId);
@@ -67,7 +76,10 @@ export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, b
   else link.unpacedJobs.delete(job);
 }
 
-/** Later than a heartbeat interval into a request, more answers would delay the renewal that must follow it. */
+/**
+ * Whether acknowledgements are stuck behind a large incoming request, so that more answers may be sent without them.
+ * This ends after one heartbeat interval, because further answers would delay the lease renewal that must follow.
+ */
 function areReceiptsHeld({ receivingSince, heartbeatMs }: OpenLink, now: number): boolean {
   return receivingSince !== null && now >= receivingSince + SLOW_ARRIVAL_MS && now <= receivingSince + heartbeatMs;
 }
@@ -78,8 +90,9 @@ function refreshLeases(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * How much further silence the large messages on the line explain. Only {@link transferDeadline} bounds a request, whose
- * size is unknown until it has arrived, and an answer that was interrupted before, whose line may be slower still.
+ * Returns the extra silence to tolerate for the large messages in transit. In two cases only {@link transferDeadline}
+ * limits it: an incoming request has an unknown size, and an answer that was interrupted before may be on an even
+ * slower line.
  */
 export function transferAllowanceMs({ answers: { unread }, receivingSince }: OpenLink): number {
   const isRepeat = unread.some(({ message }) => message.job.interrupted?.opId === message.opId);
@@ -94,17 +107,17 @@ export function transferDeadline(state: BridgeState, link: OpenLink): number | n
   const running = [...state.jobs.values()].filter((job) => ['held', 'stopping', 'owed'].includes(phaseOf(state, job)));
   if (running.length === 0) return null;
   const firstLeaseEnd = Math.min(...running.map(({ leaseUntil }) => leaseUntil));
-  // When a message starts, the reply to the heartbeat before it is still on its way.
+  // Allow at least `RECONNECT_MS`, because the reply to the preceding heartbeat is in transit when a message starts.
   return Math.max(firstLeaseEnd - RECONNECT_MS, since + RECONNECT_MS);
 }
 
-/** Whether the gateway goes on asking although it does not read the answers. */
+/** Whether too many answers are queued, because the gateway keeps sending requests without reading. */
 export function isOverrun({ settings: { slots } }: BridgeState, { answers: { waiting } }: OpenLink): boolean {
   const waitingBytes = waiting.reduce((sum, { bytes }) => sum + bytes, 0);
   return waiting.length > slots * MAX_WAITING_PER_SLOT || waitingBytes > (slots + SPARE_ANSWERS) * MAX_MESSAGE_BYTES;
 }
 
-/** The connection is lost. Records how long its large answer was on the line in vain. */
+/** After a lost connection, records how much time was spent on the large answer that was in transit. */
 export function noteInterruptedAnswer(context: StepContext): void {
   const crossing = openLink(context.state)?.answers.crossing;
   if (crossing === undefined) return;

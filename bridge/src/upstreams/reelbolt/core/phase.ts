@@ -1,12 +1,13 @@
 /**
- * How an assignment ends, on one page.
+ * Derives the phase of an assignment. The arrows show the transitions.
  *
- * - `held`: the engine may send ops. → `stopping` when its end is decided, `silent` when not resumed.
- * - `stopping`: the last message is committed, the work stops. → `owed` when it has stopped, `sent` at the deadline.
- * - `owed`: the message waits for a connection. → `sent`.
- * - `closed`: `close` is answered, which ends the job at the gateway. → `sent`, or `owed` without the connection.
- * - `sent`: the gateway may have read it. → forgotten after a later heartbeat, `owed` without the connection.
- * - `silent`: nothing is owed. → `stopping` or `owed` when a cancel comes, forgotten with the connection.
+ * - `held`: the engine may send ops. → `stopping` when its end is decided, `silent` if it is not resumed.
+ * - `stopping`: the terminal message is committed, and the work is stopping. → `owed` when it has stopped, `sent` at
+ *   the deadline.
+ * - `owed`: the terminal message is pending, and waits for a connection. → `sent`.
+ * - `closed`: `close` is answered, which ends the job at the gateway. → `sent`, or `owed` after a disconnect.
+ * - `sent`: the gateway may have read the message. → removed after a later heartbeat, `owed` after a disconnect.
+ * - `silent`: no message is pending. → `stopping` or `owed` when a cancel comes, removed after a disconnect.
  */
 import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
 import type { Assignment, BridgeState } from './state.js';
@@ -21,18 +22,21 @@ export function phaseOf(state: BridgeState, { jobId, ending }: Assignment): Phas
   return isTearingDown(state, jobId) ? 'stopping' : 'owed';
 }
 
-/** Whether something of this job still runs here. */
+/** Whether the job's session is still being closed at the broker. */
 export function isTearingDown(state: BridgeState, jobId: string): boolean {
   for (const teardown of state.teardowns.values()) if (teardown.jobId === jobId) return true;
   return false;
 }
 
-/** Undefined for a job of an earlier version's journal, until a gateway has resumed it. */
+/**
+ * Whether the engine replays the job if its session is lost. The result may be undefined for a job from an earlier
+ * version's journal, until a gateway has resumed it.
+ */
 export function isReplayed({ atOwnGateway, jobType }: Assignment): boolean | undefined {
   return jobType === CONTAINER_JOB_TYPE || atOwnGateway;
 }
 
-/** A job whose `close` is running has delivered its results. */
+/** False if the job is ending or runs its `close` op, by which time it has delivered its results. */
 export function hasWorkLeft({ ending, op }: Assignment): boolean {
   return ending === null && op?.op !== 'close';
 }

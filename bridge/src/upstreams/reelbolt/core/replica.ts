@@ -1,8 +1,8 @@
 /**
- * At ReelBolt, a session and its waiting op belong to one replica of the gateway. So a handover with such a job has
- * two more rules:
+ * Detects when a job binds the bridge to one replica. At ReelBolt, a session and its waiting op belong to one replica
+ * of the gateway. So a handover with such a job has two more rules:
  *
- * - The old connection works on until the `welcome`. If that names another replica, the new connection is dropped.
+ * - The old connection stays in use until the `welcome`. If that names another replica, the new connection is dropped.
  * - The answer to a `close` waits for the new connection, because the engine chooses a runner for its next step right
  *   after it.
  */
@@ -10,7 +10,7 @@ import { isOwnGateway } from './gateway-kind.js';
 import type { BridgeState } from './state.js';
 import { openLink } from './step-context.js';
 
-/** The host can work again, but its connection still carries a `drain`. */
+/** Whether the host can work again, although it has sent `drain` on the current connection. */
 export function isDrainOutdated(state: BridgeState): boolean {
   return openLink(state)?.drainSent === true && state.availability.blocker === null && state.drain === null;
 }

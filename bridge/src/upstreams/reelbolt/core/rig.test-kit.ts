@@ -1,6 +1,6 @@
 /**
- * A bridge core under a hand-driven clock: tests feed inputs, advance time, and read what was sent. The rig reads every
- * sent message as a gateway would. So a message that breaks the specification fails the test.
+ * Runs the bridge's core on a manual clock: tests feed inputs, advance time, and read what was sent. The rig reads
+ * every sent message as a gateway would. So a message that breaks the specification fails the test.
  */
 
 import {
@@ -40,7 +40,7 @@ export class Rig {
   now = 1_000_000;
   /** The gateway answers each heartbeat at once. */
   answering = false;
-  /** Whose habits `welcome` and `assign` have. */
+  /** The gateway that `welcome` and `assign` imitate. */
   gatewayKind: 'reelhost' | 'reelbolt' = 'reelhost';
   random = 0.5;
   auth: Auth | null = { kind: 'pool', credential: 'FIXTURE-credential', workerName: 'w' };
@@ -79,7 +79,7 @@ export class Rig {
     return hasBeaten && this.answering ? this.answer() : this;
   }
 
-  /** Lets time pass, and tells the core so as often as the driver does, or more often. */
+  /** Advances the clock, and sends `timePassed` at least as often as the driver does. */
   advance(ms: number): this {
     const end = this.now + ms;
     while (this.now + TICK_MS < end) {
@@ -90,13 +90,13 @@ export class Rig {
     return this.input({ kind: 'timePassed' });
   }
 
-  /** The process does not run at all for a while; the next input finds a later time. */
+  /** Advances the clock without a tick, as if the process had stalled. */
   sleep(ms: number): this {
     this.now += ms;
     return this;
   }
 
-  /** The core of a new process with what this one has written down, at the same moment. */
+  /** Simulates an instant restart, and returns a new rig that is restored from this one's journal rows. */
   reborn(): Rig {
     const rows = [...new Map(this.records.map((row) => [row.id, row])).values()].filter((row) => row.text !== null);
     const next = new Rig(
@@ -118,7 +118,7 @@ export class Rig {
     return `gw-${this.#ids}`;
   }
 
-  /** A message of the gateway, written and read as on the wire. */
+  /** Delivers a message from the gateway, encoded and decoded as on the wire. */
   gateway(says: GatewaySays, id = this.#newId(), generation = this.generation): this {
     const written = writeOutbound({ ...says, id } as GatewayDraft, 'gatewayToRunner');
     if (!written.ok) throw new Error(`the test's gateway breaks the specification: ${written.detail}`);
@@ -210,7 +210,7 @@ export class Rig {
     );
   }
 
-  /** An assign that the broker lets through. */
+  /** Assigns a job, and lets the broker's probe succeed. */
   held(over: Parameters<Rig['assign']>[0] = {}): this {
     this.assign(over);
     return this.input({ kind: 'brokerProbed', jobId: over?.jobId ?? JOB, epoch: over?.leaseEpoch ?? 1, alive: true });
@@ -233,7 +233,7 @@ export class Rig {
     return this.input({ kind: 'sessionOpened', ref: { jobId, epoch, localId }, dir: `/sessions/${localId}` });
   }
 
-  /** An op that the broker has taken. */
+  /** Requests an op, and opens its session if needed, so that the op is enqueued. */
   running(opId: string, op = 'ffmpeg', over: Parameters<Rig['op']>[2] = {}): this {
     this.op(opId, op, over);
     if (this.state.jobs.get(JOB)?.session?.state === 'opening') this.sessionOpened();
@@ -252,7 +252,7 @@ export class Rig {
     return this.input({ kind: 'opSettled', ref, outcome, conflict: false });
   }
 
-  /** What the broker knows of an op of the past. */
+  /** Delivers the broker's reply to the lookup of an earlier op. */
   recalled(opId: string, outcome: OpOutcome | null): this {
     return this.input({ kind: 'opRecalled', ref: refOf(opId), outcome });
   }

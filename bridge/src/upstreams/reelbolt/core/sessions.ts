@@ -1,6 +1,6 @@
 /**
- * The session of an assignment at the broker. It opens for the first op. When the broker comes back, the bridge repeats
- * every order that may be lost.
+ * Manages an assignment's session at the broker, which opens at the first op. When the broker reconnects, the bridge
+ * repeats every effect that may have been lost.
  */
 import { sessionTaskKey, writeSessionOrder } from '@reelhost/protocol';
 import type { SessionRef, WorkEvent } from '../../../core/work.js';
@@ -39,7 +39,7 @@ export function enqueue(context: StepContext, job: Assignment, session: Session,
     opId,
     jobId,
     ownGateway: op.mayRunTask,
-    // 0: the assign has no limit.
+    // A `maxOutputBytes` of 0 means that the assignment sets no limit.
     session: { id: localId, dir, specText, maxOutputBytes: maxOutputBytes || null, idleTimeoutSec },
   });
   const ref = { jobId, epoch, localId, opId };
@@ -87,7 +87,7 @@ export function loseSession(context: StepContext, job: Assignment, message: stri
   endJob(context, job, failure('session_lost', message, true), { answerMs: CLOSE_GRACE_MS, killMs: 0 });
 }
 
-/** The broker is back. Repeats all orders that are not settled; a repeat changes nothing. */
+/** Repeats all unsettled effects after the broker has reconnected. They are idempotent. */
 export function resubmit(context: StepContext): void {
   for (const job of context.state.jobs.values()) {
     if (job.ending !== null || job.session === null || job.op === null) continue;

@@ -7,9 +7,9 @@ import type { RegisteredRuntime } from '../../../core/work.js';
 export interface StandbyExecutor {
   readonly name: string | undefined;
   readonly jobTypes: readonly string[];
-  /** A probe can time out on a busy host, so a start has only `failed` once its repetition has failed too. */
+  /** The phase becomes `failed` only after a second failed start, because one probe can time out on a busy host. */
   readonly phase: 'standby' | 'retrying' | 'failed';
-  /** The time of its first failed start. The executor reports a new one after each attempt. */
+  /** The time of the executor's first failed start. It reports a new `triedAt` after each attempt. */
   readonly firstTriedAt?: unknown;
 }
 

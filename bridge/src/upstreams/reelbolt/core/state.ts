@@ -1,5 +1,5 @@
 /**
- * What the machine knows. Only a step changes it.
+ * Declares the state of the ReelBolt state machine, which only a step changes.
  *
  * All times are milliseconds of the clock in link/suspend-clock.ts. It never goes back, continues while the computer
  * sleeps, and is the same for all processes of one boot.
@@ -16,25 +16,25 @@ export * from './assignment.js';
 export * from './link-state.js';
 
 export type Settings = {
-  /** Jobs held at the same time. */
+  /** The most jobs that the bridge holds at the same time. */
   readonly slots: number;
   /** Version of this bridge. Its numbers are compared with `welcome.minAgentVersion`. */
   readonly agentVersion: string;
   readonly os: 'linux' | 'darwin';
   readonly arch: 'amd64' | 'arm64';
-  /** Further job types that the gateway knows. */
+  /** Job types that the gateway knows in addition to those of the specification. */
   readonly jobTypes: readonly string[];
   /** The owner's labels, which jobs can require. */
   readonly labels: readonly string[];
-  /** Kind of identity. A pool worker ends after a drain, a desktop stays. */
+  /** After the gateway's `drain`, a pool worker exits, while a device keeps running. */
   readonly kind: 'device' | 'pool';
-  /** The identity in words that its owner can compare with the gateway's records. */
+  /** A description of the identity, which the owner can compare with the gateway's records. */
   readonly identity: string;
   /** After this time a drain ends running work. */
   readonly drainLimitMs: number;
   /** After this time a drain ends an idle session that the engine did not close. */
   readonly drainIdleMs: number;
-  /** The same for a job that nobody replays. Without it, such a job has until the drain's limit. */
+  /** Replaces `drainIdleMs` for a job that is not replayed. If undefined, such a job has until the drain's limit. */
   readonly unreplayedIdleMs?: number | undefined;
   /** Random UUID of this process. Message ids are made from it. */
   readonly instance: string;
@@ -56,9 +56,10 @@ export type CancelledWork = { readonly workId: string; readonly rejectUntil: num
 /** An assign that waits for a reply of the broker, and then for its slot if that is still being cleaned. */
 export type Offer = {
   readonly assignId: string;
-  /** Number of messages that were sent on the connection when it came. */
+  /** The number of messages that had been sent on the connection when the offer arrived. */
   readonly seq: number;
   answerBy: number;
+  /** The broker has answered the probe for this offer. */
   isProven: boolean;
   /** A cancel has come that may answer an earlier epoch, so a heartbeat follows the `accept`. */
   needsConfirmation?: boolean;
@@ -67,12 +68,12 @@ export type Offer = {
   readonly job: Assignment;
 };
 
-/** A session that is being closed. It occupies a slot until nothing of it runs any more. */
+/** A session that is being closed. It occupies a slot until all of its work has stopped. */
 export type Teardown = {
   readonly localId: string;
   readonly jobId: string;
   readonly graceMs: number;
-  /** The broker keeps it for the host's history. */
+  /** The close reason, which the broker keeps for the host's history. */
   readonly reason: string | undefined;
   retryAt: number;
   tries: number;
@@ -97,9 +98,9 @@ export type Drain = {
   readonly reason: string;
   readonly since: number;
   deadline: number;
-  /** A second signal came: wait for nothing. */
+  /** A second signal has forced the shutdown, so it no longer waits for work. */
   fast: boolean;
-  /** End of the wait for the last confirmations. Null before that wait. */
+  /** When the wait for the gateway to confirm the terminal messages ends. Null until that wait begins. */
   finishBy: number | null;
 };
 
@@ -114,12 +115,15 @@ export type Blocker =
 
 export type Availability = {
   blocker: Blocker | null;
-  /** When the host last became able or unable. */
+  /** When the host last became blocked or unblocked. */
   since: number;
-  /** When each present cause began. One may hide behind another, like a full disk behind a pause. */
+  /** When each current cause began. That includes unannounced ones, such as a full disk during a pause. */
   causes: ReadonlyMap<string, number>;
   pause: PauseDetails | undefined;
-  /** The last obstacle that was announced. It must be absent for `stabilizationMs` before a renewal; that began at `overAt`. */
+  /**
+   * The last blocker that was announced. It must be gone for `stabilizationMs` before the connection is renewed.
+   * `overAt` is when that renewal began.
+   */
   last: { readonly blocker: Blocker; readonly stabilizationMs: number; overAt: number } | null;
 };
 
@@ -135,14 +139,14 @@ export class BridgeState {
   dialledAt = 0;
   /** An older connection that stays open until the next `welcome`. See handover.ts. */
   retired: number | null = null;
-  /** See gateway-kind.ts. */
+  /** An `assign` has named its session, which reelhost's early gateways never do. See gateway-kind.ts. */
   assignsNameSessions = false;
   isPausedByGateway = false;
-  /** See hand-back.ts. */
+  /** The owner has run `pause --now`. See hand-back.ts. */
   isPausedNow = false;
   /** `pause --now` or a `[guest]` rule suspends running work. */
   holdsRunning = false;
-  /** Until then `reelhost leave` waits for the jobs. */
+  /** The time until which `reelhost leave` waits for the jobs. */
   leavesBy = Number.NEGATIVE_INFINITY;
   /** Until when work that the owner cancelled is rejected, by `workId`. */
   readonly cancelledWork = new Map<string, number>();
@@ -151,7 +155,7 @@ export class BridgeState {
   attempt = 0;
   /** Local clock minus the gateway's. Null when unknown. */
   skewMs: number | null = null;
-  /** When another connection took over this identity, within the last ten minutes. Pauses do not count as time. */
+  /** When other connections took over this identity in the last ten minutes, not counting the waits after them. */
   supersededAt: readonly number[] = [];
   problem: Problem | null = null;
   broker: 'absent' | 'ready' | 'wedged' | 'full' = 'absent';
@@ -159,7 +163,7 @@ export class BridgeState {
   lowSpace: number | null = null;
   isHostTaken = false;
   capabilities = NO_CAPABILITIES;
-  /** Those in the last `hello`, to compare them with the present ones. */
+  /** The capabilities in the last `hello`, for comparison with the current ones. */
   declared = NO_CAPABILITIES;
   capabilitiesSince: number;
   standbyExecutors: readonly StandbyExecutor[] = [];
@@ -171,7 +175,7 @@ export class BridgeState {
   notOffered: StatusView['notOffered'] = [];
   /** The offered tasks that could not start now. Undefined on a host that offers none. */
   blockedOps: string[] | undefined;
-  /** By the op of an offered task. See absent-tasks.ts. */
+  /** Since when each offered task has had no executor, by its op. See absent-tasks.ts. */
   unservedSince: ReadonlyMap<string, number> = new Map();
   drain: Drain | null = null;
   ended = false;
@@ -184,7 +188,7 @@ export class BridgeState {
   /** Useless messages since the beginning of this minute. See noise.ts. */
   noise = { since: 0, count: 0, byEvent: new Map<string, number>() };
 
-  /** `rows`: what an earlier process held. */
+  /** `rows` are the journal's rows from an earlier process. */
   constructor(
     readonly settings: Settings,
     rows: readonly (Assignment | CancelledWork)[],
@@ -197,7 +201,7 @@ export class BridgeState {
     this.availability = { blocker: null, since: lastStepAt, causes: new Map(), pause: undefined, last: null };
     for (const row of rows) {
       if ('rejectUntil' in row) this.cancelledWork.set(row.workId, row.rejectUntil);
-      // Idle time counts from now: an op may have run in a restored session all the time.
+      // Idle time counts from now, because an op may have been running in the restored session until now.
       else this.jobs.set(row.jobId, { ...row, lastOpAt: lastStepAt });
     }
   }

@@ -1,5 +1,5 @@
 /**
- * A step in progress: the state, its rows and its orders, and the verbs that all parts of the machine share.
+ * Provides the helpers that all parts of the state machine share: storing jobs, sending messages and counting slots.
  */
 import {
   type Fence,
@@ -17,12 +17,12 @@ export { log };
 
 export type StepContext = StepContextOf<BridgeState>;
 
-/** What every message about a job carries, so that the gateway refuses an old assignment. */
+/** Returns the fencing fields of a job's messages, by which the gateway rejects those of an old assignment. */
 export function fenceOf({ epoch, token }: Assignment): Fence {
   return { leaseEpoch: epoch, jobToken: token };
 }
 
-/** Keeps the job, and commits it as it is now before any order. */
+/** Stores the job in memory, and journals its current state before any effect of this step. */
 export function keepJob({ state, rows }: StepContext, job: Assignment): void {
   state.jobs.set(job.jobId, job);
   rows.push({ id: job.jobId, validUntil: job.leaseUntil, text: writeAssignment(job) });
@@ -48,7 +48,7 @@ export function nextId({ state }: StepContext): string {
   return `${state.settings.instance.slice(0, 24)}${state.messages.toString(16).padStart(12, '0').slice(-12)}`;
 }
 
-/** Refuses a message that breaks the specification. Returns null when there is no connection. */
+/** Sends a message, unless it breaks the specification. Returns null if there is no connection. */
 export function send(context: StepContext, draft: RunnerDraft): Written | null {
   const link = openLink(context.state);
   if (link === null) return null;
@@ -130,7 +130,7 @@ export function hasCalls({ relay }: BridgeState): boolean {
 
 export type Refusal = { readonly reason: RejectReason; readonly message: string };
 
-/** Why no job is accepted now, whatever it is. */
+/** Returns why the host rejects all jobs now, or null. */
 export function stopReasonOf(state: BridgeState): Refusal | null {
   const link = openLink(state);
   if (state.drain !== null) return { reason: 'shutting_down', message: 'this runner is shutting down' };
@@ -158,7 +158,7 @@ export function lowSpaceText(freeBytes: number): string {
   return `only ${freeBytes} bytes are free on the disk of the state directory`;
 }
 
-/** Whether a lease runs that another connection can resume. */
+/** Whether any job has a valid lease, and so could be resumed on another connection. */
 export function holdsLease(state: BridgeState, now: number): boolean {
   for (const job of state.jobs.values()) if (job.leaseUntil > now) return true;
   return false;

@@ -1,8 +1,8 @@
 /**
- * The door of the machine: one function decides.
+ * The entry point of the ReelBolt state machine.
  *
- * Order of a step: what time has ended (leases first, then a silent connection) → the input → what follows (due
- * messages, drain, free slots, dialling). So after a sleep nothing old is sent.
+ * A step first expires leases and then a silent connection, so that nothing stale is sent after a sleep. It then
+ * applies the input. Finally it sends the due messages, advances a drain, announces the free slots and dials.
  */
 import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
 import { trackHost } from '../../../core/step-context.js';
@@ -30,21 +30,21 @@ import { log, openLink, type StepContext } from './step-context.js';
 import { trackSuspensions } from './suspension.js';
 import { endUnserved } from './unserved.js';
 
-/** After such a gap between two steps the process, or the computer, did not run. */
+/** A longer gap between two steps means that the process has stalled or the host has slept. */
 const STALL_MS = 10_000;
 
 type Upgraded = Extract<UpstreamInput, { kind: 'linkUpgraded' }>;
-/** Null when the identity cannot be proven now. */
+/** `linkUpgraded` also carries the credentials for `hello`. `auth` is null if they cannot be read now. */
 export type Input = Exclude<UpstreamInput, Upgraded> | (Upgraded & { readonly auth: Auth | null });
 
-/** See the head of the file. `now` never goes back; `random` is in [0, 1). */
+/** Applies one input. `now` never goes back, and `random` is in [0, 1). */
 export function step(state: BridgeState, input: Input, now: number, random: number): UpstreamStep {
   const context: StepContext = { state, now, random, rows: [], effects: [] };
   const wasStalled = now - state.lastStepAt > STALL_MS;
   if (wasStalled) log(context, 'warn', 'clock.napped', { ms: Math.round(now - state.lastStepAt) });
   state.lastStepAt = now;
   logNoiseSummary(context);
-  // First, so that nothing old is sent after a sleep.
+  // Expire the leases first, so that nothing is sent for a lost job after a sleep.
   for (const job of state.jobs.values()) if (job.leaseUntil <= now) leases.loseJob(context, job, 'expired');
   connection.expireLink(context, wasStalled);
   offers.expireOffers(context);
@@ -128,7 +128,7 @@ function apply(context: StepContext, input: Input): void {
     case 'sessionRefused':
       return sessions.sessionRefused(context, input);
     case 'sessionClosed':
-      // If something still runs, the bridge asks again later.
+      // If the session's work still runs, `retryTeardowns` repeats the request later.
       if (input.gone) state.teardowns.delete(input.localId);
       return;
     case 'opProgressed':

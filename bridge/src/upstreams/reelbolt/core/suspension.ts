@@ -5,7 +5,8 @@
  * - The op's timeout. The op continues just before it. The engine then repeats the request once, so the op still has
  *   all the time that it was given.
  * - The job token. The gateway discards every later message, so the job must end within it (endings.ts). The owner is
- *   told that time. Nobody watches a `[guest]` rule, so it uses only the time by which the token outlasts the job.
+ *   told that time. A `[guest]` rule acts unattended, so it suspends a job only for the time by which the token
+ *   outlasts the job's timeout.
  *
  * A Remotion session is never suspended, but the engine cannot rebuild it on a host that has sent `drain`. So it too is
  * kept until its token ends.
@@ -20,7 +21,7 @@ import { keepJob, log, type StepContext } from './step-context.js';
 
 /** Ops that need little CPU time, and so are never suspended. */
 const LIGHT_OPS: ReadonlySet<string> = new Set(['stage', 'publish', 'stat', 'read', 'list', 'close', 'ffprobe']);
-/** ReelBolt's ops with no longer a timeout than this are never suspended either. */
+/** An op of ReelBolt whose timeout is at most this long is never suspended. */
 const SHORT_OP_MS = 30_000;
 
 /** Whether the job's work runs on during a suspension of the host. */
@@ -28,18 +29,18 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
   const { op, wait, suspendedMs = 0 } = job;
   // Remotion's own timers do not survive a suspension.
   if (job.jobType === CONTAINER_JOB_TYPE) return true;
-  // The job would otherwise fail at the limit of the drain.
+  // Keep running during a shutdown or `reelhost leave`, because a suspended job would fail at the drain's limit.
   if (state.drain !== null || now < state.leavesBy) return true;
   if (op === null || wait === undefined) return false;
   if (LIGHT_OPS.has(op.op)) return true;
   const isByRule = state.holdsRunning && !state.isPausedNow;
-  // The clients of our own gateway need not repeat a request.
+  // Clients of reelhost's gateway may not repeat a timed-out request, so a rule suspends for half the timeout at most.
   if (job.atOwnGateway !== false) return isByRule && suspendedMs >= op.timeoutMs / 2;
   if (op.timeoutMs <= SHORT_OP_MS || wait.isRepeat || now >= wait.until) return true;
   return isByRule && suspendedMs >= tokenLimitOf(job) - ageLimitOf(job);
 }
 
-/** Undefined unless the host keeps this job through `pause --now`. */
+/** Returns when the job must finish and when its op continues, if the host keeps the job through `pause --now`. */
 export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number): JobView['pauseLimits'] {
   if (job.atOwnGateway !== false || !hasWorkLeft(job)) return undefined;
   const finishBy = Math.min(tokenLimitOf(job), state.drain?.deadline ?? Number.POSITIVE_INFINITY);
@@ -47,14 +48,14 @@ export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number):
   return { finishBy, ...(until < finishBy && { continuesAt: until }) };
 }
 
-/** Runs in every step, before the bridge's own timeouts. */
+/** Adds up each job's suspended time, and extends its limits. It runs in every step, before the bridge's timeouts. */
 export function trackSuspensions(context: StepContext): void {
   const { state, now } = context;
   for (const job of state.jobs.values()) {
     const { op, suspendedAt } = job;
     if (suspendedAt !== undefined) job.suspendedMs = (job.suspendedMs ?? 0) + now - suspendedAt;
     job.suspendedAt = undefined;
-    // The owner is told the token's end even if no op is suspended.
+    // Extend the job to its token's end even if no op is suspended, because the owner is shown that time.
     const isExtended = state.isPausedNow || cannotBeRebuilt(state, job);
     if (isExtended && job.wasSuspended !== true && pauseLimitsOf(state, job, now) !== undefined) {
       job.wasSuspended = true;

@@ -8,9 +8,9 @@ import { hasStandbyExecutor } from './standby.js';
 import type { Assignment } from './state.js';
 import type { StepContext } from './step-context.js';
 
-/** Long enough for an executor to restart. */
+/** How long a job waits for a missing executor. This is long enough for a restart. */
 const EXECUTOR_RECONNECT_MS = 30_000;
-/** Executors keep working while their broker is away, so this wait can save an encode. */
+/** How long a job waits for a disconnected broker. Executors keep working meanwhile, so the wait can save an encode. */
 const BROKER_RECONNECT_MS = 120_000;
 const ANSWER_MS = 2_000;
 
@@ -23,7 +23,8 @@ export function endUnserved(context: StepContext): void {
       continue;
     }
     const known = state.unserved.get(job);
-    // After the broker's return, executors need time to register again. So does the successor of a wedged broker to start.
+    // Restart the wait when the broker's state changes: executors need time to register again, and the replacement of a
+    // wedged broker needs time to start.
     if (known?.broker !== broker) state.unserved.set(job, { since: now, broker });
     else if (now >= known.since + limitOf(context, job).ms) giveUp(context, job);
   }
@@ -32,13 +33,13 @@ export function endUnserved(context: StepContext): void {
 /** How long an unserved job waits, and its error after that. */
 function limitOf({ state }: StepContext, { jobType }: Assignment): { ms: number; code: string; what: string } {
   if (state.broker !== 'ready') {
-    // A broker that is connected but late may only wait for its disk.
+    // A wedged broker has its own limit, because it may only be waiting for its disk.
     const ms = state.broker === 'wedged' ? MAX_DISK_WAIT_MS : BROKER_RECONNECT_MS;
     const what = `the broker has been ${state.broker} for ${ms / 1_000} s`;
     return { ms, code: 'broker_unavailable', what };
   }
   const code = 'executor_unavailable';
-  // An executor that cannot start after standby has done nothing for the job.
+  // Give up at once if the executor cannot start after standby, because it has no work in progress to save.
   return hasStandbyExecutor(state.standbyExecutors, jobType, 'failed')
     ? { ms: 0, code, what: `the executor of ${jobType} could not start after standby` }
     : {

@@ -1,15 +1,22 @@
-/** The last message of a request. The log gets its id, sizes and outcome, never a prompt or an answer. */
+/**
+ * Ends relayed requests, and sends their last message. The log gets ids, sizes and outcomes, never a prompt or answer.
+ */
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { LlmErrorCode } from '@reelhost/reelbolt-protocol/internal';
 import { log, nextId, type StepContext, send } from '../step-context.js';
 import { type Call, callsIn, hasUses, type Relay } from './relay-state.js';
 
-/** Both texts are our own. `cause` may name files of this host, so only the log gets it. */
+/** Neither text quotes the model server. `cause` may name files of this host, so only the log gets it. */
 export type Fault = { readonly code: LlmErrorCode; readonly message: string; readonly cause?: string };
 
-/** A server notices a closed connection only at its next token or its next check, and works on until then. */
+/**
+ * How long the hold is kept after an abort. A server works on until its next token or check reveals the closed
+ * connection.
+ */
 const ABORT_HOLD_MS = 1_000;
-/** The longest wait for the first output of an ended call. Until then a server may read the prompt, and not stop. */
+/**
+ * The longest wait for the first output of an abandoned call. A server may not stop while it still reads the prompt.
+ */
 export const SERVER_STOP_MS = 120_000;
 
 /** Answers a request that has not reached the server. */
@@ -35,8 +42,9 @@ export function failCall(context: StepContext, relay: Relay, call: Call, fault: 
 }
 
 /**
- * A closed connection does not tell when the server has stopped, but the first output does. Without a stream that comes
- * only with the whole answer, which is worth waiting for only if jobs share a resource with the server.
+ * Aborts the call at the server, now or at its first output. Only after that output is the server known to stop at a
+ * closed connection. Without a stream the output is the whole answer, which is worth waiting for only if jobs share a
+ * resource with the server.
  */
 function stopServer(context: StepContext, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
   if (route.method === 'GET') context.effects.push({ kind: 'abortCall', call: number });

@@ -1,6 +1,6 @@
 /**
- * Tells a whole answer of the model from a cut-off one. When its runner crashes, Ollama ends the HTTP body cleanly, and
- * only the missing `finish_reason` and `[DONE]` show it.
+ * Detects a truncated answer of the model. When Ollama's model process crashes, the HTTP body still ends cleanly, and
+ * only the missing `finish_reason` and `[DONE]` reveal the crash.
  */
 import { isJsonObject } from '@reelhost/reelbolt-protocol';
 
@@ -10,13 +10,13 @@ type Choice = { readonly index?: unknown; readonly finish_reason?: unknown };
 const FAILED: readonly unknown[] = ['abort', 'error'];
 
 export class Completion {
-  /** The first character decides, because a server's content type may be wrong or missing. */
+  /** The format is detected from the first character, because a server's content type may be wrong or missing. */
   #format: 'json' | 'stream' | 'other' | null = null;
   /** A stream's unfinished line, or the whole of a JSON body. */
   #pending = '';
   #isDone = false;
   #hasError = false;
-  /** By the index of each choice that has begun. */
+  /** Whether each choice that has begun has finished, by its index. */
   readonly #isFinished = new Map<unknown, boolean>();
 
   /** `isKnown`: the body must be JSON or an event stream. */
@@ -40,7 +40,7 @@ export class Completion {
     }
   }
 
-  /** Call it at the end of the body. Null if the answer is whole, or its format has no end that could be checked. */
+  /** After the body has ended, returns why it is incomplete. Null if it is whole, or its format cannot be checked. */
   fault(): string | null {
     if (this.#format === 'json') return jsonFault(this.#pending);
     if (!this.isKnown) return null;

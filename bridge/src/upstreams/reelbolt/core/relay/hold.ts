@@ -1,9 +1,10 @@
 /**
- * The relay's hold at the broker. All requests share one, but each has its own place in the broker's queue from its arrival,
- * also while the server is full. An answer is for the oldest request alone, and is no if an earlier job waits. So requests
- * and jobs start in the order of arrival. Without `uses` the hold still keeps exclusive jobs apart.
+ * Manages the relay's hold at the broker. All requests share one hold, but each has its own position in the broker's
+ * queue from its arrival, even while the server is full. The broker's reply applies only to the oldest request, which
+ * must wait if an earlier job does. So requests and jobs start in the order of arrival. Without `uses`, the hold still
+ * prevents an overlap with exclusive jobs.
  *
- * The broker announces nothing, so the relay polls while a request waits. With an unload command it also keeps the hold
+ * The broker pushes no updates, so the relay polls while a request waits. With an unload command it also keeps the hold
  * and polls while the model may be loaded, and runs the command before it releases the hold.
  */
 import type { HoldState } from '../../../../core/work.js';
@@ -12,7 +13,9 @@ import { closeAbandoned, closeCall, failCall, SERVER_STOP_MS } from './call-ends
 import { type Call, callsIn, hasUses, modelCalls, type Relay, serverLoad } from './relay-state.js';
 
 const POLL_MS = 200;
-/** The hold of a frozen bridge ends this long after its work would have. */
+/**
+ * A margin on the hold's timeout. If the bridge freezes, its hold expires this long after its work would have ended.
+ */
 const MARGIN_MS = 5_000;
 /** The unload command is killed after this time. */
 const UNLOAD_TIMEOUT_MS = 30_000;
@@ -41,7 +44,7 @@ export function reconcileHold(context: StepContext, relay: Relay): void {
   if (state.broker === 'ready' && (isUrgent || isDue)) requestHold(context, relay);
 }
 
-/** An abandoned call takes no room: it is closed for the next one. */
+/** Abandoned calls do not count, because `startCall` closes one when it needs the capacity. */
 function hasCapacity(relay: Relay): boolean {
   return relay.model !== 'unloading' && modelCalls(relay).length < relay.settings.concurrency;
 }
@@ -78,10 +81,10 @@ export function holdAnswered(
   hold.question = null;
   hold.isWanted = state === 'wanted' || state === 'refused';
   hold.blocker = isGranted ? null : message;
-  // The broker keeps a place until a question no longer names its call.
+  // Another request must follow, because the broker keeps a call's queue position until a request omits that call.
   if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
   if (state === 'refused') {
-    // The broker counts no hold of ours, so a job may have the resources.
+    // End the running calls, because the bridge has no hold and a job may be using the resources.
     for (const call of modelCalls(relay)) failCall(context, relay, call, { code: 'busy', message });
     closeAbandoned(context, relay);
     hold.mayExist = false;
@@ -115,7 +118,7 @@ export function startCall(context: StepContext, relay: Relay, call: Call): void 
   if (route.method === 'POST' && relay.settings.canUnload) relay.model = 'loaded';
 }
 
-/** The job starts even if the command failed: it may well fit beside the model. */
+/** Counts the model as unloaded even if the command failed, because a waiting job may still fit beside the model. */
 export function unloaded(context: StepContext, relay: Relay, problem: string | null): void {
   relay.model = 'unloaded';
   relay.unloadProblem = problem;
@@ -123,7 +126,10 @@ export function unloaded(context: StepContext, relay: Relay, problem: string | n
   else log(context, 'warn', 'model.unload_failed', { reason: `the unload command of [model] ${problem}` });
 }
 
-/** A restarted broker counts the hold until it hears from us, whether we had it or not. */
+/**
+ * Makes the relay renew or release its hold after a reconnect. A restarted broker counts the hold until then, whether
+ * or not the relay still had it.
+ */
 export function brokerReturned(relay: Relay): void {
   const { hold } = relay;
   hold.question = null;

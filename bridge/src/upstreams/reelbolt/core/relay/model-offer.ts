@@ -1,6 +1,7 @@
 /**
- * Which models `hello` names. The server is asked in the background, so it never delays a connection: until it answers,
- * the relay is offered without names. A changed list needs a new connection; a server that is down changes nothing.
+ * Maintains the list of models that `hello` declares. The server is asked in the background, so it never delays a
+ * connection: until it answers, the relay is offered without names. A changed list needs a new connection; a server
+ * that is down changes nothing.
  */
 import { printable } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
@@ -9,9 +10,12 @@ import { log, type StepContextOf } from '../../../../core/step-context.js';
 import type { Relay } from './relay-state.js';
 
 const LIST_EVERY_MS = 30_000;
-/** While the server is down or has no model. */
+/** The interval between listings while the server is down or has no model. */
 const RETRY_MS = 3_000;
-/** The gateway relays any model name, so a new list can wait until no request has come for this long. */
+/**
+ * A changed list is announced only after this long without a request. It can wait, as the gateway relays any model
+ * name.
+ */
 const QUIET_MS = 60_000;
 
 export function listWhenDue({ now, effects }: StepContextOf<unknown>, relay: Relay): void {
@@ -20,19 +24,19 @@ export function listWhenDue({ now, effects }: StepContextOf<unknown>, relay: Rel
   effects.push({ kind: 'listModels' });
 }
 
-/** A request has failed, so the server may be down. */
+/** Lists the models at once after a failed request, to find out whether the server is down. */
 export function listSoon({ now }: StepContextOf<unknown>, relay: Relay): void {
   if (Number.isFinite(relay.listAt) && relay.problem === null) relay.listAt = now;
 }
 
 export function listed(context: StepContextOf<unknown>, relay: Relay, { serverKind: shown, models }: ModelList): void {
-  // Only the owners of its models reveal the kind of a server, and the telling ones may have been removed.
+  // Keep the known kind. Only the models' `owned_by` reveals it, and the models that did may have been removed.
   const serverKind = shown === UNKNOWN_SERVER ? (relay.list?.serverKind ?? shown) : shown;
   // Sorted, because some servers list the last used model first.
   const list = { serverKind, models: [...new Set(models.filter(isOfferable))].sort().slice(0, LLM_LIMITS.models) };
   const isNew = JSON.stringify(list) !== JSON.stringify(relay.list);
   if (isNew || relay.problem !== null) log(context, 'info', 'model.listed', { serverKind, models: list.models.length });
-  // Some servers list their models without a key, so a list refutes only the failure of a listing.
+  // Clear only a key error that came from a listing, because some servers list their models without a key.
   if (relay.problem !== null) relay.isKeyRejected = false;
   relay.problem = null;
   relay.listAt = context.now + (models.length === 0 ? RETRY_MS : LIST_EVERY_MS);
@@ -41,7 +45,7 @@ export function listed(context: StepContextOf<unknown>, relay: Relay, { serverKi
   relay.listedAt = context.now;
 }
 
-/** A cut or cleaned name would name no model, so such a name is left out. */
+/** A name that is too long or unprintable is omitted, because a corrected name would match no model. */
 function isOfferable(name: string): boolean {
   const { modelNameBytes } = LLM_LIMITS;
   return name.trim() !== '' && utf8Bytes(name, modelNameBytes) <= modelNameBytes && printable(name) === name;
@@ -59,12 +63,12 @@ export function listingFailed(
   relay.listAt = context.now + RETRY_MS;
 }
 
-/** `hello.capabilities.localLlm`. */
+/** Builds `hello.capabilities.localLlm`. */
 export function declareModels(relay: Relay) {
   return { enabled: true, models: [], ...relay.list, maxConcurrent: relay.settings.concurrency };
 }
 
-/** From when the list is a reason for a new connection. Infinity if it is none. */
+/** Returns when the connection should be renewed to declare a changed list, or Infinity if the list is unchanged. */
 export function modelsChangedAt({ list, declared, listedAt, activeAt }: Relay): number {
   return list === declared ? Number.POSITIVE_INFINITY : Math.max(listedAt, activeAt + QUIET_MS);
 }

@@ -1,4 +1,4 @@
-/** What the machine knows of the model relay. It is in memory only: no row of the journal comes from here. */
+/** Declares the state of the model relay, which lives only in memory and is never journaled. */
 import type { ModelRelayView } from '@reelhost/daemon/host-files';
 import type { LlmRoute } from '@reelhost/reelbolt-protocol/internal';
 import type { ModelList } from '../../../../core/model-server.js';
@@ -17,23 +17,23 @@ export type RelaySettings = Pick<HoldRequest, 'uses' | 'units'> & {
 export type Call = {
   readonly number: number;
   readonly requestId: string;
-  /** The connection that it came on, and ends with. */
+  /** The connection on which the request arrived. The call ends when that connection does. */
   readonly generation: number;
   readonly route: LlmRoute;
   readonly isStream: boolean;
   readonly since: number;
   readonly deadline: number;
-  /** `waiting` for a free place and the hold → `running` at the server → `flushing` what is left of the response. */
+  /** `waiting` for capacity and the hold → `running` at the server → `flushing` the rest of the response. */
   phase: 'waiting' | 'running' | 'flushing';
   /** The prompt, until the server has it. Null for GET. */
   body: string | null;
-  /** The server's, once `llm.response.start` has left. */
+  /** The server's HTTP status, once `llm.response.start` has been sent. */
   status: number | null;
-  /** The server has read the prompt. */
+  /** The server has produced output, so it has finished reading the prompt. */
   hasOutput: boolean;
   /** Null unless the response has a successful status. */
   completion: Completion | null;
-  /** Text of the server that waits for room in the window. */
+  /** Response text that waits for capacity in the send window. */
   unsent: string;
   isPaused: boolean;
   seq: number;
@@ -43,47 +43,48 @@ export type Call = {
   failure: string | null;
 };
 
-/** See hold.ts. */
+/** The state of the relay's hold at the broker. See hold.ts. */
 class Hold {
-  /** The broker may count a hold of ours. */
+  /** The broker may have a hold on record for this bridge. */
   mayExist = false;
   keepUntil = 0;
   /** The last answer was that a job has the resources or waits for them. */
   isWanted = false;
-  /** The broker's reason for its last no. */
+  /** Why the broker did not grant the last request, or null if it did. */
   blocker: string | null = null;
-  /** The number of questions so far, which is the ticket of the last. */
+  /** The number of hold requests so far, which is also the ticket of the latest. */
   tickets = 0;
-  /** The one unanswered question, with the numbers of the calls that were waiting. */
+  /** The hold request in flight, with the numbers of the calls that were waiting when it was sent. */
   question: { readonly waiters: readonly number[] } | null = null;
+  /** The earliest time for the next poll of the broker. */
   askAt = 0;
-  /** A question is due even if no call waits. */
+  /** A hold request must be sent even if no call waits. */
   mustAsk = false;
 }
 
 export class Relay {
-  /** By request id, in the order of their next turn to send. */
+  /** The calls by request id, in the round-robin order in which they send. */
   readonly calls = new Map<string, Call>();
   lastNumber = 0;
-  /** When there last was a call. */
+  /** The last time at which a call was in progress. */
   activeAt = Number.NEGATIVE_INFINITY;
   /** The numbers of ended calls that the server still works on, each with the time at which it is closed anyway. */
   readonly abandoned = new Map<number, number>();
   readonly hold = new Hold();
   /** Always `unloaded` without an unload command. */
   model: 'unloaded' | 'loaded' | 'unloading' = 'unloaded';
-  /** Why that command failed the last time. */
+  /** Why the last unload command failed. */
   unloadProblem: string | null = null;
   /** The server's last list. It stays while the server is down. */
   list: ModelList | null = null;
   listedAt = 0;
-  /** That of the last `hello`. */
+  /** The list that the last `hello` declared. */
   declared: ModelList | null = null;
-  /** When to ask for the list. Infinity while the question is open. */
+  /** When the list is next requested. Infinity while a request is in flight. */
   listAt = 0;
   /** Why the last listing failed. */
   problem: string | null = null;
-  /** The server has rejected the API key, or its absence, and has not accepted one since. */
+  /** The server has reported a wrong or missing API key, and has not accepted one since. */
   isKeyRejected = false;
   readonly counts = { served: 0, failed: 0, refused: 0 };
 

@@ -1,9 +1,9 @@
 /**
  * Relays the gateway's `llm.*` requests to the owner's model server.
  *
- * Order of a request: admit it (requests.ts) → wait for a place and the hold (hold.ts) → call the server → pass its response
- * on (responses.ts) → release the hold → last message (call-ends.ts). Nothing is durable: a request ends with its
- * connection.
+ * Each request takes these steps: admit it (requests.ts) → wait for capacity and the hold (hold.ts) → call the server →
+ * pass its response on (responses.ts) → release the hold → send the last message (call-ends.ts). Nothing is durable: a
+ * request ends with its connection.
  */
 import type { UpstreamInput } from '../../../../core/upstream.js';
 import { openLink, type StepContext } from '../step-context.js';
@@ -31,7 +31,7 @@ export function relayInput(context: StepContext, relay: Relay, input: UpstreamIn
       if (input.mark !== undefined) openLink(context.state)?.relayWindow.acknowledge(input.mark, context.now);
       return;
     case 'pauseChanged':
-      // The server cannot be frozen like a job's program, so its work is ended.
+      // End the running calls, because the server cannot be suspended like a job's program.
       if (input.holdsRunning !== true) return;
       for (const call of callsIn(relay, 'running')) failCall(context, relay, call, PAUSED);
       return closeAbandoned(context, relay);

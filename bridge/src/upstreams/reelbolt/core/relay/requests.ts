@@ -59,7 +59,7 @@ function bodyFault(body: string): Fault | null {
   try {
     if (isJsonObject(JSON.parse(body))) return null;
   } catch {
-    // The error would quote the prompt.
+    // Discard the parser's error, because it would quote the prompt.
   }
   return { code: 'bad_request', message: 'the body is not a JSON object' };
 }
@@ -80,13 +80,15 @@ export function disabledFault({ drain, paused, isPausedByGateway }: BridgeState)
   return paused || isPausedByGateway ? PAUSED : null;
 }
 
-/** Without an answer the gateway would wait for its whole timeout. `detail` holds no value of the message. */
+/**
+ * Rejects a malformed request, so that the gateway does not wait for its timeout. `detail` quotes none of its values.
+ */
 export function malformedRequest(context: StepContext, { type, requestId, detail }: Malformed): void {
   if (type !== 'llm.request' || requestId === undefined) return;
   refuseRequest(context, requestId, { code: 'bad_request', message: detail });
 }
 
-/** A cancel may cross the end of its request, so an unknown id is no fault. */
+/** Cancels a call. An unknown id is ignored, because the call may have ended while the cancel was in transit. */
 export function cancelled(context: StepContext, requestId: string): void {
   const { relay } = context.state;
   const call = relay?.calls.get(requestId);

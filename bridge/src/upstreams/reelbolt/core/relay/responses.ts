@@ -1,6 +1,6 @@
 /**
- * Turns the server's response into messages. Text leaves at once while the window has room, and the calls take turns. The
- * rest waits here, and above a bound the server is not read any more.
+ * Turns the server's response into messages. The calls send their text round-robin while the send window has capacity.
+ * Other text is buffered, and a call whose buffer is full stops reading from the server.
  */
 import type { RunnerDraft } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
@@ -13,7 +13,7 @@ import type { Call, Relay } from './relay-state.js';
 
 /** With more unsent characters than this, a call stops reading. */
 const MAX_UNSENT_CHARS = 64 * 1024;
-/** The text of a chunk, as JSON. A small window still gets chunks that are worth their envelope. */
+/** The bounds for the size limit of a chunk's text as JSON. The minimum limits the overhead in a small window. */
 const MIN_PIECE_BYTES = 1024;
 const MAX_PIECE_BYTES = 32 * 1024;
 /** A chunk's payload without its text, if every byte of the request id is escaped. */
@@ -27,7 +27,7 @@ export function headReceived(
 ): void {
   const link = openLink(context.state);
   if (link === null) return;
-  // A server knows the size only when it has finished.
+  // A content length counts as output, because a server knows the size only when it has finished.
   call.hasOutput = head.bytes !== null;
   if ((head.bytes ?? 0) > call.route.responseBytes) return failTooLarge(context, relay, call);
   const { status, contentType: given } = head;
@@ -48,7 +48,7 @@ export function bodyReceived(context: StepContext, relay: Relay, call: Call, tex
   call.completion?.add(text);
 }
 
-/** Blank lines and the comments of an event stream only keep a connection alive. */
+/** Whether the text is output of the model. Blank lines and an event stream's comments are only keep-alives. */
 export function isOutput(text: string): boolean {
   return /^[ \t]*[^:\s]/m.test(text);
 }
@@ -104,7 +104,7 @@ function fittingLength(text: string, maxBytes: number): number {
   return length;
 }
 
-/** An upper bound: some control characters have a shorter escape. */
+/** Returns an upper bound for a character's size in JSON. Some control characters have a shorter escape. */
 function jsonBytes(point: number): number {
   if (point < 0x20) return 6;
   if (point < 0x80) return point === 0x22 || point === 0x5c ? 2 : 1;
@@ -120,8 +120,8 @@ function sendCounted(context: StepContext, link: OpenLink, draft: RunnerDraft): 
 }
 
 /**
- * ReelBolt's gateway drops the connection if a pong waits 5 s behind a large request. Heartbeats cannot replace these
- * frequent pings, because each one costs it work in its database.
+ * Sends the send window's next ping, unless a large request is arriving: ReelBolt's gateway drops the connection if a
+ * pong waits 5 s behind one. Heartbeats cannot replace these frequent pings, because each causes work in its database.
  */
 function pingWhenDue({ state, now, effects }: StepContext, link: OpenLink): void {
   if (link.receivingSince !== null) return;

@@ -1,9 +1,9 @@
 /**
  * Limits the relayed bytes that the gateway has not read yet, because a heartbeat or an op's answer waits behind them.
  *
- * The socket's own count leaves out the buffers of the kernel, the router and proxies, which hold megabytes. A WebSocket
- * ping passes through all of them in order, so its pong acknowledges what was sent before. The window grows while round
- * trips stay near the shortest one, and shrinks when a queue builds up.
+ * The socket's own count leaves out the buffers of the kernel, the router and proxies, which hold megabytes. A
+ * WebSocket ping passes through all of them in order, so its pong acknowledges what was sent before. The window grows
+ * while round trips stay near the shortest one, and shrinks when a queue builds up.
  */
 
 const MIN_BYTES = 4 * 1024;
@@ -12,9 +12,10 @@ const MAX_BYTES = 256 * 1024;
 /** The queueing delay that relayed text may cause. */
 const TARGET_DELAY_MS = 50;
 const PINGS_PER_WINDOW = 8;
-/** After such a silence the measurements say nothing about the link any more. */
+/** After this long without sending, the window's measurements are stale and are reset. */
 const IDLE_MS = 1_000;
 
+/** `mark` is the ping's sequence number, which is the count of bytes that were sent before it. */
 type Ping = { readonly mark: number; readonly at: number };
 
 export class SendWindow {
@@ -25,10 +26,16 @@ export class SendWindow {
   #acknowledged = 0;
   #pings: Ping[] = [];
   #shortestMs = Number.POSITIVE_INFINITY;
-  /** The bytes sent when the window last shrank. Earlier pings show the same queue again. */
+  /**
+   * The bytes sent when the window last shrank. Earlier pings measured the same queue, so they must not shrink it
+   * again.
+   */
   #shrunkAt = 0;
 
-  /** The size of the next message; 0 or less if it must wait. Several are under way, so that the link never idles. */
+  /**
+   * Returns the capacity for the next message in bytes, or 0 or less if it must wait. A message gets only a part of the
+   * window, so that several are in flight and the link never idles.
+   */
   room(now: number): number {
     this.#restartIfIdle(now);
     return Math.min(this.#size / PINGS_PER_WINDOW, this.#size - (this.#sent - this.#acknowledged));
@@ -40,7 +47,9 @@ export class SendWindow {
     this.#sentAt = now;
   }
 
-  /** The mark of a ping that is due, or null. The first follows a small message, to measure the idle link. */
+  /**
+   * Returns the sequence number of a due ping, or null. The first follows a small message, to measure the idle link.
+   */
   duePing(now: number): number | null {
     const isFirst = this.#pings.length === 0 && this.#shortestMs === Number.POSITIVE_INFINITY;
     const dueBytes = isFirst ? 1 : this.#size / PINGS_PER_WINDOW;
@@ -50,7 +59,7 @@ export class SendWindow {
     return this.#sent;
   }
 
-  /** A peer may answer only the latest of several pings, and may send pongs unasked. */
+  /** Handles a pong, and resizes the window. A peer may answer only the latest ping, and may send unsolicited pongs. */
   acknowledge(sequenceNumber: number, now: number): void {
     const ping = this.#pings.find((each) => each.mark === sequenceNumber);
     if (ping === undefined) return;
