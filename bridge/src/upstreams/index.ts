@@ -1,3 +1,4 @@
+/** Lists the upstreams that the bridge supports. */
 import type { UpstreamDefinition } from '../definition.js';
 import { bencher } from './bencher/upstream.js';
 import { reelbolt } from './reelbolt/upstream.js';

@@ -1,4 +1,4 @@
-/** Where a runner connects, and with which key. */
+/** Builds the URL of the runner's WebSocket, and reads the runner's key. */
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { readSecretFile } from '@reelhost/daemon/owned-file';
 import { ConfigError, readNamedFile } from '../../config-error.js';
@@ -18,7 +18,7 @@ export function channelUrl(host: string, runner: string, allowsHttp: boolean): U
       '--host: http:// would send the runner key unencrypted; use https://, or allow it with --insecure-http (insecure_http in [bencher])',
     );
   }
-  // Also keeps a key that was passed by mistake out of the URL and the log.
+  // This check also keeps a key that was passed as the name by mistake out of the URL and the log.
   if (!/^[A-Za-z0-9-]{1,128}$/.test(runner)) {
     throw new ConfigError("--runner (BENCHER_RUNNER, or runner in [bencher]): expected the runner's slug or UUID");
   }

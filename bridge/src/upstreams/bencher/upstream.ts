@@ -1,4 +1,4 @@
-/** The Bencher runner channel as an upstream. */
+/** Defines the upstream for Bencher's runner channel: its flags, endpoint and state machine. */
 import { type Command, Option } from 'commander';
 import type { ConfiguredUpstream, UpstreamDefinition } from '../../definition.js';
 import { wholeNumber } from '../../whole-number.js';
@@ -18,7 +18,7 @@ type Flags = {
   drainLimitSec: number;
 };
 
-/** As in Bencher's own runner. */
+/** Bencher's own runner uses the same poll timeout. */
 const LONG_POLL_SEC = 55;
 const MIB = 1_048_576;
 const MAX_INBOUND_BYTES = 8 * MIB;

@@ -1,4 +1,4 @@
-/** The conversation on an open connection: matches replies by position, and sends what the server's state permits. */
+/** Handles the messages of an open connection: matches replies in order, and sends what the server's state permits. */
 import type { ServerMessage } from '@reelhost/bencher-protocol';
 import { closeGracefully, send, updateOffered } from './connection.js';
 import { claimed, signal, stop } from './job.js';
@@ -49,7 +49,7 @@ function acked(context: StepContext, link: OpenLink, job: string | undefined): v
 
 function canceled(context: StepContext, link: OpenLink): void {
   if (link.phase !== 'executing') return;
-  // The server is idle now. Of the messages on their way, it replies only to a terminal one.
+  // The server is idle after a cancel. Of the messages in flight, it acknowledges only a terminal one.
   link.phase = 'idle';
   link.pending = link.pending.filter(({ kind }) => kind !== 'liveness');
   stop(context, { event: 'canceled', job: link.claimedJob }, true);

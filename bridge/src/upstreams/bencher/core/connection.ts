@@ -6,9 +6,9 @@ import { isInPoll, log, openLink, type Problem, type StepContext } from './state
 
 const CONNECT_MS = 20_000;
 const CLOSE_MS = 1_000;
-/** For a pong, and for the answer to a poll after its timeout. */
+/** How long the runner waits for a pong, or for the answer to a poll whose timeout has passed. */
 const SILENCE_MS = 30_000;
-/** For an ack. A new connection cannot resume a job, so this is as long as the server's own patience. */
+/** The timeout for an ack. It equals the server's heartbeat timeout, because a new connection cannot resume a job. */
 const REPLY_MS = 90_000;
 /** Bencher Cloud allows 16 connections a minute, 256 an hour and 4,096 a day. */
 const BUDGET = { burst: 10, everyMs: 22_000 };
@@ -37,7 +37,7 @@ export function upgraded({ state, now, effects }: StepContext, skewMs: number | 
   effects.push({ kind: 'ping', generation: state.generation });
 }
 
-/** A frame has arrived. */
+/** Records that the server is alive. The first frame proves that it has accepted the key, and so opens the link. */
 export function frameReceived(context: StepContext): void {
   const { state, now } = context;
   const link = openLink(state);
@@ -82,7 +82,6 @@ export function updateOffered(context: StepContext, version: string): void {
   disconnect(context, { state: 'update_offered', reason }, UPDATE_MS);
 }
 
-/** Closes an open connection in an orderly way. */
 export function closeGracefully({ state, now, effects }: StepContext, reason: string): void {
   effects.push({ kind: 'closeLink', generation: state.generation, code: 1000, reason });
   state.link = { phase: 'closing', by: now + CLOSE_MS };
@@ -120,7 +119,7 @@ function disconnect(context: StepContext, problem: Problem | null, waitMs: numbe
   state.link = { phase: 'down', dialAt };
 }
 
-/** The server's text, safe for a terminal. */
+/** Shortens a text from the server, and makes it safe for a terminal. */
 function sanitize(text: string): string {
   return text.slice(0, 64).replace(/[^\x20-\x7e]/g, '?');
 }

@@ -1,6 +1,7 @@
 /**
- * Shutdown: a job that has not started fails at once, a running one at the drain limit → a few seconds for the ack →
- * close 1000 → exit 0. The journal keeps what is undelivered. A second signal ends the job now and exits with 75.
+ * Shuts the runner down. A job that has not started fails at once, and a running one at the drain limit. The runner
+ * then waits a few seconds for the ack, closes with 1000 and exits with 0. Undelivered messages stay in the journal. A
+ * second signal ends the job at once, and makes the exit code 75.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { closeGracefully } from './connection.js';
@@ -9,7 +10,10 @@ import { isDelivering } from './outbox.js';
 import { failed } from './results.js';
 import { log, openLink, type StepContext } from './state.js';
 
-/** With the stop of the job and the close, this fits the 10 s that `reelhost up` adds to the drain limit. */
+/**
+ * How long a shutdown waits for acks. Together with stopping the job and closing the connection, this fits into the
+ * 10 s that `reelhost up` adds to the drain limit.
+ */
 const DELIVER_MS = 4_000;
 
 export function stopRequested(context: StepContext, reason: string): void {
@@ -26,7 +30,7 @@ export function advanceDrain(context: StepContext): void {
   if (drain === null) return;
   if (job !== null) {
     if (job.stage === 'running' && now < drain.stopAt) return;
-    // An absent broker may hold the result. Then the job stays in the journal for the next start.
+    // An unavailable broker may have the job's result, so in that case the job stays in the journal for the next start.
     if (state.broker === 'ready')
       return stop(context, failed(job.uuid, 'the runner was shut down; submit the job again'));
   }

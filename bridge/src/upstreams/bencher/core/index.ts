@@ -1,4 +1,7 @@
-/** The Bencher runner as a pure machine: an input, the time and one random number go in; rows and orders come out. */
+/**
+ * Exports the Bencher runner's pure state machine, which turns an input, the time and a random number into rows and
+ * effects.
+ */
 export { REFUSAL, REFUSAL_FIX } from './connection.js';
 export { MIN_MESSAGE_BYTES } from './outbox.js';
 export { SHORT_POLL_SEC } from './polling.js';

@@ -1,6 +1,7 @@
 /**
- * One job, from its claim to its terminal message: pulling → waiting for the host → running. It goes on without a
- * connection. After a restart, and once it has started, it is only watched and never enqueued, so it cannot run twice.
+ * Takes a job from its claim to its terminal message: pulling → waiting for the host → running. The job continues
+ * without a connection. Once it has started, or after a restart, it is followed but never enqueued, so it cannot run
+ * twice.
  */
 import type { ClaimedJob, Terminal } from '@reelhost/bencher-protocol';
 import { RUNNING_STAGE } from '@reelhost/daemon/benchmark';
@@ -39,7 +40,7 @@ export function claimed(context: StepContext, claim: ClaimedJob): void {
   submit(context);
 }
 
-/** Gives the broker its orders. Repeated for each new connection to it. */
+/** Sends the pending cancels and the current job to the broker. It is called again on each new broker connection. */
 export function submit(context: StepContext): void {
   const { job, cancelling } = context.state;
   for (const id of cancelling) context.effects.push({ kind: 'cancelTask', id });
@@ -91,7 +92,10 @@ export function expire(context: StepContext): void {
   else limitWait(context, job);
 }
 
-/** The protocol has no hand-back, and the server stores the timings of every `completed`, however disturbed. */
+/**
+ * Fails a running benchmark if a pause stops running work. The protocol cannot hand a job back, and the server would
+ * store the distorted timings of a `completed`.
+ */
 function interrupt(context: StepContext, job: Job): void {
   const error = interruption(context.state);
   if (error === null) return;
@@ -115,7 +119,10 @@ function limitWait(context: StepContext, job: Job): void {
   stop(context, failed(job.uuid, `the benchmark did not start within ${limitSec} s (${limit}): ${why}`));
 }
 
-/** Only the connection that claimed a job accepts these. Any other ignores them without a reply. */
+/**
+ * Sends `running` or `heartbeat`. The server accepts them only on the connection that claimed the job, and ignores them
+ * without a reply on any other.
+ */
 export function signal(context: StepContext, job: string, event: 'running' | 'heartbeat'): void {
   const { link } = context.state;
   if (link.phase !== 'executing') return;

@@ -1,33 +1,42 @@
 /**
- * Terminal messages, from the journal to the server's ack.
+ * Journals each terminal message, and resends it until the server acknowledges it.
  *
  * The server rejects a message by dropping the connection, without a reason. It does so for a `completed` whose
- * `running` never arrived (until its heartbeat timeout has passed), for any message over its limit, and up to 0.6.12 for
- * a `canceled` of an ended job. So the drops decide what is sent next, and when.
+ * `running` never arrived (until its heartbeat timeout has passed), for any message over its limit, and up to 0.6.12
+ * for a `canceled` of an ended job. So the drops decide what is sent next, and when.
  */
 import { messageBytes, type Terminal } from '@reelhost/bencher-protocol';
 import { failed, shortened } from './results.js';
 import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type StepContext } from './state.js';
 
-/** The server's default heartbeat timeout of 90 s and its longest, each with a margin. */
+/**
+ * How long the server may reject a `completed` whose `running` it has missed. The values are its default heartbeat
+ * timeout of 90 s and its longest one, each with a margin.
+ */
 const UNSTARTED_MS = { usual: 95_000, longest: 905_000 };
-/** The wait for a long one ends so long before the job's timeout, so that a `failed` can still give the reason. */
+/**
+ * `UNSTARTED_MS.longest` applies only until this long before the job's timeout, so that a `failed` can still give the
+ * reason.
+ */
 const EXPLAIN_MARGIN_MS = 120_000;
-/** The longest wait meanwhile. It is short, because the job's deadline may soon follow that timeout. */
+/** The longest gap between resends during `UNSTARTED_MS`. It is short, because the job's deadline may soon follow. */
 const UNSTARTED_RESEND_MS = 15_000;
-/** The wait after each drop that counts. */
+/** The wait before a resend, indexed by `Delivery.drops`. */
 const RESEND_MS = [0, 2_000, 4_000, 8_000, 15_000, 30_000, 30_000, 30_000];
-/** After those the message is parked: it no longer delays new jobs, and the wait doubles between these bounds. */
+/** Once `RESEND_MS` is used up, a message no longer delays new jobs, and its wait doubles between these bounds. */
 const PARKED_MS = { first: 300_000, last: 86_400_000 };
-/** From so many drops on, the network is an unlikely cause. */
+/** After this many dropped connections, the cause is probably the message and not the network. */
 const SUSPECT_DROPS = 3;
-/** From so many on, a `failed` is sent. Where that may be final, it waits a minute: the server's trouble may pass. */
+/**
+ * After this many drops, a `failed` is sent in place of a large result. If the server may treat that as final, the
+ * runner tries for about a minute, because the server's problem may be temporary.
+ */
 const EXPLAIN_DROPS = { replaceable: 4, final: 6 };
-/** How long a new connection waits for the server's version before it sends a suspect message. */
+/** How long a new connection waits for the server's version before it resends a repeatedly dropped message. */
 const VERSION_MS = 3_000;
-/** A try that lasts this long has timed out. */
+/** A delivery that is dropped after this long counts as timed out, and not as rejected. */
 const TIMED_OUT_MS = 60_000;
-/** Every server is taken to accept this size. */
+/** The message size that every server is assumed to accept. */
 export const MIN_MESSAGE_BYTES = 16_384;
 const LEAN_CHARS = 1_000;
 
@@ -48,7 +57,10 @@ export function isDue({ now }: StepContext, link: OpenLink, { sendAt, drops }: D
   return now >= sendAt && !(needsVersion && now < link.openedAt + VERSION_MS);
 }
 
-/** A large message that keeps being dropped first loses its logs. Then a `failed` explains it. */
+/**
+ * Chooses the message for the next try. If a large one keeps being dropped, its logs are truncated first, and later a
+ * `failed` reports why it does not arrive.
+ */
 export function nextMessage(
   { server }: OpenLink,
   { terminal, drops, isExplained, hasTimedOut }: Delivery,
@@ -81,7 +93,7 @@ export function explanationAcknowledged(context: StepContext, { server }: OpenLi
     return remove(context, jobId);
   }
   delivery.isExplained = true;
-  // One more try at once: if the job was only `claimed`, the `failed` has unlocked it.
+  // Resend the result once more at once. If the job was still `claimed`, the server accepts it after the `failed`.
   delivery.drops = Math.max(delivery.drops, RESEND_MS.length);
 }
 
@@ -102,7 +114,7 @@ export function dropped(context: StepContext, delivery: Delivery, afterMs: numbe
   const waitMs = mayBeUnstarted ? Math.min(2 * sinceMs, UNSTARTED_RESEND_MS) : resendMs(delivery.drops);
   delivery.sendAt = now + waitMs;
   if (!mayBeUnstarted) delivery.drops += 1;
-  // It carries no result, and the server has ended the job.
+  // Give up a `canceled`, because it carries no result and the server has already ended the job.
   if (event === 'canceled' && delivery.drops >= SUSPECT_DROPS) return remove(context, jobId);
   const reason = `the server did not acknowledge the result of job ${jobId}; resending in ${Math.round(waitMs / 1_000)} s`;
   log(context, 'warn', 'result.unacknowledged', { jobId, drops: delivery.drops, reason });

@@ -1,10 +1,10 @@
-/** A host that may not work: what the server is told, and why a running benchmark ends. */
+/** Tracks the host's pause, and builds the `paused` message and the error of an interrupted benchmark. */
 import type { RunnerMessage } from '@reelhost/bencher-protocol';
 import type { PauseDetails } from '../../../core/upstream.js';
 import type { OpenLink, State, StepContext } from './state.js';
 
 const OWNER = 'owner';
-/** By the code of the work gate. */
+/** The reason for an interrupted benchmark, by the code of the pause. */
 const INTERRUPTIONS: ReadonlyMap<string, string> = new Map([
   [OWNER, "the runner's owner paused it"],
   ['in_use', "the runner's host came into use"],

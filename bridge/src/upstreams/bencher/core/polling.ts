@@ -1,16 +1,19 @@
 /**
- * When the runner asks for a job. A claim cannot be handed back, and `bencher run` gives up on a job that waits. So by
- * default each poll follows the broker's answer that the whole host is free.
+ * Decides when the runner polls for a job. A claim cannot be handed back, and `bencher run` gives up on a job that
+ * waits. So by default the runner polls only after the broker has confirmed that the whole host is free.
  *
  * Only a close withdraws a poll, and a job that is claimed at that moment is lost. So polls are short by default, and
- * run out when other work arrives. Only a longer one is withdrawn.
+ * are left to expire when other work arrives. Only a longer one is withdrawn.
  */
 import { send } from './connection.js';
 import { isDelivering } from './outbox.js';
 import { pausedMessage } from './pause.js';
 import { type OpenLink, type StepContext, wantsJob } from './state.js';
 
-/** The server looks for a job once a second however long a poll is, and its rate limit counts only connections. */
+/**
+ * Short polls cost the server no more than long ones: it checks for a job once a second either way, and its rate limit
+ * counts only connections.
+ */
 export const SHORT_POLL_SEC = 2;
 /** The shortest poll timeout. A server that answers `no_job` sooner must not cause a busy loop. */
 const MIN_POLL_MS = 1_000;
@@ -28,7 +31,10 @@ export function pollWhenDue(context: StepContext, link: OpenLink): void {
   link.polledAt = now;
 }
 
-/** The poll is always short, because a resume takes effect only at its end. It would also delay a job's result. */
+/**
+ * Sends `paused`, which starts a poll. The poll is always short, because a resume takes effect only at its end. None
+ * starts during a job, because it would delay the result.
+ */
 function reportPause(context: StepContext, link: OpenLink): void {
   const { state, now } = context;
   const message = pausedMessage(state, link, SHORT_POLL_SEC);
@@ -38,7 +44,7 @@ function reportPause(context: StepContext, link: OpenLink): void {
   link.polledAt = now;
 }
 
-/** Why the open poll must be withdrawn, if it must. */
+/** Returns why the open poll must be withdrawn, or null if it may continue. */
 export function withdrawalReason(context: StepContext, link: OpenLink): 'paused' | 'busy' | null {
   const { paused, lowSpace, host } = context.state;
   if (link.phase === 'polling' && (paused || lowSpace !== null)) return 'paused';
@@ -50,7 +56,7 @@ export function hostProbed({ state: { host }, now }: StepContext, isBusy: boolea
   host.answeredAt = now;
 }
 
-/** The next poll need not wait for the interval between probes. */
+/** Allows a probe of the host at once, so that the next poll need not wait for `PROBE_MS`. */
 export function pollEnded({ state, now }: StepContext): void {
   state.host.probeAt = now;
 }

@@ -1,6 +1,6 @@
 /**
  * Turns the executor's result into a terminal message within the server's limit. Text that the server parses is never
- * cut in a `completed`: the server would record some of the metrics and report success.
+ * cut in a `completed`, because the server would record some of the metrics and report success.
  */
 import { type ClaimedJob, type Iteration, messageBytes, type Terminal } from '@reelhost/bencher-protocol';
 import type { BenchmarkIteration, BenchmarkResult } from '@reelhost/daemon/benchmark';
@@ -87,13 +87,16 @@ function textsOf(files: BenchmarkIteration['files']): Output {
   return files.length === 0 ? undefined : Object.fromEntries(files.map(({ path, text = '' }) => [path, text]));
 }
 
-/** In Bencher Metric Format, under the names that Bencher's own runner uses, so that a history continues. */
+/**
+ * Writes the metrics in Bencher Metric Format. They have the same names as with Bencher's own runner, so that a
+ * benchmark's history continues.
+ */
 function metricsOf(
   { exitCode, durationMs, files }: BenchmarkIteration,
   { buildTime, fileSize, bmfVersion }: Measures,
 ): Output {
   const metrics = new Map<string, object>();
-  // A build that failed early would enter the history as a fast one.
+  // Omit the time of a failed build, because an early failure would be recorded as a fast build.
   if (buildTime !== null && exitCode === 0) {
     metrics.set(buildTime, { 'build-time': { value: Math.round(durationMs / 10) / 100 } });
   }

@@ -1,4 +1,4 @@
-/** What the machine knows. Only a step changes it. Times are milliseconds of a clock that never goes back. */
+/** Declares the Bencher runner's state, which only a step changes. Times are milliseconds of a monotonic clock. */
 import type { ClaimedJob, ServerVersion, Terminal } from '@reelhost/bencher-protocol';
 import type { HostState, StepContextOf } from '../../../core/step-context.js';
 import { FOREVER } from '../../../core/upstream.js';
@@ -11,7 +11,7 @@ export type Settings = {
   readonly claimsWhileBusy: boolean;
   /** The server's limit, which the protocol does not announce. */
   readonly maxMessageBytes: number;
-  /** From the claim to the start of the benchmark. */
+  /** The longest time from the claim to the start of the benchmark. */
   readonly maxWaitMs: number;
   readonly drainLimitMs: number;
 };
@@ -27,11 +27,11 @@ export type Measures = {
 export type Job = {
   readonly uuid: string;
   readonly measures: Measures;
-  /** Holds the pull token and the environment, so it is never journaled. Null after a restart. */
+  /** The claim holds the pull token and the environment, so it is never journaled, and is null after a restart. */
   readonly claim: ClaimedJob | null;
   /** Undefined in a row of 0.4.0 or earlier. */
   readonly timeoutSec?: number | undefined;
-  /** After a restart: the time of that. */
+  /** For a job that was restored from the journal, this is the time of the restart. */
   readonly claimedAt: number;
   /** The server is known to cancel the job if it waits beyond its timeout. */
   hasClaimDeadline: boolean;
@@ -45,13 +45,13 @@ export type Delivery = {
   readonly terminal: Terminal;
   /** How often the server accepted the connection, got the message and did not acknowledge it. */
   drops: number;
-  /** Null until a drop, also one that `drops` does not count. */
+  /** When the message was first dropped, even if `drops` did not count that time. Null before then. */
   firstDropAt: number | null;
-  /** When the job's timeout ends, counted from its claim. If that is not known, a time that has passed. */
+  /** When the job's timeout ends, counted from its claim. If that is unknown, this is a time in the past. */
   readonly timeoutAt: number;
   /** The server has acknowledged a `failed` that says why the message does not arrive. */
   isExplained: boolean;
-  /** The last try ran into a timeout. A server that refuses a message does so at once. */
+  /** The last try timed out. That differs from a rejection, which the server makes at once. */
   hasTimedOut?: boolean;
   sendAt: number;
 };
@@ -66,11 +66,13 @@ export type Pending = { readonly job: string; readonly sentAt: number } & (
 export type OpenLink = {
   phase: 'idle' | 'polling' | 'paused' | 'executing';
   readonly openedAt: number;
-  /** Null while the version is unknown. `wallLeadMs`: the local wall clock minus the core's, at the answer. */
+  /**
+   * Null until the server reports its version. `wallLeadMs` is the local wall clock minus the core's at that moment.
+   */
   server: (ServerVersion & { readonly wallLeadMs: number }) | null;
   /** The requests for the version so far, and when the next is due. */
   readonly lookup: { requests: number; dueAt: number };
-  /** Oldest first. The server replies in this order, and all its acks look alike. */
+  /** The unacknowledged messages, oldest first. The server replies in this order, and all its acks look alike. */
   pending: Pending[];
   /** While `executing`: the job's UUID. */
   claimedJob: string;
@@ -82,7 +84,9 @@ export type OpenLink = {
 
 export type Link =
   | { readonly phase: 'down'; readonly dialAt: number }
-  /** `proving`: the server upgrades before it checks the key, so only a pong shows that it has accepted us. */
+  /**
+   * The link is `proving` until a pong shows that the key is accepted, because the server upgrades before it checks.
+   */
   | { readonly phase: 'dialling' | 'proving' | 'closing'; readonly by: number }
   | OpenLink;
 
@@ -93,9 +97,9 @@ export type State = HostState & {
   readonly startedAt: number;
   link: Link;
   generation: number;
-  /** Connections that ended since the server's last message. */
+  /** The number of connections that have failed since the server's last message. */
   failures: number;
-  /** Those in a row that ended while `proving`. */
+  /** The number of consecutive connections that the server closed in the phase `proving`. */
   refusals: number;
   /** When the connections made so far no longer count against the server's rate limit. */
   budgetAt: number;
@@ -104,7 +108,7 @@ export type State = HostState & {
   hasExecutor: boolean;
   /** Why and since when the host is paused. `code` is that of the work gate. */
   pause: { readonly code: string; readonly since: number; readonly holdsRunning: boolean } | null;
-  /** The broker's last answer on other work, and when it may be asked again. */
+  /** Whether the broker last reported other work on the host, when it did, and when it may be probed again. */
   readonly host: { isBusy: boolean; answeredAt: number; probeAt: number };
   job: Job | null;
   /** The last job whose `running` the server has acknowledged. */
@@ -158,7 +162,10 @@ export function deliveryOf(terminal: Terminal, now: number, timeoutAt = now): De
   return { terminal, drops: 0, firstDropAt: null, timeoutAt, isExplained: false, sendAt: now };
 }
 
-/** Null removes the row. A failed removal costs only a duplicate, so it need not be durable. */
+/**
+ * Writes a job's row, or removes it if `row` is null. A removal need not be durable, because losing it only causes a
+ * duplicate message.
+ */
 export function record(context: StepContext, id: string, row: Row | null): void {
   context.rows.push(
     row === null ? { id, validUntil: 0, text: null } : { id, validUntil: FOREVER, text: JSON.stringify(row) },
@@ -174,7 +181,7 @@ export function isInPoll({ phase }: OpenLink): boolean {
   return phase === 'polling' || phase === 'paused';
 }
 
-/** A claim cannot be handed back, so the runner polls only while this holds. */
+/** Whether the runner could run a job now. It polls only then, because a claim cannot be handed back. */
 export function wantsJob(state: State): boolean {
   const canTakeWork = state.broker === 'ready' && state.hasExecutor && state.lowSpace === null;
   return canTakeWork && !state.paused && state.drain === null && state.job === null;

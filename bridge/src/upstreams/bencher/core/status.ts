@@ -5,7 +5,7 @@ import { REFUSAL_FIX } from './connection.js';
 import { isDelivering } from './outbox.js';
 import { openLink, type Problem, type State, wantsJob } from './state.js';
 
-/** The broker and the executor start beside the bridge. For so long their absence is no problem. */
+/** For this long, a missing broker or executor is shown as `starting`, because they start together with the bridge. */
 const START_MS = 10_000;
 
 const FIXES: Readonly<Record<Problem['state'], string>> = {

@@ -1,4 +1,7 @@
-/** The one function that changes the state. Order: the input → deadlines → shutdown → messages → dialling. */
+/**
+ * The entry point of the Bencher state machine. A step applies the input, checks the deadlines, advances a shutdown,
+ * sends the due messages and dials, in that order.
+ */
 import { readServerMessage } from '@reelhost/bencher-protocol';
 import { BENCHMARK_TASK } from '@reelhost/daemon/benchmark';
 import type { LinkEvent } from '../../../core/link.js';

@@ -4,11 +4,17 @@ import { BENCHMARK_TASK, type BenchmarkArgs, PREPARE_TASK, pullIdOf } from '@ree
 import type { TaskRequest } from '../../../core/work.js';
 import type { Job } from './state.js';
 
-/** The broker's upper bound. */
+/** The longest timeout that the broker accepts. */
 const MAX_TIMEOUT_MS = 86_400_000;
-/** The executor enforces the job's timeout, which keeps the output. The broker's is a backstop. */
+/**
+ * The broker's timeout is this much later than the job's, and only a backstop. The executor enforces the job's timeout
+ * itself, which preserves the output.
+ */
 const BACKSTOP_MS = 120_000;
-/** The server cancels a job 60 s after its timeout, by default, and drops its output. The rest is for the stop and the result. */
+/**
+ * The time that a job gets beyond its timeout. By default the server cancels it 60 s after the timeout, and drops its
+ * output. The other 15 s are for stopping the job and sending the result.
+ */
 export const GRACE_SEC = 45;
 
 /** The benchmark's id at the broker is the job's UUID, so a repeated job does not run again. */
@@ -40,7 +46,7 @@ export function requestOf(claim: ClaimedJob, isPull: boolean): TaskRequest {
     },
     entrypoint: config.entrypoint,
     cmd: config.cmd,
-    // CI systems pass credentials this way.
+    // The values are treated as secrets, because CI systems pass credentials in the environment.
     env: Object.fromEntries(Object.entries(config.env ?? {}).map(([name, value]) => [name, hide(value)])),
     iterations: config.iter,
     allowFailure: config.allow_failure,

@@ -1,6 +1,7 @@
 /**
- * Learns the server's version. Each connection asks for itself once it is open, because an upgrade or a downgrade ends
- * every connection. No job waits for the answer, and without one the runner does only what is safe with every version.
+ * Fetches the server's version. The request is repeated for each new connection, because an upgrade or a downgrade of
+ * the server ends every connection. No job waits for the answer, and without one the runner does only what is safe with
+ * every version.
  */
 import { readServerVersion, VERSION_PATH } from '@reelhost/bencher-protocol';
 import type { HttpReply } from '../../../core/link.js';

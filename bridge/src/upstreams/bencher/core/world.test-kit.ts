@@ -1,4 +1,6 @@
-/** The runner's core against the fake server on a simulated clock, with a network and a broker that tests control. */
+/**
+ * Runs the runner's core against the fake server on a simulated clock, with a network and a broker that tests control.
+ */
 import { BENCHMARK_TASK } from '@reelhost/daemon/benchmark';
 import { jobPayload, ServerModel } from '@reelhost/fixtures/bencher';
 import { restore, SHORT_POLL_SEC, statusOf, step } from './index.js';
@@ -27,7 +29,7 @@ export class World {
   isHostBusy = false;
   isPullStuck = false;
   isCancelLate = false;
-  /** Replaces the answer to a request for the version. Null: there is none. */
+  /** Overrides the reply to a request for the version. With null, no reply comes. */
   versionReply;
   runSec = 3;
   result = { iterations: [iteration()] };
@@ -70,7 +72,7 @@ export class World {
     this.server.fault = (other) => (other === event && left-- > 0 ? fault : undefined);
   }
 
-  /** kill -9 and a new process. */
+  /** Simulates a SIGKILL and the start of a new process. */
   restart() {
     this.server.disconnect(this.peer);
     this.#replies = [];
