@@ -1,6 +1,6 @@
 /**
- * Puts the parts of a bridge together and runs them until the upstream ends. Order: journal → work gate → upstream →
- * broker → gateway.
+ * Wires the components of a bridge together, and runs them until the upstream exits. They start in this order: journal
+ * → work gate → upstream → broker → gateway.
  */
 import { join } from 'node:path';
 import { eventLog } from '@reelhost/daemon/bounded-log';
@@ -38,7 +38,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
   let driver: Driver | undefined;
   const emit = (input: UpstreamInput): void => driver?.input(input);
   const emitPause = (state: WorkGate): void => {
-    // A closed gate reports itself at once. The driver hears of it when it starts.
+    // A closed gate calls this function before the driver exists. The call is repeated once the driver has started.
     if (driver === undefined) return;
     const details = pauseDetails(stateDir, state, clock.now());
     emit({
@@ -49,7 +49,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
       details,
       leavesBy: coreTime(state.leavesBy, clock.now()) ?? undefined,
     });
-    // Not at the next tick: a job may be accepted before it, while the file still says "paused, and no jobs".
+    // Update the file now, because a job may be accepted before the next tick, while the file still shows a paused host
+    // without jobs.
     statusFile.update();
   };
   const gate = watchGate(

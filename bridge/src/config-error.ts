@@ -1,6 +1,9 @@
+/** Declares the error for an unusable configuration, and reads the files that flags name. */
 import { Refusal } from '@reelhost/daemon/refusal';
 
-/** A setting or a file the bridge cannot start with. The message names the cure and holds no secret. Exit code 78. */
+/**
+ * The bridge cannot start with a setting or a file, and exits with 78. The message names the fix and holds no secret.
+ */
 export class ConfigError extends Error {
   constructor(message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause });

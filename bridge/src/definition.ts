@@ -1,4 +1,4 @@
-/** All that the bridge knows of a remote protocol. Each folder in ./upstreams exports one definition. */
+/** Declares how a remote protocol plugs into the bridge. Each folder in ./upstreams exports one definition. */
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import type { BridgeStatusFile, HOST_FILES } from '@reelhost/daemon/host-files';
 import type { Command } from 'commander';
@@ -9,17 +9,19 @@ import type { ModelTarget } from './model/model-target.js';
 export type UpstreamDefinition = {
   /** The value of `--protocol`, and the name of its queue at the broker. */
   readonly protocol: string;
-  /** Its files are `<stem>.sqlite`, `<stem>.lock` and the status file, so that protocols can share a state directory. */
+  /**
+   * Each protocol has its own `<stem>.sqlite`, `<stem>.lock` and status file, so several can share a state directory.
+   */
   readonly files: { readonly stem: string; readonly status: keyof typeof HOST_FILES };
-  /** Whether it writes rows that are valid `FOREVER`. Only then does its journal flush each commit. */
+  /** Whether the upstream writes rows that are valid `FOREVER`. Only then does its journal flush each commit. */
   readonly rowsOutliveBoot: boolean;
-  /** Adds its flags to those that all protocols have. */
+  /** Adds the protocol's own flags to the common ones. */
   readonly declare: (command: Command) => void;
   /** Validates the parsed flags and the files that they name. @throws ConfigError */
   readonly configure: (command: Command) => ConfiguredUpstream;
   /**
-   * What `reelhost doctor` checks once the server is reachable. Must not take a job. `skewMs` is the local clock minus
-   * the server's. `dial` throws ConfigError.
+   * Runs the checks of `reelhost doctor` once the server is reachable. They must not take a job. `skewMs` is the local
+   * clock minus the server's. `dial` throws ConfigError.
    */
   readonly check: (server: { skewMs: number | null; dial: () => DialOptions }) => Promise<CheckResult[]>;
 };

@@ -1,9 +1,9 @@
 /**
- * Runs an upstream: one input at a time, rows committed before orders. It is the only place with a clock, and tells the
- * upstream regularly that time has passed.
+ * Runs an upstream's state machine, one input at a time. The driver reads the clock for the upstream, and regularly
+ * sends it `timePassed`.
  *
- * Order of an input: read the clock → step → rows → orders. Log lines follow in a later microtask. By then the orders
- * have really left, because the connection to the broker writes in a microtask too.
+ * For each input, the driver reads the clock, runs the step, commits the rows and then carries out the effects. It logs
+ * in a later microtask. By then the effects have been sent, because the broker's client also writes in a microtask.
  */
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
@@ -31,12 +31,14 @@ export type DriverParts = {
   readonly model?: ModelServer | undefined;
   /** Called at each tick, for inputs that no event announces. */
   readonly poll?: () => readonly UpstreamInput[];
-  /** Called after each tick. True: no job or request has a deadline, so ticks may be rare. */
+  /**
+   * Called after each tick. Returns true if no job or request has a deadline, so that the driver may tick less often.
+   */
   readonly afterTick?: () => boolean;
   readonly onExit: (code: number) => void;
 };
 
-/** A deadline is met this much late at the most. Each one has a margin for that. */
+/** The interval between ticks. A deadline may be noticed this much later, so every deadline includes a margin. */
 const TICK_MS = 250;
 const IDLE_TICK_MS = 1_000;
 /** Ticks stay quick for this long after an input, so a short heartbeat interval is kept. */
@@ -55,7 +57,7 @@ export class Driver {
 
   constructor(private readonly parts: DriverParts) {}
 
-  /** Takes an input. One that comes up during a step is taken after it. */
+  /** Processes an input. An input that arrives during a step is queued until that step has ended. */
   input(input: UpstreamInput): void {
     if (this.#isOver) return;
     if (this.#held !== null && input.kind === 'stopRequested') {
@@ -107,7 +109,8 @@ export class Driver {
       this.parts.journal.commit(step.rows);
     } catch (error) {
       if (this.#held === null) this.parts.log('error', 'journal.failed', { code: codeOf(error) });
-      // A full disk. Leases keep us honest without the file; only a restart would forget their jobs.
+      // The disk is probably full. A step with leased rows can go on, because the leases still fence its jobs, and only
+      // a restart would forget them. A step with permanent rows must wait.
       if (step.rows.some((row) => row.validUntil === FOREVER)) {
         this.#held = step;
         return;

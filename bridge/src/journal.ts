@@ -1,7 +1,7 @@
 /**
- * The bridge's own journal: one row for each remote job that it holds or owes a message for. One small SQLite file,
- * 0600. It holds no URL and no op arguments. A row may hold a lease's token or an unacknowledged result, because a
- * restart needs them.
+ * Stores the bridge's journal in a small SQLite file with mode 0600. It has a row for each remote job that is held or
+ * has an undelivered message. It holds no URL and no op arguments. A row may hold a lease's token or an unacknowledged
+ * result, because a restart needs them.
  */
 
 import { chmodSync, closeSync, existsSync, openSync, renameSync, statSync } from 'node:fs';
@@ -10,14 +10,16 @@ import Database from 'better-sqlite3';
 import { ConfigError } from './config-error.js';
 import { FOREVER, type JournalRow, RESTART_MARGIN_MS } from './core/upstream.js';
 
-/** Layout of the file. A newer one is refused. */
+/** The version of the file's layout. A file with a newer version is rejected. */
 const SCHEMA_VERSION = 1;
 
 export type Journal = ReturnType<typeof journalOf>;
 
 /**
- * Moves a damaged file aside: the broker has the results too, so its content is not worth a stopped runner.
- * @param rowsOutliveBoot false spares each commit its flush, which blocks the event loop and with it the renewal of leases
+ * Opens the journal. A damaged file is moved aside and does not stop the runner, because the broker has the results
+ * too.
+ * @param rowsOutliveBoot false skips the flush of each commit, which would block the event loop and delay the renewal
+ *   of leases
  */
 export function openJournal(
   path: string,

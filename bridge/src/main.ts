@@ -1,5 +1,6 @@
 /**
- * The process of the bridge: arguments, state folder, lock, exit codes. It opens no port and executes nothing.
+ * Runs the bridge's process: reads the arguments, locks the state directory and chooses the exit code. The bridge opens
+ * no port and executes nothing.
  *
  * Exit codes: 0 done, 2 usage, 5 already running, 75 drain cut short by a second signal, 78 configuration.
  */
@@ -49,7 +50,7 @@ export async function run(argv: string[]): Promise<number> {
   }
 }
 
-/** For `reelhost doctor`: the checks of the protocol that these arguments select. Without any it does not dial. */
+/** Runs the checks of `reelhost doctor` for the protocol that `argv` selects. An empty `argv` dials nothing. */
 export async function checkUpstream(argv: readonly string[], skewMs: number | null): Promise<CheckResult[]> {
   const dial = (): BridgeOptions['dial'] => {
     const options = readOptions(argv);
@@ -72,7 +73,7 @@ function refuseSecondBridge({ message, pid }: LockedError): number {
   return ExitCode.alreadyRunning;
 }
 
-/** @throws ConfigError when the folder cannot be made ours alone. */
+/** @throws ConfigError if the directory cannot be made private to this user */
 function takeStateDir({ stateDir, check }: BridgeOptions): void {
   try {
     if (check) checkStateFolder(stateDir);
@@ -85,9 +86,10 @@ function takeStateDir({ stateDir, check }: BridgeOptions): void {
 const POLL_MS = 1_000;
 
 /**
- * One bridge per protocol and state directory. A second could start only after the removal of the lock file. So this one
- * checks its file and locks a new one if needed. If another bridge was faster (`onLost`), this one must end at once: both
- * would work on the same journal. Returns a function that releases the lock. @throws LockedError
+ * Ensures that one bridge runs per protocol and state directory, and returns a function that releases the lock. A
+ * second bridge could start if the lock file were removed, so the file is polled and locked anew if needed. If another
+ * bridge locks it first, `onLost` must end this process at once, because both would use one journal.
+ * @throws LockedError
  */
 export function lockStateDir(stateDir: string, onLost: (error: LockedError) => void, stem = 'bridge'): () => void {
   const lock = LifeLock.take(
@@ -98,7 +100,7 @@ export function lockStateDir(stateDir: string, onLost: (error: LockedError) => v
     try {
       lock.restore();
     } catch (error) {
-      // Other errors pass: the folder may come back.
+      // Ignore other errors, because a missing directory may come back.
       if (error instanceof LockedError) onLost(error);
     }
   }, POLL_MS);

@@ -1,4 +1,4 @@
-/** Reads the command line. Every error message names the cure. */
+/** Reads the command line. Every error message names the fix. */
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
 import { readCaFile, trusting } from '@reelhost/daemon/extra-ca';
 import { usageOutput } from '@reelhost/daemon/internal';

@@ -1,4 +1,6 @@
-/** Reads `bridge.cancel.json`. An epoch is never used twice, so an old entry matches nothing and need not be removed. */
+/**
+ * Reads `bridge.cancel.json`. An epoch is never used twice, so an old entry matches nothing and need not be removed.
+ */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BridgeCancelFile, HOST_FILES, readHostFile } from '@reelhost/daemon/host-files';

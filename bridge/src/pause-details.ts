@@ -1,9 +1,9 @@
-/** What a gateway's operator may learn about a pause of this host. */
+/** Collects the details of a pause that the gateway's operator may see. */
 import { type BridgeControlFile, readHostFile } from '@reelhost/daemon/host-files';
 import type { WorkGate } from '@reelhost/daemon/work-gate';
 import type { PauseDetails } from './core/upstream.js';
 
-/** Undefined while the gate is open. `now` is the time of the core's clock, which the result uses too. */
+/** Returns undefined unless the host is paused. `now` and the times in the result are on the core's clock. */
 export function pauseDetails(stateDir: string, gate: WorkGate, now: number): PauseDetails | undefined {
   if (gate.isOpen || gate.code === null) return undefined;
   const isOwner = gate.code === 'owner';

@@ -1,4 +1,4 @@
-/** Writes the status file, 0600, always as a whole. Its age reveals a stuck bridge. */
+/** Writes the status file atomically, with mode 0600. Readers detect a stuck bridge by the file's age. */
 import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
 import type { StatusView } from './core/upstream.js';
 
@@ -8,13 +8,13 @@ const REFRESH_MS = 5_000;
 export interface StatusFile {
   /** Writes the file if it has changed or is getting old. @returns the present view */
   update(): StatusView;
-  /** Writes it a last time. */
+  /** Writes the file for the last time. */
   close(): void;
 }
 
 /**
- * Writes the file for the first time. `facts`: what it holds besides the view of the core. `view` and `note` are asked at
- * each update. `clock` is the one of the view.
+ * Writes the file for the first time. `facts` are its constant fields. `view` and `note` are called at each update.
+ * `clock` is the clock that the view's times refer to.
  */
 export function openStatusFile(
   file: { readonly stateDir: string; readonly name: keyof typeof HOST_FILES },
@@ -32,7 +32,7 @@ export function openStatusFile(
     const at = clock();
     const current = view(at);
     const { reason, dialAt, ...rest } = current;
-    // All that a reader would notice. Leases run down all the time, so they do not count.
+    // The fingerprint detects changes. It omits the remaining lease times, because they change constantly.
     const fingerprint = JSON.stringify([reason, dialAt, rest, note()], (key, value) =>
       key === 'leaseLeftMs' ? undefined : value,
     );
@@ -64,7 +64,7 @@ export function openStatusFile(
     try {
       writeHostFile(file.stateDir, file.name, status);
     } catch {
-      // A full disk: the old file shows it by its age.
+      // The disk may be full. Readers notice the failure by the age of the old file.
     }
     return current;
   };

@@ -1,3 +1,4 @@
+/** Parses flags whose value is an integer. */
 import { InvalidArgumentError } from 'commander';
 
 /** A parser for a flag's value. Both bounds are inclusive. */

@@ -1,11 +1,11 @@
-/** How long to wait before the next dial if no close code prescribes a time. */
+/** Computes the wait before the next dial, if no close code prescribes one. */
 
 const FIRST_MS = 1_000;
 const CAP_MS = 60_000;
-/** While work is held that another connection can save: at least four dials fit into a lease of 45 s. */
+/** The cap while the bridge holds work that a new connection can save. At least four dials fit into a 45 s lease. */
 const URGENT_CAP_MS = 5_000;
 
-/** Full jitter under an exponential ceiling. The draw follows the cap, so that the jitter does not vanish there. */
+/** Exponential back-off with full jitter. The jitter is applied after the cap, so that capped waits still vary. */
 export function backoffMs(attempt: number, random: number, isUrgent: boolean): number {
   const cap = isUrgent ? URGENT_CAP_MS : CAP_MS;
   return Math.round(random * Math.min(cap, FIRST_MS * 2 ** Math.min(attempt, 20)));

@@ -1,18 +1,21 @@
-/**
- * What the socket to a gateway reports, and what it can be asked to do. It moves messages and knows no meaning of them.
- */
+/** Declares the events and effects of the link, which is the WebSocket to a gateway. It never interprets a message. */
 
 /** The body of a 200 response, or why there is none. */
 export type HttpReply =
   | { readonly ok: true; readonly data: Uint8Array }
   | { readonly ok: false; readonly problem: string };
 
-/** Events of one connection. An upstream numbers its connections; events of an older one change nothing. */
+/**
+ * An event of one connection. An upstream numbers its connections by `generation`, and ignores older ones.
+ *
+ * `linkUpgraded` reports an open WebSocket. Its `skewMs` is the local clock minus the server's, or null if the server
+ * sent no date.
+ */
 export type LinkEvent = {
   readonly generation: number;
-} /** The WebSocket is open. `skewMs`: local clock minus the server's, null when the server sent no date. */ & (
+} & (
   | { readonly kind: 'linkUpgraded'; readonly skewMs: number | null }
-  /** `rateLimitedSec`: set when the server asked for fewer connections. Seconds to wait at least. */
+  /** `rateLimitedSec` is the minimum wait if the server has asked for fewer connections, else null. */
   | {
       readonly kind: 'linkFailed';
       readonly message: string;
@@ -20,24 +23,30 @@ export type LinkEvent = {
       readonly isUpgradeStripped?: boolean;
     }
   | { readonly kind: 'linkClosed'; readonly code: number; readonly reason: string }
-  /** `hasBackpressure`: much data is waiting to be sent. Send nothing that can be left out. */
+  /** While `hasBackpressure` is true, the send buffer is full, so the upstream should skip optional messages. */
   | { readonly kind: 'linkPressed'; readonly hasBackpressure: boolean }
-  /** A large message has begun to arrive. The end of that is reported after the message. */
+  /** A large message has begun to arrive. The event with `isReceiving: false` follows the complete message. */
   | { readonly kind: 'linkReceiving'; readonly isReceiving: boolean }
   | { readonly kind: 'textReceived'; readonly data: Uint8Array }
   | { readonly kind: 'binaryReceived' }
-  /** `mark`: that of its ping. The peer has then read everything that was sent before that ping. */
+  /**
+   * `mark` is the sequence number of the answered ping. The peer has read everything that was sent before that ping.
+   */
   | { readonly kind: 'pongReceived'; readonly mark?: number }
   /** `wallMs`: the local wall clock at this event. */
   | { readonly kind: 'httpAnswered'; readonly reply: HttpReply; readonly wallMs: number }
 );
 
-export type LinkEffect = { readonly generation: number } /** Destroys all other connections but `keep`. */ & (
+/** An effect on one connection. `dial` also destroys all other connections except `keep`. */
+export type LinkEffect = { readonly generation: number } & (
   | { readonly kind: 'dial'; readonly keep?: number }
   | { readonly kind: 'destroyLink' }
+  /** `mark` is a sequence number, which the pong echoes. */
   | { readonly kind: 'ping'; readonly mark?: number }
   | { readonly kind: 'send'; readonly text: string }
-  /** A plain request to the same server. `path` is relative to the WebSocket's URL. It ends with the connection. */
+  /**
+   * An HTTP GET to the same server, which is aborted with the connection. `path` is relative to the WebSocket's URL.
+   */
   | { readonly kind: 'httpGet'; readonly path: string }
   | { readonly kind: 'closeLink'; readonly code: number; readonly reason: string }
 );

@@ -1,9 +1,9 @@
 /**
- * What the owner's model server can be asked, and what it reports. An order names a path, never an address or a header.
- * A `reason` is our own text: it quotes nothing that the server sent.
+ * Declares the effects and events of the owner's model server. An effect names a path, but never an address or a
+ * header. A `reason` is the bridge's own text, and quotes nothing that the server sent.
  */
 
-/** An upstream numbers its calls. Nothing is reported of one after its end, its failure or `abortCall`. */
+/** An upstream numbers its calls. A call emits no event after it has ended, failed or been aborted. */
 export type ModelEffect =
   | { readonly kind: 'listModels' }
   | { readonly kind: 'unloadModel'; readonly timeoutMs: number }
@@ -11,7 +11,7 @@ export type ModelEffect =
       readonly kind: 'callModel';
       readonly call: number;
       readonly path: string;
-      /** JSON text to POST. Null: GET. */
+      /** The JSON text to POST, or null for a GET. */
       readonly body: string | null;
       readonly isStream: boolean;
     }
@@ -19,7 +19,7 @@ export type ModelEffect =
 
 export const UNKNOWN_SERVER = 'openai-compatible';
 
-/** Whether an HTTP status rejects the API key, or its absence. */
+/** Whether an HTTP status means that the API key is wrong or missing. */
 export function rejectsKey(status: number): boolean {
   return status === 401 || status === 403;
 }
@@ -38,7 +38,7 @@ export type ModelEvent =
       /** The size that the server announces. */
       readonly bytes: number | null;
     }
-  /** Whole characters. Bytes that are not UTF-8 become U+FFFD. */
+  /** `text` holds only whole characters. Bytes that are not UTF-8 become U+FFFD. */
   | { readonly kind: 'callContinued'; readonly call: number; readonly text: string }
   | { readonly kind: 'callEnded'; readonly call: number }
   | { readonly kind: 'callFailed'; readonly call: number; readonly reason: string };

@@ -1,4 +1,4 @@
-/** A step in progress, and the inputs that mean the same to every upstream. */
+/** Declares the context of a state machine's step, and handles the inputs that mean the same to every upstream. */
 import type { JournalRow, LogEffect, LogFields, StatusView, UpstreamEffect, UpstreamInput } from './upstream.js';
 
 export type StepContextOf<State> = {

@@ -1,6 +1,6 @@
 /**
- * The place for a remote protocol. An upstream is one folder in ../upstreams: a machine that turns inputs into rows to
- * commit and orders to carry out. It owns no socket, no timer and no file.
+ * Declares the interface of a remote protocol. An upstream is a state machine in a folder of ../upstreams. It turns
+ * inputs into rows to commit and effects to carry out, and owns no socket, timer or file.
  */
 import type { BridgeJob, BridgeView } from '@reelhost/daemon/host-files';
 import type { LinkEffect, LinkEvent } from './link.js';
@@ -21,7 +21,7 @@ export type UpstreamInput =
   | LinkEvent
   | WorkEvent
   | ModelEvent
-  /** Comes several times a second. */
+  /** The driver's tick. It comes several times a second, or once a second while the bridge is idle. */
   | { readonly kind: 'timePassed' }
   /** `holdsRunning`: running work must stop too. `isPausedNow`: the owner asked for that, with `pause --now`. */
   | {
@@ -30,11 +30,11 @@ export type UpstreamInput =
       readonly isPausedNow?: boolean;
       readonly details?: PauseDetails | undefined;
       readonly holdsRunning?: boolean;
-      /** Until then `reelhost leave` waits for the jobs. */
+      /** The time until which `reelhost leave` waits for the jobs. */
       readonly leavesBy?: number | undefined;
     }
   | { readonly kind: 'ownerCancelled'; readonly jobId: string; readonly epoch: number }
-  /** A signal asked the process to end. The second one means: at once. */
+  /** A signal has asked the process to exit. A second signal forces the exit. */
   | { readonly kind: 'stopRequested'; readonly reason: string };
 
 /** Fields of a log line; never a payload, a token or a URL. */
@@ -47,7 +47,7 @@ export type LogEffect = {
   readonly fields: LogFields;
 };
 
-/** What the driver has to do, in this order, once the rows are durable. */
+/** The driver carries out a step's effects in order, after it has committed the step's rows. */
 export type UpstreamEffect =
   | LinkEffect
   | WorkEffect
@@ -55,18 +55,18 @@ export type UpstreamEffect =
   | LogEffect
   | { readonly kind: 'exit'; readonly code: number };
 
-/** Two processes of one boot agree about the time to within this. */
+/** The largest difference between the clocks of two processes of one boot. */
 export const RESTART_MARGIN_MS = 1_000;
 
-/** As `validUntil`: the row outlives a reboot, and the orders of its step wait until it is on the disk. */
+/** A row with this `validUntil` outlives a reboot, and the effects of its step wait until it is on the disk. */
 export const FOREVER = Number.MAX_SAFE_INTEGER;
 
-/** A row of the journal. It means nothing after `validUntil` or a reboot. `text` null: the row is removed. */
+/** A row of the journal, which expires at `validUntil` or at a reboot. A null `text` removes the row. */
 export type JournalRow = { readonly id: string; readonly validUntil: number; readonly text: string | null };
 
 export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly effects: readonly UpstreamEffect[] };
 
-/** `pauseLimits`: its `finishBy` and `continuesAt` on the core's clock. */
+/** `pauseLimits` holds the job's `finishBy` and `continuesAt` as times of the core's clock. */
 export type JobView = BridgeJob & {
   readonly pauseLimits?: { readonly finishBy: number; readonly continuesAt?: number } | undefined;
 };
@@ -74,7 +74,7 @@ export type JobView = BridgeJob & {
 export type StatusView = Omit<BridgeView, 'jobs'> & {
   readonly jobs: readonly JobView[];
   readonly reason: string | null;
-  /** When the gateway is dialled next. Null unless the bridge waits for that. */
+  /** When the gateway is dialled next, or null if no dial is scheduled. */
   readonly dialAt: number | null;
 };
 

@@ -1,9 +1,6 @@
-/**
- * What the broker does for an upstream, and what it reports. Each order may be given twice: the second one has the same
- * result.
- */
+/** Declares the effects that an upstream sends to the broker, and the events that come back. Effects are idempotent. */
 
-/** The close reason of a session whose lease ended with unknown consequences. */
+/** The close reason of a session whose lease was lost, if the bridge does not know what becomes of the work. */
 export const LEASE_LOST = 'lease_lost';
 
 /** A session at the broker. `jobId` and `epoch` name the assignment, and come back with each event. */
@@ -12,7 +9,7 @@ export type SessionRef = { readonly jobId: string; readonly epoch: number; reado
 /** The name and organisation of a remote job, for display only. */
 export type JobNames = { readonly name?: string; readonly org?: string };
 
-/** An op of a session. The same op of the same session is the same job at the broker, for ever. */
+/** Identifies an op of a session. The same op of the same session always maps to the same job at the broker. */
 export type OpRef = SessionRef & { readonly opId: string };
 
 /** How an op ended. `resultText` is the executor's result, byte for byte. */
@@ -32,14 +29,14 @@ export type Progress = { readonly stage: string; readonly percent?: number; read
 /** An executor that is connected to the broker: its task keys with their attributes, and the ops if it lists them. */
 export type RegisteredRuntime = {
   readonly name?: string | undefined;
-  /** Set while it is on standby. */
+  /** Set while the executor is on standby. */
   readonly standby?: string | undefined;
   readonly tasks: Readonly<
     Record<string, { readonly attributes?: Readonly<Record<string, unknown>>; readonly ops?: readonly string[] }>
   >;
 };
 
-/** A job outside sessions. `secrets` stay in memory. `exclusive`: it has the whole host. */
+/** A job outside any session. Its `secrets` stay in memory. An `exclusive` job has the whole host. */
 export type TaskRequest = {
   readonly task: string;
   readonly argsText: string;
@@ -48,18 +45,23 @@ export type TaskRequest = {
   readonly exclusive: boolean;
 };
 
-/** What the bridge holds at the broker for work that is no job. `name` tells a waiting job who is in its way. */
+/** A request to hold resources at the broker without a job. A job that waits for them shows `name` as its blocker. */
 export type HoldRequest = {
   readonly name: string;
   readonly uses: Readonly<Record<string, number>>;
-  /** The named units that it needs of a resource. */
+  /** The named units that the hold needs, by resource. */
   readonly units: Readonly<Record<string, readonly string[]>>;
   readonly timeoutMs: number;
-  /** A number for each piece of work that waits, oldest first. Later jobs queue behind each; the answer is for the first. */
+  /**
+   * The numbers of the calls that wait for the hold, oldest first. Later jobs queue behind each of them. The broker's
+   * reply applies only to the first.
+   */
   readonly waiters: readonly number[];
 };
 
 /**
+ * The result of a hold request:
+ *
  * - `wanted`: the bridge has the hold, but a job waits for it.
  * - `unsupported`: the broker is too old.
  * - `unknown`: no reply came.
@@ -75,7 +77,7 @@ export type WorkEffect =
   | { readonly kind: 'cancelTask'; readonly id: string }
   /** Asks whether the whole host is free. */
   | { readonly kind: 'probeHost' }
-  /** Asks for a sign of life on behalf of an assignment. */
+  /** Checks that the broker responds, before this assignment is accepted. */
   | { readonly kind: 'probeBroker'; readonly jobId: string; readonly epoch: number }
   | { readonly kind: 'openSession'; readonly ref: SessionRef; readonly task: string; readonly names: JobNames }
   | {
@@ -89,12 +91,12 @@ export type WorkEffect =
       readonly ref: OpRef;
       readonly task: string;
       readonly argsText: string;
-      /** Values that the arguments name, and that are kept in memory only. */
+      /** Secret values that the arguments refer to. They are kept only in memory. */
       readonly secrets: Readonly<Record<string, string>>;
       readonly timeoutMs: number;
     }
   | { readonly kind: 'cancelOp'; readonly ref: OpRef }
-  /** Asks how an op of the past ended, and starts nothing. The reply follows that to an enqueue which is on its way. */
+  /** Looks up the outcome of an earlier op, and starts nothing. The reply follows that of an enqueue in flight. */
   | { readonly kind: 'recallOp'; readonly ref: OpRef };
 
 export type WorkEvent =
@@ -103,11 +105,11 @@ export type WorkEvent =
   | { readonly kind: 'taskSettled'; readonly id: string; readonly outcome: OpOutcome }
   | { readonly kind: 'brokerConnected' }
   | { readonly kind: 'brokerLost' }
-  /** It does not answer, or (`isFull`) its disk is full and it cannot write its journal. */
+  /** The broker does not reply or, with `isFull`, cannot write its journal because the disk is full. */
   | { readonly kind: 'brokerWedged'; readonly isFull: boolean }
   /** Free bytes while they are below the host's reserve, else null. */
   | { readonly kind: 'spaceChanged'; readonly lowSpace: number | null }
-  /** A job holds the whole host or waits for it, or none does any more. */
+  /** `isHostTaken` is true while a job holds the whole host or waits for it. */
   | { readonly kind: 'hostChanged'; readonly isHostTaken: boolean }
   /** `isBusy`: other work runs, a session is open, or the broker cannot tell. */
   | { readonly kind: 'hostProbed'; readonly isBusy: boolean }
@@ -117,11 +119,11 @@ export type WorkEvent =
   | {
       readonly kind: 'sessionRefused';
       readonly ref: SessionRef;
-      /** `used`: an older session has the id. `lost`: the broker lost it. */
+      /** `used` means that an older session has the id, and `lost` that the broker has lost the session. */
       readonly why: 'used' | 'lost' | 'full';
       readonly message: string;
     }
-  /** `gone`: nothing of it runs any more. */
+  /** `gone` is true once all work of the session has stopped. */
   | { readonly kind: 'sessionClosed'; readonly localId: string; readonly gone: boolean }
   | { readonly kind: 'opProgressed'; readonly ref: OpRef; readonly progress: Progress }
   /** `conflict`: an op of this id ran before with other arguments, and this is its outcome. */
@@ -131,5 +133,5 @@ export type WorkEvent =
       readonly outcome: OpOutcome;
       readonly conflict: boolean;
     }
-  /** Null: the broker knows no such op, or it has not ended. */
+  /** `outcome` is null if the broker does not know the op, or the op has not ended. */
   | { readonly kind: 'opRecalled'; readonly ref: OpRef; readonly outcome: OpOutcome | null };

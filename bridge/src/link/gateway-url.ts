@@ -1,4 +1,4 @@
-/** Which URLs the bridge dials: wss always, ws only in development and only to this computer. */
+/** Validates the gateway's URL. `wss` is always allowed, and `ws` only to this host with `--insecure-dev`. */
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { ConfigError } from '../config-error.js';
 

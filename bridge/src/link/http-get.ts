@@ -1,4 +1,4 @@
-/** One small GET to the server behind the WebSocket. It sends no credential and follows no redirect. */
+/** Makes a small HTTP GET to the WebSocket's server. The request has no credential, and follows no redirect. */
 import { once } from 'node:events';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
@@ -19,7 +19,7 @@ export async function httpGet(server: RouteOptions, path: string, signal: AbortS
     const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
     return await read(response);
   } catch (error) {
-    // Only the code: the text of a foreign error may hold the password of a proxy.
+    // Report only the code, because the message of a library's error may hold a proxy's password.
     const code = (error as NodeJS.ErrnoException).code ?? 'error';
     return { ok: false, problem: signal.aborted ? 'no answer in time' : code };
   }

@@ -1,4 +1,4 @@
-/** How a server is reached: the proxy and the trusted authorities. The WebSocket and plain requests take the same route. */
+/** Chooses the proxy and the trusted CAs for a server. The WebSocket and plain HTTP requests take the same route. */
 import type { RequestOptions } from 'node:https';
 import { USER_AGENT } from '@reelhost/daemon/internal';
 import { DIAL_OPTIONS } from '@reelhost/daemon/internal/network-limits';

@@ -1,9 +1,9 @@
 /**
- * The WebSocket to the gateway. It moves text and decides nothing. Every event carries the generation of its socket. A
- * socket that was given up is destroyed, never waited for.
+ * Runs the WebSocket to the gateway, without interpreting its messages. Every event carries the generation of its
+ * socket. An abandoned socket is destroyed without a close handshake.
  *
- * Limits: no inbound message over `maxMessageBytes` (else 1009), no compression, no redirects. When the gateway does
- * not read, we stop reading. If the unsent data still grows, the connection ends.
+ * An inbound message over `maxMessageBytes` closes the socket with 1009. Compression and redirects are off. If the
+ * gateway does not read, the link stops reading too, and if the unsent data still grows, it ends the connection.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -14,15 +14,18 @@ import type { LinkEvent } from '../core/link.js';
 import { httpGet } from './http-get.js';
 import { type RouteOptions, routeOf } from './route.js';
 
-/** With more unsent data than this the link is pressed: progress waits. */
+/** With more unsent data than this, the link reports backpressure, and the upstream delays progress messages. */
 const BACKPRESSURE_BYTES = 1024 * 1024;
-/** With more unsent data than this we stop reading. Paced answers stay below it, so their receipts are read. */
+/**
+ * With more unsent data than this, the link stops reading. Paced answers stay below the limit, so the gateway's
+ * acknowledgements of them are still read.
+ */
 const PAUSE_BYTES = 10 * 1024 * 1024;
-/** A message that finds more unsent data than this ends the connection. */
+/** If more data than this is still unsent, `send` ends the connection. */
 const MAX_BUFFERED_BYTES = 40 * 1024 * 1024;
-/** With so much of an incomplete message, the link reports that it is receiving. */
+/** Once this much of an incomplete message has arrived, the link emits `linkReceiving`. */
 const RECEIVING_BYTES = 16 * 1024;
-/** For the whole of a plain request. */
+/** The timeout of a whole HTTP GET. */
 const GET_MS = 20_000;
 
 export const UPGRADE_FIX = 'it must forward the Upgrade and Connection headers';
@@ -40,13 +43,13 @@ export type DialOptions = Endpoint & RouteOptions;
 type TrackedSocket = {
   readonly generation: number;
   readonly socket: WebSocket;
-  /** The plain requests that have no answer yet. */
+  /** The HTTP GETs in flight. */
   readonly requests: Set<AbortController>;
   hasBackpressure: boolean;
 };
 
 export class SocketLink {
-  /** By generation. There are two only while one replaces the other. */
+  /** The sockets by generation. There are two only while one replaces the other. */
   readonly #open = new Map<number, TrackedSocket>();
 
   constructor(
@@ -120,7 +123,8 @@ export class SocketLink {
     socket.on('close', (code, reason) => {
       this.#forget(current);
       if (!isOpened) return this.emit(failure ?? failed(`no connection (${code})`));
-      // The gateway's message was too large. Code 1009 would blame ours.
+      // Report an oversized inbound message as 1006, because the upstream takes 1009 to mean that its own message was
+      // too large.
       this.emit({ kind: 'linkClosed', generation, code: tooLarge ? 1006 : code, reason: reason.toString('utf8') });
     });
   }
@@ -192,7 +196,7 @@ export class SocketLink {
   }
 }
 
-/** `ws` reports only whole messages, so a large one on a slow line would look like silence. */
+/** Reports when a large message is arriving. `ws` emits only whole messages, so a slow line would seem silent. */
 function watchArrivals(socket: WebSocket, stream: Socket, report: (isReceiving: boolean) => void): void {
   let completeAt = stream.bytesRead;
   let isReceiving = false;
@@ -214,7 +218,7 @@ function watchArrivals(socket: WebSocket, stream: Socket, report: (isReceiving: 
 
 const UNKNOWN_CHAIN = /^(?:SELF_SIGNED_CERT_IN_CHAIN|DEPTH_ZERO_SELF_SIGNED_CERT|UNABLE_TO_(?:VERIFY|GET_ISSUER)_.*)$/;
 
-/** Describes an error for a person. Never quotes a foreign error: that text may hold the password of a proxy. */
+/** Describes an error for the user. It never quotes a library's message, which may hold a proxy's password. */
 function causeOf(error: unknown, url: URL, route: string): string {
   if (error instanceof ConfigError) return error.message;
   const code =

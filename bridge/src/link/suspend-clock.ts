@@ -1,18 +1,19 @@
 /**
- * Milliseconds of a clock that never goes back, runs on while the computer sleeps, and is the same for every process of
- * one boot.
+ * Provides a clock in milliseconds that never goes back, runs on while the computer sleeps, and is the same for every
+ * process of one boot.
  *
- * `performance.now` stops during a suspend on Linux. `os.uptime` continues, but is coarse and slow to read.
- * So the fine clock leads and is moved forward when the coarse one is ahead. The coarse clock is read once a second,
- * and whenever the wall clock has jumped. A resume moves wall clock and uptime together, before any process runs again.
+ * `performance.now` stops during a suspend on Linux. `os.uptime` continues, but is coarse and slow to read. So the time
+ * comes from the fine clock, which is moved forward when the coarse one is ahead. The coarse clock is read once a
+ * second, and whenever the wall clock has jumped. A resume moves wall clock and uptime together, before any process
+ * runs again.
  */
 import { readFileSync } from 'node:fs';
 import { release, uptime } from 'node:os';
 import { wslUptime } from './wsl-uptime.js';
 
-/** A smaller gap between the clocks is rounding. */
+/** The coarse clock must be this far ahead to count as a suspend. A smaller gap is a rounding error. */
 const SUSPEND_MS = 1_500;
-/** A larger difference between wall and fine clock in a second means a suspend or a change of the wall clock. */
+/** If the wall clock moves by more than this against the fine clock, the host has slept or its clock was set. */
 const JUMP_MS = 100;
 /** The coarse clock is read at least this often, in case a suspend and a changed wall clock hide each other. */
 const COARSE_POLL_MS = 1_000;
@@ -26,7 +27,7 @@ export function systemClocks(sleepPath: string): typeof SYSTEM {
   return { ...SYSTEM, coarseMs: wslUptime(sleepPath, bootIdOf(SYSTEM), SYSTEM.coarseMs, SYSTEM.wallMs) };
 }
 
-/** Makes the clock. Times of another `bootId` mean nothing. */
+/** Creates the clock. Its times are comparable only within one `bootId`. */
 export function suspendClock(sources = SYSTEM) {
   let offset = sources.coarseMs() - sources.fineMs();
   let polledAt = sources.fineMs();
@@ -53,7 +54,7 @@ function bootIdOf(sources: typeof SYSTEM): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
   } catch {
-    // Linux only. Elsewhere the minute of the boot is precise enough, because a lease lasts 45 s.
+    // Only Linux has that file. Elsewhere the minute of the boot is precise enough, because a lease lasts 45 s.
     return `boot-${Math.round((sources.wallMs() - sources.coarseMs()) / 60_000)}`;
   }
 }

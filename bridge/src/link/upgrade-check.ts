@@ -1,3 +1,4 @@
+/** Checks for `reelhost doctor` that WebSocket upgrades reach the server. */
 import { type CheckResult, fail } from '@reelhost/daemon/host-check';
 import { type DialOptions, SocketLink, UPGRADE_FIX } from './socket-link.js';
 
@@ -21,6 +22,6 @@ export function checkUpgrade(dial: () => DialOptions): Promise<CheckResult[]> {
       );
     };
     link.dial(1);
-    // The check of the configuration reports what `dial` throws.
+    // Ignore an error of `dial`, because the check of the configuration reports it.
   }).catch(() => []);
 }

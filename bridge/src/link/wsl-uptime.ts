@@ -1,12 +1,12 @@
 /**
- * Uptime with sleep under WSL 2. Windows pauses the virtual machine, so both of Linux's monotonic clocks stand still, and
- * only the wall clock jumps forward on waking. Such a jump counts as sleep. The sum is stored, because the next bridge
- * of this boot must read its leases on the same clock.
+ * Measures the uptime, including sleep, under WSL 2. Windows pauses the virtual machine, so both of Linux's monotonic
+ * clocks stand still, and only the wall clock jumps forward on waking. Such a jump counts as sleep. The sum is stored,
+ * because the next bridge of this boot must read its leases on the same clock.
  */
 import { readFileSync } from 'node:fs';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 
-/** WSL's wall clock wavers by a few seconds. */
+/** A smaller jump does not count as sleep, because WSL's wall clock fluctuates by a few seconds. */
 const JUMP_MS = 5_000;
 
 export interface SleepRecord {
@@ -17,7 +17,7 @@ export interface SleepRecord {
   readonly sleptMs: number;
 }
 
-/** Returns a clock in ms. `path` is its file. */
+/** Returns a clock in milliseconds, which stores its total sleep in the file `path`. */
 export function wslUptime(path: string, boot: string, uptimeMs: () => number, wallMs: () => number): () => number {
   let record = readRecord(path, boot);
   return () => {
@@ -29,7 +29,7 @@ export function wslUptime(path: string, boot: string, uptimeMs: () => number, wa
       try {
         writeWhole(path, `${JSON.stringify(record)}\n`, { flush: false });
       } catch {
-        // The next bridge finds the same jump from the older record.
+        // A failed write is harmless, because the next bridge detects the same jump from the older record.
       }
     }
     return now + record.sleptMs;

@@ -1,4 +1,4 @@
-/** What `reelhost doctor` says about the model server. It runs no model. */
+/** Checks the model server for `reelhost doctor`, without running a model. */
 import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
 import { programProblem } from '@reelhost/daemon/internal';
 import { listModels } from './model-list.js';
@@ -25,7 +25,10 @@ export async function checkModelServer(target: ModelTarget): Promise<CheckResult
   }
 }
 
-/** llama.cpp lists its models without a key. A server checks the key of an empty completion before it rejects that. */
+/**
+ * Tests the key with an empty completion request, because llama.cpp lists its models without a key. A server checks the
+ * key before it rejects the empty body.
+ */
 async function checkKey(target: ModelTarget): Promise<void> {
   const request = { path: '/v1/chat/completions', body: '{}', isStream: false };
   const response = await requestModel(target, request, AbortSignal.timeout(KEY_CHECK_MS)).catch(() => null);

@@ -1,4 +1,4 @@
-/** Asks the model server what it serves. */
+/** Fetches the model server's list of models. */
 import { type ModelList, UNKNOWN_SERVER } from '../core/model-server.js';
 import { ModelError, refuseKey, requestModel } from './model-request.js';
 import type { ModelTarget } from './model-target.js';
@@ -6,7 +6,10 @@ import type { ModelTarget } from './model-target.js';
 const LIST_MS = 10_000;
 const MAX_LIST_BYTES = 4 * 1024 * 1024;
 
-/** The kind of a server by the `owned_by` that it gives its models. Ollama's is a namespace, so it comes first. */
+/**
+ * Maps a model's `owned_by` to the kind of server. Ollama comes first, because its value is a namespace, which could
+ * match another entry.
+ */
 const KINDS: ReadonlyMap<unknown, string> = new Map([
   ['library', 'ollama'],
   ['llamacpp', 'llamacpp'],
@@ -16,7 +19,7 @@ const KINDS: ReadonlyMap<unknown, string> = new Map([
 
 type Entry = { readonly id?: unknown; readonly owned_by?: unknown } | null;
 
-/** The names are the server's, unchecked. @throws an error for `reasonOf` */
+/** Returns the server's model names without validating them. @throws an error that `reasonOf` can describe */
 export async function listModels(target: ModelTarget, abort = new AbortController()): Promise<ModelList> {
   const late = setTimeout(() => abort.abort(new ModelError(`it lists no models within ${LIST_MS / 1_000} s`)), LIST_MS);
   try {
@@ -52,11 +55,11 @@ async function readList(target: ModelTarget, signal: AbortSignal): Promise<strin
 function entriesOf(text: string): readonly Entry[] {
   try {
     const { data } = JSON.parse(text) as { readonly data?: unknown };
-    // Ollama without a model.
+    // Ollama sends null if it has no model.
     if (data === null) return [];
     if (Array.isArray(data)) return data;
   } catch {
-    // The error would quote the text.
+    // Discard the parser's error, because it would quote the response.
   }
   throw new ModelError('its answer to /v1/models is not a list of models');
 }

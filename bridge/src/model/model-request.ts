@@ -1,6 +1,6 @@
 /**
- * One HTTP request to the model server, on a connection of its own: closing that is how a server learns of a cancel. No
- * proxy is used and no redirect followed.
+ * Makes an HTTP request to the model server. Each request has its own connection, because closing it is how the server
+ * learns of a cancel. No proxy is used, and no redirect is followed.
  */
 import { lookup } from 'node:dns';
 import * as http from 'node:http';
@@ -13,7 +13,7 @@ import { loopbackOnly, type ModelTarget } from './model-target.js';
 
 const CONNECT_MS = 5_000;
 
-/** Its message is our own text, so it may be logged and sent. */
+/** An error whose message quotes nothing from the server, and so may be logged and sent. */
 export class ModelError extends Error {}
 
 export class KeyError extends ModelError {}
@@ -39,7 +39,7 @@ export function requestModel(
         ...(body !== null && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),
         ...(key !== null && { authorization: `Bearer ${key}` }),
       },
-      // Node's global agent may take a proxy from the environment.
+      // Use a new agent, because Node's global one may take a proxy from the environment.
       agent: new client.Agent(),
       lookup: target.allowsRemote ? lookup : loopbackOnly(lookup),
       signal,
@@ -67,12 +67,12 @@ function faultOf({ statusCode = 0, headers }: http.IncomingMessage): string | nu
   return (headers['content-encoding'] ?? 'identity') === 'identity' ? null : 'it sends a compressed response';
 }
 
-/** @throws KeyError if the server has refused the API key, or its absence */
+/** @throws KeyError if the server has rejected the request for a wrong or missing API key */
 export function refuseKey({ statusCode = 0 }: http.IncomingMessage): void {
   if (rejectsKey(statusCode)) throw new KeyError(`it wants a valid API key (HTTP ${statusCode})`);
 }
 
-/** Why a request failed. Of a foreign error only the code is used: its message may quote the response. */
+/** Describes why a request failed. It uses only the code of a library's error, whose message may quote the response. */
 export function reasonOf(error: unknown): string {
   if (error instanceof ModelError || error instanceof ConfigError) return error.message;
   const { code = 'error' } = error as NodeJS.ErrnoException;

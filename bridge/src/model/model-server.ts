@@ -1,4 +1,4 @@
-/** Carries out orders at the owner's model server. It moves text, decides nothing and logs nothing. */
+/** Carries out effects at the owner's model server. It passes the text on, and neither interprets nor logs it. */
 import type { IncomingMessage } from 'node:http';
 import { StringDecoder } from 'node:string_decoder';
 import type { ModelEffect, ModelEvent } from '../core/model-server.js';

@@ -1,4 +1,4 @@
-/** Where the owner's model server is, and which addresses may be dialled for it. */
+/** Validates the URL and the key of the owner's model server, and restricts the addresses that may be dialled. */
 import type { LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { isLoopback } from '@reelhost/daemon/loopback';
@@ -6,7 +6,7 @@ import { readSecretFile } from '@reelhost/daemon/owned-file';
 import { ConfigError, readNamedFile } from '../config-error.js';
 
 export type ModelTarget = {
-  /** Without `/v1` and without a slash at the end. */
+  /** The server's URL, without `/v1` and without a trailing slash. */
   readonly base: string;
   readonly allowsRemote: boolean;
   /** Called for each request, so a new key needs no restart. @throws ConfigError */

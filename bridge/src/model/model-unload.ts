@@ -1,11 +1,14 @@
 /** Runs the owner's command that makes the model server free its GPU memory. */
 import { spawn } from 'node:child_process';
 
-/** Resolves with what went wrong, as the end of "the command …", or null. Its output may quote a key, and is dropped. */
+/**
+ * Resolves with null on success, or with a problem that completes the sentence "the command …". The command's output is
+ * discarded, because it may quote a key.
+ */
 export function runUnload(argv: readonly string[], timeoutMs: number, signal: AbortSignal): Promise<string | null> {
   return new Promise<string | null>((resolve) => {
     const [file = '', ...args] = argv;
-    // Its own process group, so that a timeout also ends the children of a script.
+    // The command gets its own process group, so that a timeout also kills the children of a script.
     const child = spawn(file, args, { stdio: 'ignore', detached: true });
     const finish = (problem: string | null): void => {
       clearTimeout(late);
@@ -16,7 +19,7 @@ export function runUnload(argv: readonly string[], timeoutMs: number, signal: Ab
       try {
         if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
       } catch {
-        // It has just ended, or runs as another user.
+        // The command has just ended, or runs as another user.
       }
       child.unref();
       finish(`did not end within ${timeoutMs / 1_000} s`);

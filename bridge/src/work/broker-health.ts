@@ -1,6 +1,4 @@
-/**
- * Requests that belong to no held job: checks of the broker, and the closing of sessions that an earlier process left.
- */
+/** Probes the broker's health, and closes the sessions that an earlier bridge process has left open. */
 
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { LEASE_LOST } from '../core/work.js';
@@ -8,7 +6,9 @@ import { TRANSIENT_CODES, within } from './broker-replies.js';
 
 const PROBE_TIMEOUT_MS = 4_000;
 
-/** `full`: it cannot write its journal. `lowSpace`: its free bytes while they are below the reserve, else null. */
+/**
+ * A `full` broker cannot write its journal. `lowSpace` is the free bytes while they are below the reserve, else null.
+ */
 export type BrokerHealth = {
   readonly state: 'alive' | 'full' | 'silent';
   readonly lowSpace: number | null;
@@ -16,7 +16,7 @@ export type BrokerHealth = {
   readonly isHostBusy?: boolean;
 };
 
-/** An older broker may lack each of them. */
+/** The broker's statistics. An older broker may omit any of these fields. */
 type Stats = {
   readonly host_taken?: boolean;
   readonly host_busy?: boolean;
@@ -26,7 +26,7 @@ type Stats = {
 /** A session as the broker lists it. */
 export type Inspected = { readonly session_id: string; readonly labels?: { readonly owner?: unknown } | null } | null;
 
-/** One round trip. Never rejects. */
+/** Checks the broker's health with one request. The promise never rejects. */
 export async function probeBroker(client: BrokerClient | null): Promise<BrokerHealth> {
   if (client === null || !client.isConnected) return { state: 'silent', lowSpace: null };
   try {

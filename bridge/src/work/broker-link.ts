@@ -1,10 +1,10 @@
 /**
- * Carries out orders at the broker: a session per remote job, a durable job per op. Every order may be repeated, so
- * after a reconnect all unsettled ones are. A broker that accepts connections but does not answer counts as wedged
- * within seconds.
+ * Carries out effects at the broker, with a session per remote job and a durable job per op. Effects are idempotent, so
+ * all unsettled ones are repeated after a reconnect. A broker that accepts connections but does not answer counts as
+ * wedged within seconds.
  *
- * Order at each connection: watch the registry → close our sessions that no held job owns → report the broker as
- * connected.
+ * On each connection, the link watches the registry, closes this bridge's sessions that no held job owns, and then
+ * reports the broker as connected.
  */
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { redactLine } from '@reelhost/protocol';
@@ -28,10 +28,10 @@ import { TaskFollower } from './task-follower.js';
 const PROBE_EVERY_MS = 3_000;
 /** Pause before a timed-out request is repeated. */
 const RETRY_MS = 1_000;
-/** A busy session without an op of ours still stops the last one. The next op is offered again, for this long. */
+/** `session_busy` means that the previous op is still stopping. The enqueue is retried this often, up to the limit. */
 const BUSY_RETRY_MS = 50;
 const BUSY_LIMIT_MS = 10_000;
-/** Our requests are small. A broker that needs longer does not answer. */
+/** The bridge's requests are small, so a broker that takes longer than this counts as unresponsive. */
 const REQUEST_TIMEOUT_MS = 15_000;
 /** Limit for closing old sessions, so that it does not delay the work. */
 const SWEEP_TIMEOUT_MS = 10_000;
@@ -40,7 +40,9 @@ export type BrokerLinkOptions = {
   readonly socketPath: string | undefined;
   /** Names our sessions and ops at the broker. The same after a restart, different for another bridge. */
   readonly owner: string;
-  /** The owner as release d1403b0 wrote it. Its sessions are ours after an upgrade. */
+  /**
+   * The value of `owner` in release 0.1.0 (d1403b0). After an upgrade, this bridge adopts the sessions that have it.
+   */
   readonly earlierOwner: string;
   readonly version: string;
   readonly queue: string;
@@ -49,7 +51,7 @@ export type BrokerLinkOptions = {
   readonly ownsSession: (localId: string) => boolean;
 };
 
-/** Names an op without the cost of its job id. */
+/** Returns a map key for an op. It is cheaper than the job id, which needs a hash. */
 function keyOf({ localId, opId }: OpRef): string {
   return `${localId}|${opId}`;
 }
@@ -65,9 +67,12 @@ export class BrokerLink {
   #lowSpace: number | null = null;
   #probing: Promise<BrokerHealth> | null = null;
   #timer: NodeJS.Timeout | null = null;
-  /** Ops that wait for their outcome, with a mark of their newest enqueue. */
+  /** The ops that wait for their outcome, each with a token that identifies its newest enqueue. */
   readonly #awaited = new Map<string, symbol>();
-  /** The newest enqueue of each session. Resolves with the reply, for a repeated op when its outcome is reported. */
+  /**
+   * The newest enqueue of each session. It resolves at the broker's reply or, if the op had already ended, once the
+   * outcome is reported.
+   */
   readonly #enqueuing = new Map<string, Promise<void>>();
   /** Open sessions with the label `earlierOwner`. */
   readonly #inherited = new Set<string>();
@@ -87,7 +92,7 @@ export class BrokerLink {
     this.#timer = setInterval(() => void this.#probe(), PROBE_EVERY_MS);
   }
 
-  /** Disconnects. Jobs and sessions stay as they are. Nobody listens to events any more. */
+  /** Disconnects, and stops reporting the outcomes of ops. Jobs and sessions at the broker stay as they are. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     if (this.#timer !== null) clearInterval(this.#timer);
@@ -95,7 +100,7 @@ export class BrokerLink {
     await this.#client?.close();
   }
 
-  /** Carries out one order. Its outcome arrives as an event. */
+  /** Carries out one effect. Its outcome arrives as an event. */
   perform(effect: WorkEffect): void {
     switch (effect.kind) {
       case 'takeHold':
@@ -166,7 +171,7 @@ export class BrokerLink {
 
   #onEvent(event: string): void {
     if (event === 'client.disconnected') this.#onDisconnected();
-    // `connect` greets the first connection.
+    // `#client` is still null at the first connection, for which `#connect` calls `#onConnected` itself.
     if (event === 'client.connected' && this.#client !== null) void this.#onConnected(this.#client);
   }
 
@@ -189,11 +194,11 @@ export class BrokerLink {
   }
 
   /**
-   * Returns whether the broker can take work. What has changed is reported first. Otherwise we would announce free slots
-   * that we do not have, or miss that it can take work again.
+   * Returns whether the broker can take work. It emits any change first, because the upstream would otherwise announce
+   * free slots that it does not have, or miss the broker's recovery.
    */
   async #probe(): Promise<boolean> {
-    // One question at a time is enough, however many assignments wait for the answer.
+    // Concurrent callers share one probe.
     this.#probing ??= probeBroker(this.#client).finally(() => {
       this.#probing = null;
     });
@@ -206,7 +211,7 @@ export class BrokerLink {
       this.#lowSpace = lowSpace;
       this.options.emit({ kind: 'spaceChanged', lowSpace });
     }
-    // A wedged broker may turn out to be full, for which jobs do not wait as long.
+    // Also report a wedged broker that turns out to be full, because jobs wait less long for a full one.
     if (this.#isReady ? state !== 'alive' : this.#isWedged && state === 'full') {
       this.#isReady = false;
       this.#isWedged = state === 'silent';
@@ -252,7 +257,7 @@ export class BrokerLink {
     let gone = false;
     try {
       const { data } = await this.#client.inspect('session', { id: localId });
-      // Another bridge has a session of this name: there is nothing of ours to close.
+      // If the session with this id belongs to another bridge, leave it open and report this bridge's as gone.
       gone =
         !this.#owners.includes((data as Inspected)?.labels?.owner) ||
         (await this.#client.closeSession(localId, { graceMs, reason })).stopped;
@@ -320,7 +325,7 @@ export class BrokerLink {
       }
       if (LOST.has(code)) fail('session_lost', `the workspace is gone (${code})`, true);
       else if (error instanceof BrokerError) fail(code, `the broker refused the op (${code})`, code === 'disk_full');
-      // The client did not send them: they have a repeated key, too many levels, or a number out of range.
+      // The client rejected the arguments itself, for a repeated key, too deep nesting or a number out of range.
       else fail('invalid_args', `the arguments cannot be read: ${redactLine((error as Error).message)}`, false);
       return;
     }
@@ -328,17 +333,17 @@ export class BrokerLink {
     const progress = this.#followProgress(handle, ref);
     try {
       const outcome = outcomeOf(await handle.outcome);
-      // The last progress comes before the outcome.
+      // Report the last progress before the outcome.
       await progress;
       settle(outcome, handle.conflict);
     } catch (error) {
-      // After a passing error the order is repeated when the broker is back.
+      // After a transient error, the upstream repeats the effect when the broker is back.
       const code = codeOf(error);
       if (!TRANSIENT_CODES.has(code)) fail('executor_lost', `the outcome is not known (${code})`, true);
     }
   }
 
-  /** Repeats a request to a slow broker. After a lost connection or a wedge the upstream repeats all orders anyway. */
+  /** Retries a request to a slow broker. If the broker is lost or wedged, the upstream repeats its effects instead. */
   #retrySoon(request: () => Promise<void>, waitMs = RETRY_MS): void {
     const timer = setTimeout(() => {
       if (!this.#isStopped && this.#isReady) void request();
@@ -352,7 +357,7 @@ export class BrokerLink {
         this.options.emit({ kind: 'opProgressed', ref, progress });
       }
     } catch {
-      // The outcome shows what happened.
+      // Ignore the error, because the op's outcome reports any failure.
     }
   }
 }

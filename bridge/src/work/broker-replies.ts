@@ -1,13 +1,10 @@
-/**
- * Reads replies of the broker: which errors pass, outcomes, sessions, statistics. Also makes the ids of a remote op
- * there.
- */
+/** Classifies the broker's errors, converts its outcomes, and derives the submission ids of remote ops. */
 import { hash } from 'node:crypto';
 import { type JobError, redactLine } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import type { OpOutcome, OpRef } from '../core/work.js';
 
-/** Errors that pass. The order is repeated on the next connection. */
+/** After one of these errors the effect is repeated, at the latest on the next connection. */
 export const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'unavailable',
   'connection_closed',
@@ -18,17 +15,19 @@ export const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'client_closed',
   'shutting_down',
 ]);
-/** An earlier epoch used the session id. */
+/** These errors mean that an earlier epoch has used the session id. */
 export const USED_ID_CODES: ReadonlySet<string> = new Set(['session_closed', 'session_conflict']);
-/** The session of a running job is lost. */
+/** These errors mean that the session of a running job is lost. */
 export const LOST: ReadonlySet<string> = new Set(['session_not_found', 'session_closed', 'session_lost']);
 
-/** The submission id of an op. The same op of the same session of a bridge is the same job at the broker, for ever. */
+/**
+ * Derives an op's submission id, so that the same op of a bridge's session always maps to the same job at the broker.
+ */
 export function submissionIdOf(owner: string, { localId, opId }: OpRef): string {
   return `op:${hash('sha256', JSON.stringify([owner, localId, opId]))}`;
 }
 
-/** The same in a session that release d1403b0 opened. With another id, a repeated op would run again. */
+/** The submission id in a session that release 0.1.0 (d1403b0) opened. With a new id, a repeated op would run again. */
 export function earlierSubmissionIdOf({ localId, opId }: OpRef): string {
   return `op:${hash('sha256', `${localId}|${opId}`)}`;
 }
@@ -53,7 +52,7 @@ export function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : 'error';
 }
 
-/** Waits for the promise, but not longer. @throws BrokerError `request_timeout` */
+/** Waits at most `ms` for the promise. @throws BrokerError `request_timeout` */
 export async function within<T>(promise: Promise<T>, ms: number): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_resolve, reject) => {

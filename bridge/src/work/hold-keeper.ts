@@ -1,4 +1,4 @@
-/** The bridge's one hold at the broker. Its id is new in each process, and the same on each connection. */
+/** Takes and releases the bridge's one hold at the broker. Its id is new in each process, and survives reconnects. */
 import { randomUUID } from 'node:crypto';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { HoldRequest, HoldState, WorkEvent } from '../core/work.js';
@@ -11,7 +11,7 @@ export class HoldKeeper {
 
   async take(client: BrokerClient | null, ticket: number, request: HoldRequest): Promise<void> {
     let answer: { state: HoldState; message: string } = { state: 'unknown', message: 'the broker is not available' };
-    // A broker of 0.4.0 knows only this field.
+    // A broker of 0.4.0 reads `waits`, and does not know `waiters`.
     const waits = request.waiters.length > 0;
     try {
       if (client !== null) answer = await client.hold({ id: this.#id, ...request, waits });
@@ -23,7 +23,7 @@ export class HoldKeeper {
     this.emit({ kind: 'holdAnswered', ticket, ...answer });
   }
 
-  /** If this is lost, the upstream repeats it on the next connection. */
+  /** Errors are ignored, because the upstream repeats a lost release on the next connection. */
   release(client: BrokerClient | null): void {
     client?.release(this.#id).catch(() => undefined);
   }

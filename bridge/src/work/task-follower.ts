@@ -1,4 +1,4 @@
-/** Runs jobs outside sessions at the broker, and reports their progress and outcome. Every order may be repeated. */
+/** Runs jobs outside sessions at the broker, and reports their progress and outcome. Every effect is idempotent. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BrokerClient, type JobHandle, RawJson } from '@reelhost/sdk';
 import type { OpOutcome, Progress, TaskRequest, WorkEvent } from '../core/work.js';
@@ -9,7 +9,7 @@ const RETRY_MS = 1_000;
 const STOP_WAIT_MS = 10_000;
 
 export class TaskFollower {
-  /** Marks the newest order for each job. Only that one reports. */
+  /** A token for the newest `follow` call of each job. Only that call reports the outcome. */
   readonly #followed = new Map<string, symbol>();
   readonly #stopping = new Map<string, Promise<unknown>>();
 
@@ -18,7 +18,7 @@ export class TaskFollower {
     private readonly emit: (event: WorkEvent) => void,
   ) {}
 
-  /** Never rejects. */
+  /** Enqueues the job, or attaches to it if `request` is null, and reports its outcome. The promise never rejects. */
   async follow(client: BrokerClient, id: string, request: TaskRequest | null): Promise<void> {
     const token = Symbol(id);
     this.#followed.set(id, token);
@@ -33,7 +33,7 @@ export class TaskFollower {
       const code = codeOf(error);
       if (TRANSIENT_CODES.has(code)) {
         await wait(RETRY_MS, undefined, { ref: false });
-        // After a lost connection the upstream repeats the order.
+        // After a lost connection the upstream repeats the effect.
         if (isNewest() && client.isConnected) void this.follow(client, id, request);
         return;
       }
@@ -45,7 +45,7 @@ export class TaskFollower {
     this.emit({ kind: 'taskSettled', id, outcome });
   }
 
-  /** Reports the outcome too. That is the job's own if it had ended already. */
+  /** Cancels the job and reports its outcome. A job that had already ended keeps its own outcome. */
   cancel(client: BrokerClient, id: string): void {
     const forget = (): boolean => this.#stopping.delete(id);
     this.#stopping.set(id, client.cancel(id, { waitMs: STOP_WAIT_MS }).then(forget, forget));
@@ -63,13 +63,13 @@ export class TaskFollower {
     const { jobId: id, job } = handle;
     try {
       if (job === undefined || job.state === 'executing') {
-        // The broker does not push what was reported while we were away.
+        // Fetch the latest progress, because the broker does not push any that was reported before this connection.
         const { progress } = (await client.inspect('job', { id })).data as { progress?: Progress | null };
         if (progress != null) this.emit({ kind: 'taskProgressed', id, progress });
       }
       for await (const progress of handle.progress()) this.emit({ kind: 'taskProgressed', id, progress });
     } catch {
-      // The outcome shows what happened.
+      // Ignore the error, because the job's outcome reports any failure.
     }
   }
 }
