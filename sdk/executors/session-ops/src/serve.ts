@@ -30,6 +30,7 @@ import {
 } from './options.js';
 import { createGuardian } from './process/guardian.js';
 import { markerSequence, ownerMarker, sweepOrphans } from './process/marker.js';
+import { defaultOpMemoryBytes } from './process/op-memory.js';
 import { describeSharedBreach } from './process/resource-errors.js';
 import { ResourceWatch, resourceBounds } from './process/resource-watch.js';
 import { openScratch } from './process/scratch.js';
@@ -180,7 +181,7 @@ async function serve<Own extends object, Table extends OptionTable>(
       sessionQuotaBytes: options['session-quota-bytes'],
       sessionMaxFiles: options['session-max-files'],
       resources: new ResourceWatch(
-        resourceBounds(options['op-memory-bytes'], options['op-processes']),
+        resourceBounds(options['op-memory-bytes'] ?? defaultOpMemoryBytes(), options['op-processes']),
         options.priority,
         (breach, jobId) =>
           log.warn({ event: 'memory.killed', jobId }, describeSharedBreach('the killed program', breach)),

@@ -1,6 +1,5 @@
 /** `max_memory_gib` and `max_processes`: the limits of a job's whole process tree. */
 import { describeExcess } from '@reelhost/daemon/internal';
-import { hostMemoryBytes } from '@reelhost/daemon/platform';
 import { TaskError } from '@reelhost/sdk';
 import { type ProgramLimits, type ResourceBreach, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 
@@ -14,7 +13,7 @@ export function limitsOf(
 ): ProgramLimits | undefined {
   if (memoryGib === undefined && processes === undefined && !isSandboxed) return undefined;
   const none = { memoryBytes: Number.POSITIVE_INFINITY, tasks: Number.POSITIVE_INFINITY };
-  const { memoryBytes, tasks } = isSandboxed ? resourceBounds(Math.floor(hostMemoryBytes() / 2)) : none;
+  const { memoryBytes, tasks } = isSandboxed ? resourceBounds() : none;
   return { memoryBytes: memoryGib === undefined ? memoryBytes : Math.ceil(memoryGib * GIB), tasks: processes ?? tasks };
 }
 

@@ -48,25 +48,9 @@ export interface MemoryCompetitor {
   onMeasured(ownBytes: number, othersBytes: number): void;
 }
 
-const SHARE_OF_ALL_OPS = 0.75;
-/** Up to this size one op may use the share of all, because half of a small host is too little for a 4K encode. */
-const SMALL_HOST_OP_BYTES = 4 * 1024 ** 3;
-
-/**
- * All ops together may use three quarters of the memory. By default so may one op, up to 4 GiB, and it never gets less
- * than half. A larger `memoryBytes` also raises the bound of all.
- */
-export function resourceBounds(memoryBytes = defaultOpMemoryBytes(), tasks = 2_048): ResourceBounds {
-  return {
-    memoryBytes,
-    tasks,
-    allMemoryBytes: Math.max(memoryBytes, Math.floor(hostMemoryBytes() * SHARE_OF_ALL_OPS)),
-  };
-}
-
-function defaultOpMemoryBytes(): number {
-  const hostBytes = hostMemoryBytes();
-  return Math.floor(Math.max(hostBytes / 2, Math.min(hostBytes * SHARE_OF_ALL_OPS, SMALL_HOST_OP_BYTES)));
+/** Half of the memory for one op, three quarters for all together. A larger `memoryBytes` also raises the bound of all. */
+export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), tasks = 2_048): ResourceBounds {
+  return { memoryBytes, tasks, allMemoryBytes: Math.max(memoryBytes, Math.floor(hostMemoryBytes() * 0.75)) };
 }
 
 /** Without /proc each look starts ps(1). */
