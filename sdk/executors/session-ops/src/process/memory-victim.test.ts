@@ -3,7 +3,7 @@ import { type Candidate, chooseVictim } from './memory-victim.js';
 import { breachError } from './resource-errors.js';
 
 function program(bytes: number, startedAt: number, restart: object = {}): Candidate {
-  return { bytes, startedAt, restart: { restartedAt: undefined, canWait: true, ...restart } };
+  return { bytes, startedAt, isCompetitor: true, restart: { restartedAt: undefined, canWait: true, ...restart } };
 }
 
 const RESTARTED = program(900, 15, { restartedAt: 10 });
@@ -18,6 +18,11 @@ it.each([
   ['the largest if the later one never starts over', [RESTARTED, { bytes: 200, startedAt: 20 }], 900],
   ['the later of two restarted jobs', [RESTARTED, program(200, 20, { restartedAt: 19 })], 200],
   ['one that began after both restarted jobs', [program(9, 2, { restartedAt: 1 }), RESTARTED, program(200, 20)], 200],
+  ["a restarted job before a gateway's older op", [{ bytes: 950, startedAt: 5, isCompetitor: true }, RESTARTED], 900],
+  ['a restarted job before an older one that cannot wait', [program(950, 5, { canWait: false }), RESTARTED], 900],
+  ['the largest if it is older and can wait', [program(950, 5), RESTARTED], 950],
+  ['the largest if it is older and nobody waits for it', [{ bytes: 950, startedAt: 5 }, RESTARTED], 950],
+  ['the largest if it began later and cannot wait', [RESTARTED, program(950, 20, { canWait: false })], 950],
 ])('the shared bound kills %s', (_, programs, bytes) => {
   expect(chooseVictim(programs)?.bytes).toBe(bytes);
 });
@@ -25,8 +30,8 @@ it.each([
 it('the error calls a program the largest only if it was', () => {
   const breach = { bound: 'memory', used: 2, allowed: 1, isShared: true } as const;
   expect(breachError('ffmpeg', breach, 'ffmpeg').message).toContain('ffmpeg was the largest');
-  const { message, details } = breachError('ffmpeg', { ...breach, sparesRestarted: true }, 'ffmpeg');
-  expect(message).toMatch(/^ffmpeg began after an encode that had already started over.*concurrency/);
+  const { message, details } = breachError('ffmpeg', { ...breach, sparesLarger: true }, 'ffmpeg');
+  expect(message).toMatch(/^ffmpeg made room for a larger program that began earlier.*concurrency/);
   expect(message).not.toContain('largest');
   expect(details).toEqual({ reason: 'shared_bound' });
 });

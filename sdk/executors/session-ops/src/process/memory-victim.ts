@@ -1,7 +1,8 @@
 /**
  * Chooses the program to kill when all programs together need too much memory. That is usually the largest. However, a
  * long encode would then start over whenever a small one begins, so a job that has started over takes precedence over
- * later ones that can wait.
+ * later ones that can wait. It yields in turn to a program that already ran at its restart and cannot wait, because the
+ * restart must not make that program fail.
  */
 
 /** What the choice needs to know about a program's job. It is read at the moment of the choice. */
@@ -17,13 +18,19 @@ export interface Candidate {
   /** By `performance.now()`. */
   readonly startedAt: number;
   readonly restart?: RestartStatus | undefined;
+  /** Whether killed jobs wait for this program's memory. They never wait for one that may be an endless recording. */
+  readonly isCompetitor?: boolean;
 }
 
 export function chooseVictim<T extends Candidate>(programs: readonly T[]): T | undefined {
   // The latest restart comes first. Otherwise a small job's earlier restart would expose a large job to every new one.
   const restarts = programs.flatMap(({ restart }) => restart?.restartedAt ?? []).sort((a, b) => b - a);
   const later = restarts.map((time) => largestOf(begunAfter(programs, time))).find((found) => found !== undefined);
-  return later?.restart?.canWait === true ? later : largestOf(programs);
+  if (later?.restart?.canWait === true) return later;
+  const largest = largestOf(programs);
+  if (largest?.isCompetitor !== true || largest.restart?.canWait === true) return largest;
+  const restarted = programs.filter(({ restart }) => restart?.restartedAt !== undefined);
+  return largestOf(begunAfter(restarted, largest.restart?.restartedAt ?? largest.startedAt)) ?? largest;
 }
 
 /** All programs of a restarted job count from its restart. A program without memory has already exited. */

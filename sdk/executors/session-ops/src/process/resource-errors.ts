@@ -26,10 +26,10 @@ export function breachError(name: string, breach: ResourceBreach, executor: stri
 }
 
 /** Says why the bound of all programs has killed this one. */
-export function describeSharedBreach(name: string, { used, allowed, sparesRestarted }: ResourceBreach): string {
+export function describeSharedBreach(name: string, { used, allowed, sparesLarger }: ResourceBreach): string {
   const excess = `together needed over ${describeExcess(used, allowed)} for all programs`;
-  return sparesRestarted === true
-    ? `${name} began after an encode that had already started over, and the programs ${excess}`
+  return sparesLarger === true
+    ? `${name} made room for a larger program that began earlier, because the programs ${excess}`
     : `${name} was the largest of the programs that ${excess}`;
 }
 

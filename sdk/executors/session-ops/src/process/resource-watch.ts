@@ -34,8 +34,8 @@ export interface ResourceBreach {
   readonly allowed: number;
   /** It is the bound of all programs, and `used` is their sum. */
   readonly isShared?: boolean;
-  /** The program was killed in place of a larger one, because it began after a job that had started over. */
-  readonly sparesRestarted?: boolean;
+  /** The program was killed in place of a larger one, which began earlier. */
+  readonly sparesLarger?: boolean;
 }
 
 /** A program of an executor whose jobs can wait for memory. */
@@ -191,7 +191,8 @@ export class ResourceWatch {
     if (recent <= allowed) return;
     const programs = limited.map((watched) => {
       const { gauge, startedAt, competitor } = watched;
-      return { watched, bytes: gauge.confirm(0), startedAt, restart: competitor?.restart };
+      const isCompetitor = competitor !== undefined;
+      return { watched, bytes: gauge.confirm(0), startedAt, restart: competitor?.restart, isCompetitor };
     });
     const used = programs.reduce((sum, { bytes }) => sum + bytes, 0);
     const largest = largestOf(programs);
@@ -203,7 +204,7 @@ export class ResourceWatch {
       this.#report(largest.watched, { bound: 'memory', used: largest.bytes, allowed: own });
       return;
     }
-    const choice = victim !== largest && { sparesRestarted: true };
+    const choice = victim !== largest && { sparesLarger: true };
     const breach: ResourceBreach = { bound: 'memory', used, allowed, isShared: true, ...choice };
     this.#report(victim.watched, breach);
     this.onSharedBreach?.(breach, victim.watched.competitor?.jobId);
