@@ -46,7 +46,7 @@ describe.runIf(requires('system-ffmpeg'))('a large encode that was killed for me
     const lines = (await host.reelhost('logs --json --since 1h')).out.split('\n');
     expect(lines.filter((line) => line.includes('memory.killed')).map((line) => JSON.parse(line))).toMatchObject([
       { jobId: expect.stringContaining(large), msg: expect.stringContaining('was the largest') },
-      { jobId: expect.stringContaining(later), msg: expect.stringContaining('made room for a larger program') },
+      { jobId: expect.stringContaining(later), msg: expect.stringContaining(`job ${later.slice(0, 8)} made room`) },
       { jobId: expect.stringContaining(large), msg: expect.stringContaining('was the largest') },
     ]);
   });

@@ -183,8 +183,10 @@ async function serve<Own extends object, Table extends OptionTable>(
       resources: new ResourceWatch(
         resourceBounds(options['op-memory-bytes'] ?? defaultOpMemoryBytes(), options['op-processes']),
         options.priority,
-        (breach, jobId) =>
-          log.warn({ event: 'memory.killed', jobId }, describeSharedBreach('the killed program', breach)),
+        (breach, jobId) => {
+          const ofJob = jobId === undefined ? '' : ` of job ${jobId.slice(0, 8)}`;
+          log.warn({ event: 'memory.killed', jobId }, describeSharedBreach(`the killed program${ofJob}`, breach));
+        },
       ),
       executorName: definition.name,
       priority: options.priority,
