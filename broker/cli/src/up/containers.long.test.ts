@@ -17,6 +17,17 @@ describe.runIf(requires('container-engine', 'program:docker', 'python')).concurr
     expect(shown).not.toContain('started-by');
   });
 
+  test('without --stop-timeout has 15 s to save when the host stops', async ({ owner }) => {
+    await owner.up('');
+    await owner.ok('submit', '--', ...owner.command('job', 0).filter((word) => !word.startsWith('--stop-timeout')));
+    await owner.sees('started');
+    const exited = owner.spawn('docker', 'wait', ...(await owner.containers())).ended;
+    const stoppedAt = performance.now();
+    await owner.ok('stop', '--now');
+    expect((await exited).out.trim()).toBe('137');
+    expect(performance.now() - stoppedAt).toBeGreaterThan(15_000);
+  });
+
   test('ends before a pause has unloaded its resident executor, which then loads again', async ({ owner }) => {
     await owner.up(owner.executor(2, 'resident = true'));
     await owner.sees('started');

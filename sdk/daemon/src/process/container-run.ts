@@ -30,6 +30,8 @@ export interface ContainerOwner {
 /** A command whose `argv` includes the label. */
 export interface ContainerRun extends ClientCommand {
   readonly label: string;
+  /** Replaces Docker's 10 s for a container without `--stop-timeout`. */
+  readonly defaultStopSec?: number;
 }
 
 export interface ContainerStopOptions {
@@ -49,17 +51,19 @@ const CHECK_INTERVAL_MS = 3_000;
 const REMOVAL_POLL_MS = 100;
 const NO_CONTAINER = 3;
 
-// The scripts get the directory, the client and the label as arguments. They enter the directory themselves, because
-// Node would block on a hung mount, and because the job may have removed it.
+// The scripts get the directory, the client, the label and `defaultStopSec` as arguments. They enter the directory
+// themselves, because Node would block on a hung mount, and because the job may have removed it.
 const LIST_SCRIPT = `cd "$1" 2>/dev/null || cd /; exec "$2" ps --all --filter "label=$3" --format '{{.State}}'`;
 // `--all` includes a container that is still starting, and one that Podman is stopping already.
 // The client has passed SIGTERM on, and a second one could cut a save short. SIGCONT only starts the `--stop-timeout`.
 const CONT_SCRIPT = `cd "$1" || cd /
 ids=$("$2" ps --all --quiet --filter "label=$3") || exit 1
 [ -n "$ids" ] || exit ${NO_CONTAINER}
-"$2" stop --signal CONT $ids`;
+limit=
+[ -z "$4" ] || case $("$2" container inspect --format '{{json .Config.StopTimeout}}' $ids) in null*) limit="-t $4" ;; esac
+"$2" stop --signal CONT $limit $ids`;
 // Podman has no `--signal`, and neither has Docker before version 23.
-const STOP_SCRIPT = `${CONT_SCRIPT} || "$2" stop $ids || exit 1`;
+const STOP_SCRIPT = `${CONT_SCRIPT} || "$2" stop $limit $ids || exit 1`;
 
 /** Adds the owner's label. Undefined unless `run` or `container run` directly follows `docker` or `podman`. */
 export function containerRunOf(command: ClientCommand, owner: ContainerOwner): ContainerRun | undefined {
@@ -183,8 +187,8 @@ function startDetached(script: string, run: ContainerRun): ChildProcess {
   return spawn('/bin/sh', scriptArgs(script, run), { env: run.env, detached: true, stdio: 'ignore' });
 }
 
-function scriptArgs(script: string, { cwd = '.', program, label }: ContainerRun): string[] {
-  return ['-c', script, 'sh', cwd, program, label];
+function scriptArgs(script: string, { cwd = '.', program, label, defaultStopSec }: ContainerRun): string[] {
+  return ['-c', script, 'sh', cwd, program, label, String(defaultStopSec ?? '')];
 }
 
 function killScript(script: ChildProcess | undefined): void {

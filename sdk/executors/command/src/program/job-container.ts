@@ -13,6 +13,9 @@ import type { TaskContext } from '@reelhost/sdk';
 import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
 
+/** A program without `--stop-timeout` has this long to save. At a cancel, that is the client's 5 s and Docker's 10 s. */
+const SAVE_SEC = 15;
+
 /** Calls `run` with the program's arguments, which include a label if it starts a container. */
 export async function withContainer<Outcome extends ChildOutcome>(
   launch: Launch,
@@ -24,21 +27,23 @@ export async function withContainer<Outcome extends ChildOutcome>(
   const id = job.stepRules?.stable_id ?? job.jobId;
   const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
   if (container === undefined) return run(launch.argv);
+  // For the requests that may come before the client's 5 s have passed.
+  const early = { ...container, defaultStopSec: SAVE_SEC };
   // A task that stops has a time limit, so it waits for no container, even if the job was cancelled before.
   const detach = new AbortController();
   const onAbort = (): void => {
     if (job.signal.aborted && (taskStopping?.aborted || job.reason === 'stopping')) detach.abort();
   };
   // That limit may end this process before the client, so the request cannot wait for the client's exit.
-  detach.signal.addEventListener('abort', () => startStopTimeout(container));
+  detach.signal.addEventListener('abort', () => startStopTimeout(early));
   onAbort();
   for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
   try {
-    await stopEarlier(container, job, progress, detach.signal);
+    await stopEarlier(early, job, progress, detach.signal);
     const outcome = await run(container.argv);
     if (outcome.kind !== 'ended' || outcome.stopped === null) return outcome;
     const onWait = (): void => job.log.info('waiting for its container to stop');
-    const warning = await stopContainer(container, { detach: detach.signal, onWait });
+    const warning = await stopContainer(detach.signal.aborted ? early : container, { detach: detach.signal, onWait });
     // A client that obeys SIGTERM normally exits with its container.
     const isOrderlyStop = detach.signal.aborted && outcome.killedAfterMs === undefined;
     if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
