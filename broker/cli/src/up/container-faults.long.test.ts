@@ -69,6 +69,20 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     expect(await owner.ended(next)).toMatchObject(FIRST_TRY);
   });
 
+  test("keeps a monitor like Podman's conmon alive after its client was killed", async ({ owner }) => {
+    const untilSaved = 'while [ -e events ] && [ ! -e job.go ]; do sleep 0.2; done';
+    owner.write('monitor.sh', `trap '' TERM\n${untilSaved}\necho monitor survived >>events\n`);
+    const startMonitor = '[ "$1" != run ] || setsid --fork sh monitor.sh >/dev/null 2>&1';
+    owner.write('bin/podman', `#!/bin/sh\n${startMonitor}\nexec docker "$@"\n`, 0o700);
+    const up = await owner.up('');
+    const id = await owner.ok('submit', '--', 'bin/podman', ...owner.command('job', ENDLESS).slice(1));
+    await owner.sees('started');
+    await owner.ok('cancel', id);
+    await up.says('waiting for its container');
+    owner.write('job.go');
+    await owner.sees('survived');
+  });
+
   test.for(['is gone', 'hangs'])('is named in a warning if its engine %s', async (fault, { owner, onTestFinished }) => {
     const socket = join(owner.dir, 'engine');
     symlinkSync(ENGINE.replace('unix://', ''), socket);

@@ -68,7 +68,7 @@ export async function runProgram(
   enclosure: Enclosure = {},
 ): Promise<ProgramOutcome> {
   const run = (argv: Launch['argv']): Promise<ProgramOutcome> =>
-    runProcess(host, job, progress, { ...launch, argv }, readers, enclosure);
+    runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, argv !== launch.argv);
   // Stopping a container runs the job's program again, which must never happen outside its sandbox.
   return enclosure.wrap === undefined ? withContainer(launch, job, progress, host.stopping, run) : run(launch.argv);
 }
@@ -80,6 +80,7 @@ async function runProcess(
   launch: Launch,
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
   { wrap, unwrap, watch }: Enclosure,
+  hasContainerLabel: boolean,
 ): Promise<ProgramOutcome> {
   const { cwd, env, umask, oomScore } = launch;
   const priority = priorityOf(host, job);
@@ -114,6 +115,8 @@ async function runProcess(
     marker: host.nextMarker(),
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
+    // Podman's container and its monitor are in the tree. SIGKILL would cut the `--stop-timeout` short, and skip `--rm`.
+    sparesDaemons: hasContainerLabel,
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;

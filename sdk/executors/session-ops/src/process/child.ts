@@ -63,6 +63,11 @@ export interface ChildRequest {
   /** Receives a function that stops the tree for a reason of the caller's (a quota). */
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
+  /**
+   * After an abort or a timeout, only the program's group and its descendants are killed and awaited. The daemons that
+   * it has started get just the SIGTERM, and the caller must end them.
+   */
+  sparesDaemons?: boolean;
   /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
   leftovers?: LeftoverGrace;
   /** For a task's sandbox. Its leftovers may finish too, but none can leave the tree. */
@@ -128,6 +133,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
 
   let stopped: StopReason | null = null;
   let exited = false;
+  let treeToKill = tree;
   let killTimer: NodeJS.Timeout | undefined;
   let killedAfterMs: number | undefined;
   const stop = (reason: StopReason): void => {
@@ -136,9 +142,10 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     // What broke a bound gets no time to go on.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
     terminate(tree);
+    if (request.sparesDaemons === true && tree.leader !== undefined) treeToKill = { leader: pid, marker: '' };
     const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
     killTimer = setTimeout(() => {
-      if (signalTree(tree, 'SIGKILL')) killedAfterMs = graceMs;
+      if (signalTree(treeToKill, 'SIGKILL')) killedAfterMs = graceMs;
     }, graceMs);
   };
   const onAbort = (): void => stop('aborted');
@@ -158,7 +165,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const isClear =
     leftovers !== undefined && (tree.init ? await isTakenDown(tree.init) : hasLeftNothing(tree, forksBefore));
   // A stop still applies, so what is left has until its SIGKILL to write its last output.
-  const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(tree, leftovers);
+  const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill, leftovers);
   exited = true;
   if (killed.length > 0 && stopped === null) {
     leftovers?.onOverdue?.();
@@ -169,7 +176,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   clearTimeout(killTimer);
   endLimit?.();
   request.signal?.removeEventListener('abort', onAbort);
-  const treeGone = isClear || (await sweepTree(tree));
+  const treeGone = isClear || (await sweepTree(treeToKill));
   guardian?.release(pid);
   const isDrained = await withDeadline(drained, DRAIN_MS);
   for (const pipe of pipes) pipe.destroy();
