@@ -24,3 +24,16 @@ test.each([
 ])('%j gets no warning', (command) => {
   expect(warningsOf(command)).toEqual([]);
 });
+
+test.each([
+  [
+    ['bash', '-eo', 'pipefail', '-c', 'cat {file} | gzip > {out}'],
+    '"$1" for {file} and "$2" for {out}',
+    '"sh", "{file}", "{out}"',
+  ],
+  [['sh', '-c', 'gzip < "$0" > {out}', '{file}'], '"$1" for {out}', '"{out}"'],
+  [['sh', '-c', 'gzip < "$1" > {out}', 'sh', '{file}'], '"$2" for {out}', '"{out}"'],
+])('the remedy for %j keeps its options and arguments', (command, edits, values) => {
+  const fix = expect.stringContaining(`write ${edits} in the script, and append ${values} to the command`);
+  expect(warningsOf(command)).toMatchObject([{ fix }]);
+});

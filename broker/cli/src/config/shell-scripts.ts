@@ -12,22 +12,26 @@ export function shellScriptWarnings(tasks: readonly TaskConfig[]): { message: st
     const shellAt = command.findIndex((word) => SHELL.test(basename(word)));
     if (shellAt < 0) return [];
     const [shell, ...args] = command.slice(shellAt);
-    const placeholders = filePlaceholders(inlineScript(args), inputs);
+    const [script = '', ...scriptArgs] = inlineOperands(args);
+    const placeholders = filePlaceholders(script, inputs);
     if (placeholders.length === 0) return [];
-    const parameters = placeholders.map((_, at) => `"$${at + 1}"`).join(' ');
-    const values = placeholders.map((placeholder) => `"${placeholder}"`).join(', ');
+    // The first word after the script is $0.
+    const added = scriptArgs.length === 0 ? ['sh', ...placeholders] : placeholders;
+    const first = Math.max(scriptArgs.length, 1);
+    const edits = placeholders.map((placeholder, at) => `"$${first + at}" for ${placeholder}`).join(' and ');
+    const values = added.map((word) => `"${word}"`).join(', ');
     return {
       message: `task ${name} has ${placeholders.join(' and ')} inside the script of ${shell} -c, so the shell reads a file's name as code`,
-      fix: `pass each name as an argument: ["${shell}", "-c", '… ${parameters}', "sh", ${values}]`,
+      fix: `pass each name as an argument: write ${edits} in the script, and append ${values} to the command`,
     };
   });
 }
 
-/** A shell's first operand if its options include `-c`, and otherwise an empty string. */
-function inlineScript(args: readonly string[]): string {
+/** A shell's script and the words after it if its options include `-c`, and otherwise nothing. */
+function inlineOperands(args: readonly string[]): string[] {
   const operandAt = args.findIndex((word, at) => !/^[-+]/.test(word) && !OPTION_WITH_VALUE.test(args[at - 1] ?? ''));
   const isInline = args.slice(0, operandAt).some((word) => /^-[a-zA-Z]*c/.test(word));
-  return isInline ? (args[operandAt] ?? '') : '';
+  return isInline && operandAt >= 0 ? args.slice(operandAt) : [];
 }
 
 function filePlaceholders(script: string, inputs: readonly string[]): string[] {

@@ -111,7 +111,8 @@ describe.concurrent('a warning names', () => {
     const safe = task('safe', 'sh', '-c', 'wc "$1"', 'sh', '{file}');
     owner.configure(task('risky', 'sh', '-c', 'wc {file}') + safe + WATCH);
     const message = "task risky has {file} inside the script of sh -c, so the shell reads a file's name as code";
-    const fix = `pass each name as an argument: ["sh", "-c", '… "$1"', "sh", "{file}"]`;
+    const fix =
+      'pass each name as an argument: write "$1" for {file} in the script, and append "sh", "{file}" to the command';
     const checked = await owner.run('up', '--check');
     expect(checked).toMatchObject({ code: 0, err: expect.stringContaining(`warning: ${message}; ${fix}\n`) });
     expect(checked.err).not.toContain('task safe has');
