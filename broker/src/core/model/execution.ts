@@ -1,6 +1,6 @@
 /**
- * One run of a job. It holds its executor's slot until the executor reports or is gone, even if the job has ended or
- * runs elsewhere.
+ * Defines an execution, which is one run of a job. It holds its executor's slot until the executor reports or is gone,
+ * even if the job has ended or runs elsewhere.
  */
 import { type ExecutionTerms, type Job, NO_TERMS, type StoredExecution } from './job.js';
 import type { Peer } from './peer.js';
@@ -10,23 +10,27 @@ import type { Timer } from './timers.js';
 
 export class Execution implements StoredExecution {
   terms: ExecutionTerms = NO_TERMS;
-  /** Its executor has reported `interrupted`. */
+  /** Whether the executor has reported `interrupted`. */
   isGivenUp = false;
-  /** What happened to its executor, if that is known. It continues "executor NAME". */
+  /** Why the executor was lost, if that is known. In an error message, this text follows "executor NAME". */
   cause: string | null = null;
-  /** What its executor printed before it died. */
+  /** The executor's last output before it died. */
   stderr: string | undefined;
   /** Whether its executor has reported `started`; not durable. */
   started = false;
-  /** How many pings have asked whether it will ever start; not durable. See jobs/start-probe.ts. */
+  /**
+   * How many pings were sent to detect a run that was dropped before its start; not durable. See jobs/start-probe.ts.
+   */
   pings = 0;
-  /** A coordinator with work of its own; not durable. */
+  /** Whether a coordinator is doing work of its own besides waiting; not durable. See sharing/coordinators.ts. */
   isBusy = false;
-  /** The detail of its latest progress within its time limit, if that has the stage `waiting`; not durable. */
+  /** The `detail` of the last progress update before the timeout, if its stage is `waiting`; not durable. */
   waitDetail: string | null = null;
-  /** It was waiting for jobs that could not start when the host's stop reached its executor; not durable. */
+  /**
+   * Whether the job was waiting for jobs that could not start when the host's stop reached its executor; not durable.
+   */
   isHeldByStop = false;
-  /** The latest work that one of its programs has cancelled, and when, in UTC ms; not durable. */
+  /** The last job or step that a program of this execution has cancelled, and when, in UTC ms; not durable. */
   lastCancel: { readonly title: string; readonly at: number } | null = null;
   /**
    * - `running`
@@ -34,17 +38,18 @@ export class Execution implements StoredExecution {
    * - `detached`: the job no longer waits for this execution
    */
   phase: 'running' | 'stopping' | 'detached' = 'running';
-  /** Connections that ended because the broker could not read what is probably its report. */
+  /** How many connections have ended on an unreadable message that was probably this execution's report. */
   unreadable = 0;
-  /** Null from a restart of the broker until the executor is back. */
+  /** The timer of the timeout. Null from a restart of the broker until the executor has reconnected. */
   timeLimit: Timer | null = null;
+  /** While the executor is disconnected, this timer polls whether it has died or the wait for it has expired. */
   away: Timer | null = null;
-  /** Monotonic ms since which its executor is awaited, or null. */
+  /** Monotonic ms since which the broker has waited for the executor to reconnect, or null. */
   awaySince: number | null = null;
-  /** Answers the `cancel` requests that wait for the end of this execution. `stopped`: it runs no more. */
+  /** Callbacks that answer the `cancel` requests when this execution ends. `stopped` is false if it may still run. */
   readonly cancels = new Set<(execution: Execution, stopped: boolean) => void>();
 
-  /** `connection`: that of its executor; null while the executor is away. */
+  /** `connection` is null while the executor is disconnected. */
   constructor(
     readonly executionId: string,
     readonly runtimeId: string,

@@ -1,6 +1,6 @@
 /** A binary heap. The rank of an item must not change while it is inside. */
 export class Heap<Item> {
-  /** `items`: sorted, or empty. */
+  /** `items` must be sorted or empty. */
   constructor(
     private readonly isBefore: (a: Item, b: Item) => boolean,
     readonly items: Item[] = [],
@@ -21,7 +21,7 @@ export class Heap<Item> {
     const { items } = this;
     let at = items.indexOf(item);
     if (at < 0) return false;
-    // Its ancestors move down and keep their order, which frees the first place.
+    // Shift the item's ancestors down, which keeps their order and leaves the root for `pop` to remove.
     for (; at > 0; at = (at - 1) >> 1) items[at] = items[(at - 1) >> 1] as Item;
     this.pop();
     return true;

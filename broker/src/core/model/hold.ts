@@ -1,19 +1,28 @@
-/** The claim of one execution on the host. It ends when the work has stopped, which may be long after its job. */
+/**
+ * Defines holds and their waiters. A hold records the resources that one execution uses. It ends when the work has
+ * stopped, which may be long after its job has ended.
+ */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { StoredExecution } from './job.js';
 import type { Needs } from './needs.js';
 import type { Timer } from './timers.js';
 
-/** The `jobId` of a client's hold, whose `task` is its name. See handlers/client-holds.ts. */
+/**
+ * The `jobId` of a hold that a client has taken without a job. `task` then has the hold's name. See
+ * handlers/client-holds.ts.
+ */
 export const NO_JOB = '';
 
-/** A place in the queue: behind the job with this priority and order. */
+/** A position in the queue, directly behind the job with this priority and order. */
 export type Position = { readonly priority: number; readonly order: number };
 
-/** A client that waits for a hold, or a resident executor before its first start. It stands at the first of its places. */
+/**
+ * A client that waits for a hold, or a resident executor that waits for its first start. A client's position is the
+ * first of its `positions`.
+ */
 export type HoldWaiter = Position & {
   readonly name: string;
-  /** By the client's number for each piece of work that waits, oldest first. */
+  /** The position of each waiting piece of the client's work, by the client's number for it, oldest first. */
   readonly positions: ReadonlyMap<number, Position>;
   readonly needs: Needs;
   readonly units?: ResourceUnits | undefined;
@@ -25,17 +34,22 @@ export function isAhead(job: Position, { priority, order }: Position): boolean {
 }
 
 export class Hold {
-  /** Its job has ended or was requeued. Only then does the hold need a row of its own in the journal. */
+  /**
+   * Whether the job has ended or was requeued while its work may still run. Only such a leftover hold needs a row of
+   * its own in the journal.
+   */
   isLeftover = false;
-  /** Monotonic ms at which it became a leftover; not durable. */
+  /** Monotonic ms at which `isLeftover` was set; not durable. */
   leftAt: number | null = null;
-  /** The leftover's own work has stopped, but that of its steps has not. */
+  /** Whether the execution itself has stopped, and the hold remains only until its steps have stopped too. */
   awaitsSteps = false;
-  /** For a leftover whose executor is away: its session, which has not stopped while the work may run. */
+  /**
+   * The session of a leftover hold whose executor is disconnected. It does not count as stopped while the work may run.
+   */
   sessionId: string | null = null;
-  /** For work that outlasts its outcome: its job's queue, while it keeps its turn. See `keepQueueSlot`. */
+  /** The queue in which the work still occupies a slot after it has reported its outcome. See `keepQueueSlot`. */
   turnIn: string | null = null;
-  /** The executor that came back with this work after the broker had given it up, and owes its report. */
+  /** The executor that has reconnected with this work after the broker had given it up. Its report is pending. */
   connection: { inFlight: number } | null = null;
   timer: Timer | null = null;
 

@@ -10,13 +10,16 @@
  *   c:PID:NONCE     its connection. A later one takes it over by listing one of its executions, whose ids are secret
  */
 
-/** A process as the broker's own PID namespace knows it. `mark` tells it from a later one with the same pid. */
+/**
+ * A process in the broker's PID namespace. `mark` is a fingerprint that distinguishes it from a later one with that
+ * pid.
+ */
 export interface HostProcess {
   readonly pid: number;
   readonly mark: string;
 }
 
-/** What an executor says about itself. Its `pid` may be that of another PID namespace. */
+/** The identifying fields of an executor's `hello`. Its `pid` may be that of another PID namespace. */
 export interface Claims {
   readonly runtimeId: string;
   readonly pid: number | null;
@@ -38,12 +41,18 @@ export function identityOf(
   return RANDOM_PART.test(runtimeId) || (extension && pid === null) ? 'n' : `c:${pid}:${nonce}`;
 }
 
-/** The id that marks the programs of its process. A suffix from `/` on only tells the executors of that process apart. */
+/**
+ * The instance id with which an executor's process tags its programs. A suffix from `/` on is dropped, because it only
+ * distinguishes the executors within that process.
+ */
 export function instanceIdOf(identity: string | null): string | null {
   return identity?.startsWith('i:') ? identity.slice(2).replace(/\/.*/s, '') : null;
 }
 
-/** Whether two identities prove the same process. A runtime id is enough for a session, but not to end a job. */
+/**
+ * Whether two identities prove the same process. The identity `n` does not: a matching runtime id is enough to continue
+ * a session, but not to end a job.
+ */
 export function isSameProcess(a: string | null, b: string): boolean {
   return a === b && b !== 'n';
 }

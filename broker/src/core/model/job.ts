@@ -1,6 +1,6 @@
 /**
  * A job, its states and its possible errors. Tay's local executor protocol v1, sections 3.2 and 3.4. The core owns the
- * mutable job object. The journal only reads it, at the commit of a turn.
+ * mutable job object. The journal only reads it, when a batch is committed.
  */
 
 import { type EnqueueOptions, type JobState, partsQueue } from '@reelhost/protocol';
@@ -44,30 +44,35 @@ export interface JobError {
   readonly code: number;
 }
 
-/** What the policy and the executor's declarations say about an execution. It must hold while the executor is away. */
+/**
+ * The rules for one execution, from the policy and the executor's declarations. They are stored, because they must
+ * still apply while the executor is disconnected.
+ */
 export interface ExecutionTerms {
   /** The executor's name in the policy. */
   readonly name: string | null;
   /** How long the executor may be silent; 0 for the broker's default. */
   readonly silenceMs: number;
-  /** An interruption does not count, for example during an orderly stop. */
+  /**
+   * Whether the executor is draining, as in an orderly stop, so that an interruption does not count against the job.
+   */
   readonly excused: boolean;
   readonly needs: Needs | null;
-  /** See identity.ts. Null in a journal of 0.2.0 or earlier. */
+  /** The executor's identity; see identity.ts. Null in a journal of 0.2.0 or earlier. */
   readonly identity: string | null;
-  /** Tells the executor's process from a later one with the same id. */
+  /** The fingerprint of the executor's process, which distinguishes it from a later one with the same pid. */
   readonly mark: string | null;
   /** Set if the policy limits its executor's time: the timeout of this run, and how long it may then take to stop. */
   readonly limit?: { readonly timeoutMs: number; readonly stopMs: number } | undefined;
   /** The work can survive its executor, as a container does. */
   readonly outlives: boolean;
-  /** The units that its executor was told. `needs` may count more; see sharing/units.ts. */
+  /** The resource units that were sent in `execute`. `needs` may count more; see sharing/units.ts. */
   readonly units?: ResourceUnits | undefined;
   /** For a step: the executions whose resources it uses, nearest first. See steps/lending.ts. */
   readonly lenders?: readonly string[] | undefined;
   /** For a step and its parts: the parent's execution, whose hold lasts until this one has stopped. */
   readonly parent?: string | undefined;
-  /** It has given up its resources. See sharing/coordinators.ts. */
+  /** Set once the execution has released its resources to wait for other jobs. See sharing/coordinators.ts. */
   readonly hasCoordinated?: true | undefined;
   /** Its executor has reported the outcome with `working`, and will report again when the work has ended. */
   readonly hasOutcome?: true | undefined;
@@ -98,7 +103,7 @@ export interface StoredExecution {
   readonly terms: ExecutionTerms;
 }
 
-/** Tay asks for two ids per execution. This derives the second from the first. */
+/** Derives the reservation id from the execution id, because Tay's protocol requires both. */
 export function reservationOf(executionId: string): string {
   return `r.${executionId}`;
 }
@@ -119,12 +124,12 @@ export interface JobDefinition {
   readonly priority: number;
   /** Ids of the jobs that must end first, in the submitter's order. */
   readonly after: readonly string[];
-  /** Undefined: they must succeed. */
+  /** Which outcomes of the jobs in `after` let this job run. If it is undefined, they must all succeed. */
   readonly runIf?: EnqueueOptions['run_if'];
   readonly needs: Needs | null;
   readonly cwd: string | null;
   readonly umask?: number | undefined;
-  /** See outages.ts. */
+  /** Names an external service that the job needs. See outages.ts. */
   readonly availabilityKey?: string | undefined;
 }
 
@@ -153,35 +158,37 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
 /** The secrets of a job by name. docs/reference/local-protocol.md, Secrets. */
 export interface Secrets {
   readonly values: Readonly<Record<string, string>>;
-  /** UTF-16 units of all of them, used or not. */
+  /** The total length of all secrets, used or not, in UTF-16 units. */
   readonly held: number;
-  /** UTF-16 units that they add to the arguments. */
+  /** How many UTF-16 units the arguments grow by when the secrets are inserted. */
   readonly growth: number;
 }
 
 /** How another user of a shared socket took part in a job. */
 export type ForeignPart = NonNullable<DependencyView['foreign']>;
 
-/** Who enqueued a job first, and its labels. It is no part of the definition, so another client may repeat the request. */
+/** A job's first submitter and its labels. They are not in the definition, so another client may repeat the request. */
 export type JobOrigin = AllLabels & { readonly submitter: Submitter };
 
-/** A job that can run at once, as `enqueue` makes it and as the journal's rows change it. */
+/**
+ * The mutable state of a job. The defaults are those of a new job that can run at once; a stored row overrides them.
+ */
 export class Job {
   state: JobState = 'available';
   /** Number of the current or last attempt, 0 before the first. */
   attempt = 0;
-  /** Attempts before the last `retry`. They do not count against its retries. */
+  /** The attempts before the last `retry` request. They do not count against `maxAttempts`. */
   spentAttempts = 0;
   interruptions = 0;
-  /** Kept in memory only. See peers/unannounced-stops.ts. */
+  /** How often the executor was stopped without notice during this job; not durable. See peers/unannounced-stops.ts. */
   unannouncedStops = 0;
   /** UTC ms at which a scheduled or retryable job becomes available, or at which a job was requeued. */
   dueAt: number | null = null;
   completedAt: number | null = null;
   error: JobError | null = null;
-  /** Why it failed, in one line. A completed job has one if its program ended with an error. */
+  /** Why the job failed, in one line. It is also set for a completed job whose program ended with an error. */
   failure: string | null = null;
-  /** UTC ms of the begin of the last execution. */
+  /** UTC ms at which the last execution started. */
   startedAt: number | null = null;
   /** Null if the job was never suspended. */
   suspension: Suspension | null = null;
@@ -192,34 +199,36 @@ export class Job {
   execution: StoredExecution | null = null;
   /** Kept in memory only. `missing`: a restart lost them, and the job waits for them. Null: it has none. */
   secrets: Secrets | 'missing' | null = null;
-  /** Stays true after its end. */
+  /** Whether the job was submitted with secrets. Unlike `secrets`, this is not cleared when the job ends. */
   hasSecrets = false;
   /** Whether the journal already has a row for this job (update instead of insert). */
   stored = false;
   /** Rank by the moment at which the job became available. See {@link runsBefore}. */
   order = 0;
-  /** From `set_priority`. It replaces the priority of the definition. */
+  /** The priority from `set_priority`, which overrides that of the definition. */
   newPriority: number | null = null;
-  /** The `cancel_id` of the request that last cancelled it. A retry keeps it. */
+  /** The `cancel_id` of the request that last cancelled the job. A retry keeps the id. */
   cancelId: string | null = null;
-  /** See ownership.ts. */
+  /** Set if another user has submitted or served the job, or taken part in a dependency. See jobs/ownership.ts. */
   foreign: ForeignPart | null = null;
-  /** The outermost job of the script that has submitted or last retried it. */
+  /** The id of the outermost job of the script that has submitted or last retried this job. */
   fromJob: string | null = null;
-  /** Null unless it is a step of another job. */
+  /** Null unless this job is a step of another job. */
   step: StepTerms | null = null;
-  /** Its own unfinished steps. */
+  /** The unfinished steps of which this job is the direct parent. */
   steps: Set<Job> | null = null;
-  /** How many steps it has on record, nested ones too. Null until somebody asks. */
+  /** How many steps are recorded for this job, including nested ones. Null until first needed. */
   stepCount: number | null = null;
-  /** The records of those steps. Null until somebody asks, and after its end. */
+  /** The cached records of this job's steps. Null until first needed, and after the job has ended. */
   stepLedger: StepLedger | null = null;
-  /** The first step of one attempt whose output has not reached its program. */
+  /** The first step of an attempt whose output has not reached the job's script. */
   undeliveredStep: UndeliveredStep | null = null;
   isInLane = false;
-  /** It had a slot and lacked only resources. From then on it keeps its claim to them until it starts. */
+  /** Set once the job has had a free slot but too few resources. It then keeps them from later jobs until it starts. */
   isClaiming = false;
-  /** It waits only for its executor to leave standby. So it counts as started, and no pause or drain holds it. */
+  /**
+   * Whether the job waits only for its executor to start. It then counts as started, so no pause or drain blocks it.
+   */
   isReserved = false;
   /** How many jobs of its `after` are unfinished. */
   blockers = 0;
@@ -227,7 +236,7 @@ export class Job {
   dependents: Set<Job> | null = null;
   /** Set while the job waits for a deadline. */
   timer: Timer | null = null;
-  /** The string `args.op`, empty if there is none. Null until somebody asks. */
+  /** The cached string `args.op`, empty if there is none. Null until first needed. */
   op: string | null = null;
   /** The latest progress, and whether the watching connections still have to get it. Never durable. */
   progress: { latest: JsonText; sentAt: number; isWaiting: boolean } | null = null;
@@ -278,12 +287,15 @@ export function runsBefore(a: Job, b: Job): boolean {
   return lead === 0 ? (a.order - b.order || a.seq - b.seq) < 0 : lead > 0;
 }
 
-/** Its executor died twice. An executor runs one such job at a time, so the culprit does not end its neighbours too. */
+/**
+ * Whether a job may be crashing its executor, because it was interrupted at least twice. An executor runs one suspect
+ * at a time, so that the faulty job does not make the other suspects fail too.
+ */
 export function isSuspect(job: Job): boolean {
   return job.interruptions >= 2 && job.definition.sessionId === null;
 }
 
-/** `close` frees what a session uses, so it waits for no resource. */
+/** Whether a job is a session's `close` op. That op frees what the session uses, so it waits for no resource. */
 export function endsSession(job: Job): boolean {
   return job.op === 'close' && job.definition.sessionId !== null;
 }
@@ -294,7 +306,7 @@ export function moveJob(job: Job, to: JobState): void {
     throw new Error(`job ${job.id}: ${job.state} → ${to} is not a transition`);
   job.state = to;
   job.isReserved = false;
-  // Not null, so that the journal overwrites the time of the execution before.
+  // Reset to zero rather than null, so that the journal overwrites the suspended time of the previous execution.
   if (to === 'executing' && job.suspension !== null) job.suspension = { ms: 0, since: null };
 }
 

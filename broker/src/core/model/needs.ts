@@ -1,4 +1,4 @@
-/** What a job takes of its host, and the owner's rules that add to it. */
+/** Defines the resources that a job needs, and the owner's policy, whose rules can add to them. */
 import {
   type ExecutorPolicy,
   type HostPolicy,
@@ -8,7 +8,7 @@ import {
 } from '@reelhost/protocol';
 import { capacityOf, type ResourceUnits } from '@reelhost/protocol/internal';
 
-/** Null stands for no needs. */
+/** The resources that work uses, and whether it needs the whole host. Work without needs has null instead. */
 export interface Needs {
   readonly uses: ResourceCounts;
   readonly exclusive: boolean;
@@ -16,7 +16,7 @@ export interface Needs {
   readonly shared?: { readonly executor: string; readonly uses: ResourceCounts };
 }
 
-/** Reads checked options or rules. */
+/** Reads the needs from validated job options or policy rules. */
 export function needsOf({ uses, exclusive = false }: TaskPolicy): Needs | null {
   if (uses === undefined && !exclusive) return null;
   const counts = readUses(uses ?? []) as ResourceCounts;
@@ -31,7 +31,10 @@ export function unitsOf(units: ResourceUnits | undefined, name: string): readonl
   return units !== undefined && Object.hasOwn(units, name) ? (units[name] as readonly string[]) : [];
 }
 
-/** Job, task and executor describe the same work, so the largest count applies and not the sum. */
+/**
+ * Merges the needs of a job, its task or its executor. They describe the same work, so the larger count applies and not
+ * the sum.
+ */
 export function mergeNeeds(a: Needs | null, b: Needs | null): Needs | null {
   if (a === null || b === null) return a ?? b;
   const uses = { ...a.uses };
@@ -45,7 +48,7 @@ export function ownCount({ uses, shared }: Needs, name: string): number {
   return Math.max(0, countOf(uses, name) - countOf(shared?.uses ?? {}, name));
 }
 
-/** The resources of which both name the same unit. */
+/** The names of the resources in which `a` and `b` have a unit in common. */
 export function sharedUnits(a: ResourceUnits | undefined, b: ResourceUnits | undefined): string[] {
   return Object.keys(a ?? {}).filter((name) => unitsOf(a, name).some((unit) => unitsOf(b, name).includes(unit)));
 }
@@ -63,7 +66,7 @@ export class Policy {
   readonly startsOwnJobs: boolean;
   readonly tasks: ReadonlyMap<string, Rules>;
   readonly executors: ReadonlyMap<string, Rules>;
-  /** The names of the resident ones. */
+  /** The names of the resident executors. */
   readonly residents: readonly string[];
 
   constructor({

@@ -1,7 +1,7 @@
 /**
- * Tay's availability gates. Jobs name a service by their `availability_key`. When one fails with `DependencyUnavailable`,
- * the service has an outage: that job, the probe, tries again and again, and the others wait. Nothing is stored, because
- * the errors of the jobs show an outage after a restart.
+ * Implements Tay's availability gates. Jobs name a service by their `availability_key`. When a job fails with
+ * `DependencyUnavailable`, the service has an outage: that job, the probe, keeps retrying, and the others wait. Nothing
+ * is stored, because the errors of the jobs show an outage after a restart.
  */
 import type { Job, JobError } from './job.js';
 
@@ -35,7 +35,7 @@ export class Outages {
     return probe === job ? undefined : probe;
   }
 
-  /** Makes a job one of those that the end of the outage wakes. */
+  /** Adds a job to the outage of its key, so that it is woken when the outage ends. */
   hold(job: Job): void {
     this.#of(job)?.jobs.add(job);
   }

@@ -19,9 +19,9 @@ export const PLAIN_DECLARATION: TaskDeclaration = {
 };
 
 export interface Servers {
-  /** They list their ops. Each op that one of them lists is theirs alone. */
+  /** The executors that list their ops for the task. A listed op goes only to executors that list it. */
   readonly owners: Set<Peer>;
-  /** They serve everything else. */
+  /** The executors without a list of ops, which serve every unlisted op. */
   readonly others: Set<Peer>;
 }
 
@@ -30,11 +30,11 @@ export type OpLists = readonly { readonly task: string; readonly ops: readonly s
 
 /** An executor that is stopped for lack of work. See sharing/standby.ts. */
 export interface Standby {
-  /** Has its tasks and rules, but no connection. */
+  /** A stand-in peer with the executor's tasks and rules, but no connection. */
   readonly placeholder: Peer;
   /** The connection of the process that was found idle. Null if none has run yet. */
   readonly retired: Peer | null;
-  /** Set once its start has been requested. */
+  /** The timeout of the executor's start. Null until the start has been requested. */
   startTimer: Timer | null;
 }
 
@@ -47,52 +47,61 @@ export class Peer {
   runtimeId = '';
   /** See identity.ts. Empty for a client. */
   identity = '';
-  /** An executor's pid on this host, and the mark of that process. Null if the broker has not found it. */
+  /**
+   * An executor's pid on this host. `mark` is that process's fingerprint. Both are null if the broker has not found it.
+   */
   pid: number | null = null;
   mark: string | null = null;
-  /** Its name in the policy. */
+  /** The executor's name in the policy. */
   name: string | null = null;
   rules: Rules = NO_RULES;
   /** `max_silence_ms` of its `hello`, or 0. */
   silenceMs = 0;
   software: string | null = null;
   extension = false;
-  /** It gets the outcomes of dependencies in `execute`. */
+  /** Whether the executor gets the outcomes of a job's dependencies in `execute`. */
   wantsResults = false;
-  /** The job that waits for whatever this client watches. */
+  /**
+   * The id of the job within which this client runs. That job counts as waiting for every job that the client watches.
+   */
   withinJob: string | null = null;
-  /** That wait ends by itself, so it is no part of a deadlock. */
+  /** Whether the client's wait has a timeout, so that it cannot be part of a deadlock. */
   hasTimedWait = false;
-  /** That wait starts no job during a pause or a stop. */
+  /** Whether the client's wait leaves the watched jobs queued during a pause or a stop. See sharing/nested-waits.ts. */
   hasPassiveWait = false;
-  /** The running job for which it submits jobs. */
+  /** The running job on whose behalf this client submits jobs. */
   fromJob: string | null = null;
-  /** Its parent process, if that is a shell. */
+  /** The pid of the client's parent process, if that is a shell. */
   shellPid: number | undefined = undefined;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */
   offeredSlots = 0;
   maxConcurrency = 0;
-  /** Executions that it runs, or that wait there for a slot. */
+  /** How many executions the executor runs or has prefetched. */
   inFlight = 0;
-  /** How many may wait there. */
+  /** How many jobs the executor accepts beyond its slots. */
   prefetch = 0;
-  /** Tasks whose jobs may: they may run again, and the last one was over at once. */
+  /** The tasks whose jobs may be prefetched, because they are idempotent and their last job here ended quickly. */
   readonly quickTasks = new Set<string>();
   readonly tasks = new Map<string, TaskDeclaration>();
-  /** Executions whose reports it owed when it came back, in the order of `resume`. */
+  /**
+   * Ids of the finished executions whose reports were pending when the executor reconnected, in the order of `resume`.
+   */
   owed: readonly string[] = [];
   /** Jobs whose progress and end the broker reports to this connection. */
   readonly watches = new Set<string>();
-  /** Bytes of orders and outcomes without a receipt, and those for which none is requested yet. See jobs/pacing.ts. */
+  /**
+   * Bytes of `execute` messages and outcomes that the connection has not confirmed with a receipt. See jobs/pacing.ts.
+   */
   untakenBytes = 0;
+  /** The part of `untakenBytes` for which no receipt has been requested yet. */
   bytesSinceReceipt = 0;
-  /** The sizes of the outcomes that wait until it has read more, by job and oldest first. */
+  /** The sizes of the outcomes that are pending until the peer has read more, by job id and oldest first. */
   readonly owedOutcomes = new Map<string, number>();
-  /** An estimate of the orders that wait for the same. */
+  /** The estimated size of the `execute` messages that are withheld until the peer has read more. */
   withheldOrderBytes = 0;
   /** Ids of requests without a reply. */
   readonly outstanding = new Set<string>();
-  /** Its last hold as a client, held or not. The journal has a row for it. */
+  /** The last hold that this client has taken, even if it has released it. The journal has a row for that hold. */
   hold: Hold | null = null;
   helloTimer: Timer | null = null;
   /** The peer has refused work. It gets none before this monotonic ms. */
@@ -101,29 +110,34 @@ export class Peer {
   silentSince: number | null = null;
   /** Unanswered pings to a plain executor. See jobs/start-probe.ts. */
   owedPongs = 0;
-  /** The latest execution that its pongs have freed. */
+  /**
+   * The last execution that was freed because pongs showed that the executor had dropped it. See jobs/start-probe.ts.
+   */
   lastDroppedId: string | null = null;
-  /** It has shown that it may work on a job without `started`, so its pongs prove nothing. */
+  /**
+   * Whether the executor has run a job without sending `started` first. Its pongs then cannot prove that it dropped a
+   * job.
+   */
   worksUnannounced = false;
   /** The broker is closing this connection. */
   leaving = false;
   closed = false;
-  /** Its supervisor has reported its exit before the connection ended. */
+  /** Whether the supervisor has reported the executor's exit before the connection ended. */
   hasExited = false;
   /** Monotonic ms from which an executor counts as idle. */
   workedAt: number;
   idleTimer: Timer | null = null;
-  /** Runs after it has withdrawn its last task. See sharing/kept-ops.ts. */
+  /** Polls whether an executor that has withdrawn its last task is really stopping. See sharing/kept-ops.ts. */
   withdrawalTimer: Timer | null = null;
-  /** It was found idle and is about to be stopped. It gets no more jobs. */
+  /** Whether the executor gets no more jobs, usually because it is about to be stopped for standby or eviction. */
   isRetired = false;
-  /** It stands in for an executor on standby. */
+  /** Whether this peer has no connection, and stands in for an executor on standby. */
   isPlaceholder = false;
 
   /**
    * - `connectedAt`: monotonic ms
-   * - `socket`: the executor's own one, or null for the main socket
-   * - `isForeign`: it came through a socket that other users can open
+   * - `socket`: the executor's own socket, or null for the main socket
+   * - `isForeign`: the peer came through a socket that other users can open
    */
   constructor(
     readonly id: ConnectionId,
@@ -135,7 +149,10 @@ export class Peer {
   }
 }
 
-/** Whether a peer is the executor of this run, or has replaced it in its process. Either way it knows what still runs. */
+/**
+ * Whether a peer is the executor of this run, or has replaced that executor within the same process. In both cases the
+ * peer knows whether the run continues.
+ */
 export function isExecutorOf(peer: Peer, { runtimeId, pid, terms }: StoredExecution): boolean {
   const isInProcess = pid !== null && pid === peer.pid && terms.mark === peer.mark;
   return runtimeId === peer.runtimeId && (isSameProcess(terms.identity, peer.identity) || isInProcess);
@@ -146,7 +163,7 @@ export function allowedSilenceMs(peer: Pick<Peer, 'rules' | 'silenceMs'>): numbe
   return peer.rules.max_silence_ms ?? peer.silenceMs;
 }
 
-/** What the log calls a peer. */
+/** A peer's name in the log. */
 export function loggedName(peer: Peer): string {
   return peer.name ?? peer.software ?? peer.runtimeId;
 }

@@ -1,20 +1,22 @@
 /**
- * The jobs that are due. Jobs share a lane if the same things can keep them from starting. So the dispatcher looks only
- * at the head of each lane, however many jobs are blocked behind it. A cancelled job stays in its lane until it reaches
- * the head, and is skipped there.
+ * Queues the due jobs in lanes. Jobs share a lane if they have the same possible blockers. So the dispatcher checks
+ * only the head of each lane, however many jobs are blocked behind it. A cancelled job stays in its lane until it
+ * reaches the head, and is skipped there.
  */
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { Heap } from './heap.js';
 import { isSuspect, type Job, runsBefore } from './job.js';
 import type { Peer } from './peer.js';
 
-/** What decides, beside a job's definition, which executors may take it. */
+/** The constraints, besides a job's definition, on which executors may take the job. */
 export interface Route {
-  /** The only runtime that may take it, or null for any. */
+  /** The `pinKey` of the only executor that may take the job, or null for any. */
   readonly pin: string | null;
-  /** It is too large for a plain Tay connection. */
+  /** Whether the job is too large for a plain Tay connection. */
   readonly large: boolean;
-  /** Null if nobody has looked. That is only necessary in sessions, and when executors list their ops. */
+  /**
+   * The job's op, or null if it has not been read. It is needed only in sessions, and when executors list their ops.
+   */
   readonly op: string | null;
 }
 
@@ -44,12 +46,15 @@ export class ReadyLanes {
     return this.#byTask;
   }
 
-  /** That of the job which became available last. */
+  /** The `order` of the job that became available last. */
   get lastOrder(): number {
     return this.#order;
   }
 
-  /** Adds a job behind all others of its priority, or at the place of the job that it is a part of. */
+  /**
+   * Adds a job behind all others of its priority, or at the position of `whole`, the job of which it is a part or a
+   * step.
+   */
   append(job: Job, route: Route, whole?: Job): void {
     if (job.isInLane) return;
     job.order = whole?.order ?? ++this.#order;
@@ -64,7 +69,7 @@ export class ReadyLanes {
     lane?.jobs.push(job);
   }
 
-  /** From now on, each of these jobs shares a lane only with jobs of the same group. All others have no group. */
+  /** Moves each job in `groups` to a lane that it shares only with its own group. All other jobs lose their group. */
   regroup(groups: ReadonlyMap<Job, string>): void {
     const before = this.#groups;
     if (before.size + groups.size === 0) return;
@@ -75,7 +80,7 @@ export class ReadyLanes {
     }
   }
 
-  /** Adds a job that has waited before, at its old place. */
+  /** Adds a job that has waited before, at its old position. */
   insert(job: Job, route: Route): void {
     job.isInLane = true;
     this.#lane(job, route).jobs.push(job);
@@ -100,7 +105,7 @@ export class ReadyLanes {
     (lane.jobs.pop() as Job).isInLane = false;
   }
 
-  /** Takes a job out of its lane, which the caller must make up for. Undefined if it is in none. */
+  /** Removes a job from its lane, and returns that lane, if any. The caller must insert the job again. */
   #remove(job: Job): Lane | undefined {
     return job.isInLane ? [...this.of(job.definition.task)].find(({ jobs }) => jobs.remove(job)) : undefined;
   }

@@ -21,7 +21,7 @@ export class RecentJobs {
     return this.#jobs.values();
   }
 
-  /** Adds a finished job. Jobs of an uncommitted turn must stay, so the caller trims after the commit. */
+  /** Adds a finished job. Jobs of an uncommitted batch must stay, so the caller trims after the commit. */
   add(job: Job): void {
     this.#jobs.set(job.id, job);
     this.#bytes += weight(job);

@@ -7,53 +7,56 @@ import type { Timer } from './timers.js';
 
 /** The hold of one process, from before its start until it and its programs have exited. */
 export interface Load {
-  /** The `start_id` that the policy had when the broker granted it. */
+  /** The policy's `start_id` at the time when the broker granted this load. */
   readonly startId: string;
-  /** `overdue`: it has not registered in time, and must be killed. */
+  /** `overdue` means that the process has not registered in time, and must be killed. */
   readonly state: 'loading' | 'loaded' | 'unloading' | 'overdue';
   /** When `state` began, on the host's clock. */
   readonly since: number;
   /** UTC ms. */
   readonly grantedAt: number;
-  /** How long it took to register. Zero until then. */
+  /** How long the process took to register its first task. Zero until then. */
   readonly startMs: number;
   readonly uses: ResourceCounts;
   readonly units: ResourceUnits | undefined;
 }
 
-/** What its last process has registered. Attributes are JSON text. */
+/** The tasks and settings that the executor's last process has registered. Attributes are JSON text. */
 export interface Registration
   extends Pick<Peer, 'runtimeId' | 'software' | 'offeredSlots' | 'extension' | 'isForeign'> {
   readonly tasks: Readonly<Record<string, Omit<TaskDeclaration, 'attributes'> & { readonly attributes: string }>>;
-  /** Those of `tasks` that only an earlier process has registered so far. */
+  /** The names in `tasks` that an earlier process has registered, but the latest one has not yet. */
   readonly lateTasks?: readonly string[];
   /** A process has run long enough to register all its tasks. */
   readonly isComplete?: boolean | undefined;
 }
 
-/** What the journal keeps of a resident executor. */
+/** The state of a resident executor that the journal stores. */
 export interface ResidentRecord {
-  /** The `resident_id` for which `registration`, `hasFailed` and `failures` hold. */
+  /** The `resident_id` to which `registration`, `hasFailed` and `failures` apply. */
   readonly id: string | undefined;
   readonly registration: Registration | null;
-  /** The tasks of the registration that was forgotten last. Its next process probably has them too. */
+  /** The tasks of the last discarded registration. The executor's next process probably has them too. */
   readonly formerTasks?: readonly string[];
-  /** Its last process has ended before it registered. */
+  /** Whether a process of the executor has exited before it registered. */
   readonly hasFailed: boolean;
-  /** How many starts in a row have ended so, and when the last one did, on the host's clock. */
+  /** How many starts in a row have exited before they registered, and when the last one did, on the host's clock. */
   readonly failures?: { readonly count: number; readonly at: number } | undefined;
-  /** The limit that its last start has exceeded, if that start was overdue. */
+  /** The timeout that the executor's last start has exceeded, if that start was overdue. */
   readonly overdueMs?: number | undefined;
   readonly load: Load | null;
 }
 
 export class Resident {
-  /** Serves its tasks while no process does. */
+  /** A stand-in peer that keeps the executor's tasks registered while no process serves them. */
   placeholder: Peer | null = null;
-  /** While it is loaded but not connected: since when, in monotonic ms. */
+  /** Monotonic ms since which the executor has been loaded but disconnected, or null. */
   awaySince: number | null = null;
-  /** Since when it could have loaded to show further tasks, in monotonic ms, and how often it has. See late-tasks.ts. */
+  /**
+   * Monotonic ms since which the executor could have been loaded to discover further tasks. See dispatch/late-tasks.ts.
+   */
   needsDiscoverySince: number | null = null;
+  /** How often the executor has been loaded to discover further tasks. */
   searches = 0;
   timer: Timer | null = null;
 
@@ -66,13 +69,13 @@ export class Resident {
     return this.record.load;
   }
 
-  /** It has a hold, and has not been told to give it up. */
+  /** Whether the executor holds its resources, and has not been told to exit. */
   get isActive(): boolean {
     return this.load?.state === 'loading' || this.load?.state === 'loaded';
   }
 }
 
-/** What the process of a resident executor takes. */
+/** The needs of a resident executor's process itself, without a job. */
 export function processNeeds(executor: string, uses: ResourceCounts): Needs {
   return { uses, exclusive: false, shared: { executor, uses } };
 }

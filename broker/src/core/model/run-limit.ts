@@ -12,10 +12,13 @@ export function timeoutOf({ job, terms }: { readonly job: Job; readonly terms: E
   return terms.limit?.timeoutMs ?? job.definition.timeoutMs;
 }
 
-/** Whether a run has outlasted its timeout and its time to stop. `stoppingMs`: how long ago its job went on without it. */
+/**
+ * Whether a run has exceeded its timeout plus its grace period for stopping. `stoppingMs` is the time since the run was
+ * detached from its job.
+ */
 export function isOverdue({ clock, terms: { limit } }: StoredExecution, hostNow: number, stoppingMs = 0): boolean {
   if (limit === undefined || clock === null) return false;
-  // Nothing restarts the clock of work that was held when its job ended.
+  // A clock that was paused when the job ended is never resumed, so add the time since then.
   const ranMs = usedMs(clock, hostNow) + (clock.heldAt === null ? 0 : stoppingMs);
   return ranMs >= limit.timeoutMs + limit.stopMs;
 }

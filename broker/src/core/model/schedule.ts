@@ -4,7 +4,7 @@ import { labelsOf, type Submitter } from '@reelhost/protocol/internal';
 import type { JsonText } from './job.js';
 import type { Timer } from './timers.js';
 
-/** The declaration. An equal declaration under the same id changes nothing. */
+/** A schedule as it was declared. Repeating an equal declaration under the same id changes nothing. */
 export interface ScheduleDefinition {
   readonly task: string;
   readonly args: JsonText;
@@ -20,11 +20,11 @@ export interface ScheduleDefinition {
   readonly overlap: 'allow' | 'skip' | 'queue';
   readonly catchUp: 'latest' | 'all';
   readonly options: EnqueueOptions;
-  /** It was declared without a start time or a delay. Absent before 0.5.0. */
+  /** Whether the schedule was declared without a start time or a delay. Absent before 0.5.0. */
   readonly startsAtOnce?: boolean | undefined;
-  /** Another user of a shared socket has declared it. */
+  /** Set if another user of a shared socket has declared the schedule. */
   readonly isForeign?: true | undefined;
-  /** That of its jobs. Absent before 0.5.0. */
+  /** The submitter of the schedule's jobs. Absent before 0.5.0. */
   readonly submitter?: Submitter | undefined;
 }
 
@@ -32,12 +32,15 @@ export interface ScheduleDefinition {
 export class Schedule {
   /** UTC ms of the next firing, or null if there will be no more. */
   nextAt: number | null = null;
-  /** A time before `nextAt` that fires if the wall clock stays behind until then. An interval's outlasts a restart. */
+  /**
+   * An extra firing time before `nextAt`, which applies while the wall clock is set back. For an `every` schedule it
+   * survives a restart.
+   */
   interimAt: number | null = null;
   lastAt: number | null = null;
   cancelledAt: number | null = null;
   lastJobId: string | null = null;
-  /** Jobs before the last one that were unfinished when it fired, oldest first. */
+  /** The jobs before `lastJobId` that were unfinished at the last firing, oldest first. */
   earlierJobIds: readonly string[] = [];
   /** Grows with each declaration, firing and cancellation. */
   revision = 1;
@@ -65,7 +68,7 @@ export function sameTimes(a: ScheduleDefinition, b: ScheduleDefinition): boolean
 
 function parts(definition: ScheduleDefinition): readonly unknown[] {
   const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp } = definition;
-  // Journals of earlier releases lack these options, and a new declaration would fire an `every` at once.
+  // Ignore the options that journals of earlier releases lack, because a changed `every` schedule would fire at once.
   const ignored = ['explicit_retries', ...Object.keys(labelsOf({}))];
   const options = Object.entries(definition.options).filter(([key]) => !ignored.includes(key));
   return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, options.sort()];

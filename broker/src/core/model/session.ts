@@ -1,4 +1,4 @@
-/** A session: a directory on this host that a sequence of jobs shares. See docs/reference/local-protocol.md, Sessions. */
+/** Defines a session, a directory that a sequence of jobs shares. See docs/reference/local-protocol.md, Sessions. */
 import type { ErrorCode, SessionState } from '@reelhost/protocol';
 import { isFinal, type Job, type StoredExecution } from './job.js';
 import type { Timer } from './timers.js';
@@ -17,7 +17,7 @@ export class Session {
   /** The current job. It stays here until its execution has ended too. */
   running: Job | null = null;
   runningExecution: StoredExecution | null = null;
-  /** Set while its pinned sources are copied: the last job that had to wait for that. */
+  /** The last job that had to wait for the session's pinned sources to be copied. Null unless they are being copied. */
   awaitsCopies: Job | null = null;
   /** Answers the requests that wait for the end of the session. */
   readonly closers: (() => void)[] = [];
@@ -26,7 +26,7 @@ export class Session {
   lossTimer: Timer | null = null;
   /** Ids of finished jobs whose results are kept, oldest first. */
   readonly kept: string[] = [];
-  /** Whether the executor had ended when the session was closed. */
+  /** Whether the session's work had stopped when the session was closed. */
   stopped = true;
 
   /** `labels`: raw JSON text of a flat object of strings. */

@@ -1,6 +1,6 @@
-/** What is known of a step. docs/reference/local-protocol.md, Steps. */
+/** Defines the records that the broker keeps of steps. docs/reference/local-protocol.md, Steps. */
 
-/** It never changes. */
+/** The immutable fields that identify a step. */
 export interface StepTerms {
   readonly parent: string;
   /** The outermost job. It keeps the records, because a nested parent gets a new id each time that it runs again. */
@@ -16,32 +16,40 @@ export interface StepRecord {
   /** See {@link pathKey}. */
   readonly path: string;
   readonly job: string;
-  /** The parent's execution that has asked. */
+  /** The id of the parent's execution that has made the latest request. */
   readonly askedIn: string;
-  /** The job id that the request has proposed. It tells a resent request from a second use of the name. */
+  /** The job id that the request has proposed. It distinguishes a resent request from a second use of the name. */
   readonly askedAs: string;
   readonly course: StepCourse;
 }
 
-/** Where a step stands in the history of its root. The requests for the steps of a root are numbered from 1. */
+/** The history of a step, which decides its replay. All step requests under one root job are numbered from 1. */
 export interface StepCourse {
-  /** The number of the latest request. */
+  /** The number of the latest request for this step. */
   readonly asked: number;
-  /** The number of the request that has made its job. */
+  /** The number of the request that has created the step's job. */
   readonly ran: number;
-  /** How many requests there had been when it first ended under a running parent. */
+  /** The root's request count when the step first ended under a running parent. */
   readonly firstEnded?: number | undefined;
-  /** How many requests there had been when its job failed under a running parent. A stopped server has none. */
+  /**
+   * The root's request count when the step's job failed under a running parent. It is cleared for a background server
+   * that its script has stopped.
+   */
   readonly failed?: number | undefined;
   /** The process id of the shell that has made the latest request, if a shell has. */
   readonly shell?: number | undefined;
-  /** It was stopped after its shell had run another step beside it. */
+  /** Set if the step was stopped after its shell had run another step concurrently, as a background server would be. */
   readonly mayBeServer?: true | undefined;
-  /** Its parent has gone past its failure, and has not failed by itself since. */
+  /**
+   * Set if the parent has continued after this step's failure and has not itself failed since, so the failure is
+   * replayed.
+   */
   readonly isPassed?: true | undefined;
-  /** It has succeeded after a shutdown had cut off an earlier step, so its result is not replayed. */
+  /**
+   * Set if the step has succeeded after a shutdown had interrupted an earlier step. Its result is then not replayed.
+   */
   readonly followsCutOff?: true | undefined;
-  /** The path of a step that came before this one, and had run again when this one was last replayed. */
+  /** The path of an earlier step that had run again when this one was last replayed, so this result may be stale. */
   readonly staleAfter?: string | undefined;
   /** Why the latest request for its name was refused. */
   readonly refused?: 'changed' | 'duplicate' | undefined;
@@ -54,11 +62,14 @@ export interface UndeliveredStep {
   readonly askedIn: string;
   /** Names the step, and gives the reason. */
   readonly text: string;
-  /** Set if the attempt lacks only the steps of these names, which have not become jobs. It may ask for them again. */
+  /**
+   * The names of the steps that could not be stored as jobs, if nothing else is missing. The attempt may request them
+   * again.
+   */
   readonly unstored?: readonly string[];
 }
 
-/** All records of a root. */
+/** All step records of one root job. */
 export interface StepLedger {
   /** By {@link pathKey}. */
   readonly records: Map<string, StepRecord>;
@@ -66,7 +77,7 @@ export interface StepLedger {
   requests: number;
 }
 
-/** Names have no control characters. */
+/** Joins a step's path into one key. The separator is safe, because step names have no control characters. */
 export function pathKey(path: readonly string[]): string {
   return path.join('\n');
 }
@@ -75,7 +86,7 @@ export function pathOfKey(key: string): string[] {
   return key.split('\n');
 }
 
-/** Both are results of {@link pathKey}. */
+/** Whether step `inner` is nested in step `outer`. Both are results of {@link pathKey}. */
 export function isNestedIn(inner: string, outer: string): boolean {
   return inner.startsWith(`${outer}\n`);
 }

@@ -1,4 +1,7 @@
-/** How long the last execution of a job was suspended. Unlike the run clock, it outlasts the job and counts wall time. */
+/**
+ * Measures how long the last execution of a job was suspended. Unlike the run clock, this record outlasts the job and
+ * counts wall time.
+ */
 export interface Suspension {
   /** The sum of the periods that have ended. */
   readonly ms: number;

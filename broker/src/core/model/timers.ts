@@ -1,4 +1,4 @@
-/** All deadlines of the core. */
+/** Keeps all timers of the core, on the monotonic clock and on the wall clock. */
 import { Heap } from './heap.js';
 
 /** The time at which the core handles an input. */
@@ -9,12 +9,12 @@ export interface Moment {
   readonly mono: number;
 }
 
-/** A smaller step of the wall clock is not worth a new plan. */
+/** The wall clock must jump by more than this before due times are recomputed. */
 export const CLOCK_STEP_MS = 5000;
 
 const nothing = (): void => undefined;
 
-/** One deadline and what happens then. */
+/** A deadline and its callback. */
 export class Timer {
   private readonly bucket: number;
   /** The same deadline on the other clock. */
@@ -29,7 +29,7 @@ export class Timer {
     this.bucket = clock.add(at, this);
   }
 
-  /** Nothing happens any more, even if the deadline has just passed. */
+  /** Prevents the callback, even if the deadline has just passed. */
   cancel(): void {
     this.clock.cancel(this.bucket, this);
     this.run = nothing;
@@ -43,19 +43,20 @@ export class Timers {
   /** UTC ms. */
   readonly #wallTimers = new Deadlines<Timer>();
 
-  /** Plans the end of a duration, in monotonic ms. */
+  /** Sets a timer for the end of a duration, in monotonic ms. */
   at(mono: number, run: () => void): Timer {
     return new Timer(this.#monotonicTimers, mono, run);
   }
 
-  /** Plans a moment that a person chose, in UTC ms. */
+  /** Sets a timer for a time that a user has chosen, in UTC ms. */
   atUtc(wall: number, run: () => void): Timer {
     return new Timer(this.#wallTimers, wall, run);
   }
 
   /**
-   * Plans the end of a wait that a person chose: at `dueAt` in UTC ms, and at most `longestMs` from now. It ends by the
-   * earlier clock: only the wall clock goes on during sleep, and only the monotonic one is never set back.
+   * Sets a timer for a delay that a user has chosen: at `dueAt` in UTC ms, and at most `longestMs` from now. It fires
+   * on whichever clock gets there first, because only the wall clock advances during sleep, and only the monotonic one
+   * is never set back.
    */
   afterWait(now: Moment, dueAt: number, longestMs: number, run: () => void): Timer {
     const end = (): void => {
@@ -80,7 +81,7 @@ export class Timers {
   }
 }
 
-/** When a wait will end on the present wall clock. That is before `dueAt` while the clock is behind. */
+/** When a timer will fire by the current wall clock. That is before `dueAt` if the clock has been set back. */
 export function expectedEnd(now: Moment, dueAt: number, timer: Timer | null): number {
   if (timer === null || timer.pairedTimer === null) return dueAt;
   const end = Math.round(now.wall + timer.at - now.mono);
@@ -94,17 +95,17 @@ const BUCKET_MS = 10;
 const FEW_BUCKETS = 4096;
 
 /**
- * Deadlines of one clock, in its milliseconds. They are in buckets: 20,000 jobs a second with a 30 s limit share a few
- * thousand. Deadlines are rounded up to the next bucket, so none fires early. The numbers of the buckets are in a heap:
- * 100,000 jobs that are due next week must not slow down those of today.
+ * The deadlines of one clock, in its milliseconds. They are grouped in buckets, so that 20,000 jobs a second with a 30
+ * s timeout need only a few thousand. Deadlines are rounded up to the next bucket, so none fires early. The bucket
+ * numbers are in a heap, so that 100,000 jobs that are due next week do not slow down those of today.
  */
 export class Deadlines<Item> {
-  /** An empty one stays until it is the first, or until more than half are empty. */
+  /** An empty bucket stays until it is the earliest, or until more than half of the buckets are empty. */
   readonly #buckets = new Map<number, Set<Item>>();
   #heap = new Heap(isLess);
   #items = 0;
 
-  /** Plans an item for `at` (ms); returns the bucket that {@link cancel} needs. */
+  /** Adds an item that is due at `at` (ms); returns the bucket that {@link cancel} needs. */
   add(at: number, item: Item): number {
     const bucket = Math.max(0, Math.ceil(at / BUCKET_MS));
     const items = this.#buckets.get(bucket);
