@@ -1,11 +1,16 @@
-/** Why a coordinator stands still. The broker adds it to each of its reports, so the coordinator need not ask. */
+/**
+ * Explains why a coordinator (see sharing/coordinators.ts) makes no progress. The broker adds the reason to each of its
+ * progress updates, so the coordinator need not request it.
+ */
 import { partsQueue, type WaitingView } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
 import { nextPart } from '../sharing/coordinators.js';
 import type { Core } from '../state.js';
 import { waitingView } from './waiting.js';
 
-/** The obstacle of its own work if it is busy, else that of its next part while none runs. */
+/**
+ * Returns the blocker of a busy coordinator's own work. For an idle one, returns that of its next part if no part runs.
+ */
 export function coordinatorWait(core: Core, { job, isBusy }: Execution): WaitingView | undefined {
   if (isBusy) return waitingView(core, job);
   // Before the dispatcher has run, a part that is about to start would seem to wait.

@@ -1,4 +1,6 @@
-/** The scheduler's rule for one job. dispatch.ts asks it for each job in the order of the queue, and carries it out. */
+/**
+ * Makes the scheduling decision for one job. dispatch.ts calls it for each job in queue order, and applies the result.
+ */
 
 import { FIELD_LEVELS, fitsPlainClient } from '../jobs/job-view.js';
 import { isBehind } from '../jobs/pacing.js';
@@ -18,17 +20,20 @@ import type { WithheldJobs } from './withheld-jobs.js';
 export type Head = { readonly lane: Lane; readonly job: Job };
 export type Reserved = Head & { readonly peer: Peer };
 
-/** What the earlier jobs of one round of dispatching have taken or asked for. */
+/** The capacity that earlier jobs have taken or claimed in one round of dispatching. */
 export interface Round {
   readonly budget: Budget;
-  /** The jobs whose executor has to start. They leave their lanes for this round, so that the next ones reserve its other slots. */
+  /**
+   * The jobs whose executor has to start. They leave their lanes for this round, so that the jobs behind them can
+   * reserve the executor's other slots.
+   */
   readonly reserved: Reserved[];
   readonly withheld: WithheldJobs;
-  /** The needs of the jobs that wait only for resident executors to make way. */
+  /** The demands of the jobs that wait only for the eviction of resident executors. */
   readonly demands: Demand[];
 }
 
-/** The executor that is to get a job, and what the job takes there. */
+/** The executor that is to get a job, and the job's needs on that executor. */
 type Target = { readonly peer: Peer; readonly needs: Needs | null };
 
 export type Decision =
@@ -45,7 +50,7 @@ export type Decision =
  *
  *  1. `holdBack`: a dependency runs again or is still stopping, or a service that the job needs is down.
  *  2. `failStep`: it is a step that needs more than its ancestors can ever leave it.
- *  3. `wait`: no executor can take it now. placement.ts lists the obstacles.
+ *  3. `wait`: no executor can take it now. placement.ts lists the blockers.
  *  4. `evict`: a resident executor must exit first.
  *  5. `awaitSlot`: its executor is on standby, and earlier jobs have reserved all slots.
  *  6. `reserve`: its executor is on standby, and must start for it.
@@ -53,9 +58,9 @@ export type Decision =
  *  8. `awaitSecrets`: a restart has lost its secrets.
  *  9. `reroute`: it is too large for its executor, which speaks plain Tay.
  * 10. `awaitCopies`: its session's pinned sources must become copies first.
- * 11. `start`: nothing is in its way.
+ * 11. `start`: nothing blocks it.
  *
- * It changes nothing in the core. But `findPlacement` advances the round's budget to this job, so ask in the order of the queue.
+ * The core is not changed. But `findPlacement` advances the round's budget to this job, so call this in queue order.
  */
 export function decide(core: Core, round: Round, { lane, job }: Head): Decision {
   if (isBlocked(core, job)) return { kind: 'holdBack' };

@@ -1,10 +1,9 @@
 /**
- * Assigns due jobs to executors, once per turn, in the order of {@link runsBefore}. A job takes its slot and all its
- * resources in one step, so there is no deadlock. One that lacks resources claims them against all later jobs.
- * {@link decide} has the rule for each job, and {@link applyDecision} acts on it.
+ * Assigns due jobs to executors, once per commit batch, in the order of {@link runsBefore}. A job takes its slot and
+ * all its resources atomically, so there is no deadlock. A job that is short of resources claims them, so that no later
+ * job gets them. {@link decide} makes the decision for each job, and {@link applyDecision} acts on it.
  *
- * The job and its START are records of this turn. `execute` is an effect of the turn, so it leaves only when they are
- * durable.
+ * The job and its start are records of the batch. `execute` is an effect, so it is sent only when they are durable.
  */
 
 import { beginExecution } from '../jobs/executions.js';
@@ -47,7 +46,7 @@ import { WithheldJobs } from './withheld-jobs.js';
  */
 type Next = 'nextJob' | 'otherLanes' | 'newRound';
 
-/** How often a job that cleans up looks whether the work before it has stopped. */
+/** How often a job checks whether its dependency, or its own last attempt, has finished stopping. */
 const POLL_MS = 200;
 const DEADLOCK_CHECK_MS = 250;
 
@@ -68,9 +67,9 @@ export function dispatch(core: Core): void {
   }
 }
 
-/** The jobs go back into lanes of their own, so that no job that a pause holds is ahead of them. */
+/** Returns reserved jobs to the queue in separate lanes, so that no job that a pause blocks is ahead of them. */
 function keepReserved(core: Core, reserved: readonly Reserved[]): void {
-  // A round that must be repeated may not have reached the earlier ones.
+  // Keep the old reservations if the round must be repeated, because it may not have reached their jobs.
   if (!core.dispatchWanted) {
     for (const job of core.lanes.reserved.keys()) job.isReserved = false;
     core.lanes.reserved.clear();
@@ -82,7 +81,10 @@ function keepReserved(core: Core, reserved: readonly Reserved[]): void {
   }
 }
 
-/** Adds to `demands` the needs of the jobs that wait only for resident executors to give way. */
+/**
+ * Runs one round of dispatching, and returns the jobs that have reserved a slot. Adds to `demands` the needs of the
+ * jobs that wait only for the eviction of resident executors.
+ */
 function runRound(core: Core, demands: Demand[]): Reserved[] {
   core.claims = [];
   separateAwaitedJobs(core);
@@ -107,7 +109,7 @@ function applyDecision(core: Core, round: Round, { lane, job }: Head, decision: 
       holdBack(core, job);
       return 'nextJob';
     case 'failStep':
-      // Its end may change the heads of other lanes, and asks for another round.
+      // Failing the step may change the heads of other lanes, so it triggers another round.
       failStep(core, job, decision.why);
       return 'newRound';
     case 'wait':
@@ -147,7 +149,7 @@ function applyDecision(core: Core, round: Round, { lane, job }: Head, decision: 
   }
 }
 
-/** Has the job's executor started, and keeps the job's slot and resources from later jobs meanwhile. */
+/** Requests the start of the job's executor, and keeps the job's slot and resources from later jobs meanwhile. */
 function reserve(core: Core, round: Round, reserved: Reserved, needs: Needs | null): void {
   const { job, peer } = reserved;
   const resident = residentOf(core, needs);
@@ -158,7 +160,10 @@ function reserve(core: Core, round: Round, reserved: Reserved, needs: Needs | nu
   round.reserved.push(reserved);
 }
 
-/** While a pause or a drain holds new work, an awaited job must not stand in a lane behind a job that is held. */
+/**
+ * During a pause or a drain, moves the jobs that running jobs wait for into separate lanes, so that they are not stuck
+ * behind a job that may not start.
+ */
 function separateAwaitedJobs(core: Core): void {
   let isHeld = core.isPaused || core.policy.draining;
   for (const { draining } of core.policy.executors.values()) isHeld ||= draining === true;
@@ -175,7 +180,10 @@ function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {
   if (job !== undefined) heads.push({ lane, job });
 }
 
-/** A job waits again: for the end of an outage, or as a cleanup whose dependency was retried or is still stopping. */
+/**
+ * Returns a due job to `scheduled`, because its service has an outage, a dependency was retried, or work that it must
+ * follow is still stopping.
+ */
 function holdBack(core: Core, job: Job): void {
   moveJob(job, 'scheduled');
   if (core.outages.probeBefore(job) !== undefined) core.outages.hold(job);
@@ -183,8 +191,9 @@ function holdBack(core: Core, job: Job): void {
 }
 
 /**
- * A job that only waits for a slot leaves its resources to others. But once it has lacked them, it keeps its claim.
- * Otherwise later jobs could take the slot and the resources in turns for ever.
+ * Claims a waiting job's resources, so that later jobs cannot take them. A job that only waits for a slot makes no
+ * claim, unless it is exclusive or has been short of resources before. If such a job lost its claim, later jobs could
+ * take the slot and the resources alternately for ever.
  */
 function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget: Budget): void {
   if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
@@ -196,8 +205,8 @@ function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget
 }
 
 /**
- * The lanes with jobs that somebody serves. Peers choose the names of tasks. So the shorter one of both lists decides how
- * long this takes, and each turn does it once.
+ * Returns the first job of each lane whose task has an executor. Peers can create many task names, and this runs in
+ * each round, so it iterates over the smaller set: the queued tasks or the served ones.
  */
 function servedHeads(core: Core): Heap<Head> {
   const isEarlier = orderOfRound(core);
@@ -229,7 +238,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   inheritForeign(core, job);
   job.attempt++;
   job.isClaiming = false;
-  // A crash in a prefetched job could lose the report of this one, which would be charged again.
+  // Stop prefetching. A crash in a prefetched job could lose this job's report, and count as another interruption of
+  // it.
   if (job.interruptions > 0) peer.quickTasks.clear();
   job.dueAt = null;
   core.counters.executed++;
@@ -245,7 +255,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const { runtimeId, pid, extension } = peer;
   const { idempotent_ops: ops } = declaration;
   const isDeclared = declaration.idempotent || (ops.length > 0 && ops.includes(opOf(core, job)));
-  // An idempotent parent would repeat an interrupted step itself, but would fail if it saw the step fail first.
+  // A step inherits its parent's idempotence. The parent would repeat an interrupted step anyway, but would fail if it
+  // saw the step fail first.
   const idempotent = isDeclared || (job.step !== null && ancestorsOf(core, job)[0]?.idempotent === true);
   // The ids must be unguessable, because a resume needs nothing else.
   const id = `${core.identity.instance}.${core.entropy.token()}`;
@@ -262,7 +273,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   return execution;
 }
 
-/** Call it when a step cannot start. */
+/** Schedules a search for a deadlock. Call it when a step cannot start. */
 function checkDeadlockSoon(core: Core): void {
   core.deadlockCheck ??= after(core, Math.max(DEADLOCK_CHECK_MS, core.executorsBackAt - core.now.mono), () => {
     core.deadlockCheck = null;
@@ -271,7 +282,7 @@ function checkDeadlockSoon(core: Core): void {
   });
 }
 
-/** `what` continues the name of the step. */
+/** Fails a step with the error `deadlock`. The message is the step's title, followed by `what`. */
 function failStep(core: Core, job: Job, what: string): void {
   const title = job.step === null ? 'this part of a step' : stepTitle(job.step);
   applyTransition(core, job, { to: 'discarded', error: brokerError('deadlock', `${title} ${what}`) });

@@ -13,10 +13,15 @@ import type { Core } from '../state.js';
 import { stepRulesOf } from '../steps/step-rules.js';
 import { mayPin } from './pinned-sources.js';
 
-/** Fits a 32-bit timer. A longer timeout would end the connection of a Python executor of 0.2.0. */
+/**
+ * The largest `timeout_ms` that is sent. It fits a 32-bit timer; a longer timeout would end the connection of a Python
+ * executor of 0.2.0.
+ */
 const MAX_SENT_TIMEOUT_MS = 24 * 86_400_000;
 
-/** The driver puts the job's arguments between the head and the tail, because they may be on disk. */
+/**
+ * Emits `execute` as a head and a tail. The driver puts the job's arguments between them, because those may be on disk.
+ */
 export function sendExecute(
   core: Core,
   execution: Execution,
@@ -44,7 +49,8 @@ export function sendExecute(
     if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
     if (job.priority !== 0) tail += `,"priority":${job.priority}`;
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
-    // Another user could make the owner's files writable, and put code into them.
+    // Another user may only tighten the umask, or that user could make the owner's files writable and put code into
+    // them.
     if (umask !== undefined) tail += `,"umask":${job.foreign === 'submitted' ? umask | core.world.umask : umask}`;
     if (job.foreign === 'submitted') tail += ',"foreign":true';
     if (sessionId !== null) tail += `,"session_id":${quote(sessionId)}`;

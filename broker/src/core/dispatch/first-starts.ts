@@ -1,7 +1,8 @@
 /**
- * Starts the resident executors whose tasks are unknown, and for which no job can ask. Each waits like a client for a hold:
- * ahead of all jobs, or after a failed start behind those that wait, so that a broken executor starves nobody. One that
- * keeps failing displaces another resident executor only rarely, unless a job may need it.
+ * Starts the resident executors whose tasks are still unknown, because no job can trigger their load. Each queues for
+ * its resources like a client that waits for a hold. It goes ahead of all jobs, but after a failed start behind the
+ * waiting ones, so that a broken executor starves no job. An executor that keeps failing evicts another one only
+ * rarely, unless a job may need it.
  */
 import type { Needs } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
@@ -16,19 +17,22 @@ import { type Core, hostTime } from '../state.js';
 const FIRST_POSITION = { priority: Number.POSITIVE_INFINITY, order: 0 };
 /** After this many failed starts in a row, an executor counts as broken. */
 const BROKEN_AFTER_FAILURES = 3;
-/** A broken one must still get a try now and then, because a gateway cannot ask for tasks that the host has forgotten. */
+/**
+ * How often a broken executor may evict another one. It must still be tried now and then, because a gateway cannot
+ * request tasks that the host has forgotten.
+ */
 const BROKEN_TRY_EVERY_MS = 600_000;
 
 const keyOf = ({ name }: Resident): string => `resident.${name}`;
 
-/** Call it before a round of dispatching. */
+/** Updates the queue positions of the executors that await their first start. Call it before a round of dispatching. */
 export function queueFirstStarts(core: Core): void {
   for (const [key, { needs }] of core.holdWaiters)
     if (needs.shared !== undefined && !core.residents.has(needs.shared.executor)) dropPositions(core, key);
   for (const resident of core.residents.values()) {
     const key = keyOf(resident);
     const isWanted = wantsFirstStart(core, resident);
-    // No job waits for this load, and the owner wants the memory back.
+    // A pause aborts a first start that no job waits for, because the owner wants the memory back.
     if (!isWanted && core.isPaused && resident.record.registration === null && resident.load?.state === 'loading')
       unload(core, resident);
     if (!isWanted || !mayLoad(core, resident) || defersToOthers(core, resident)) {
@@ -44,14 +48,17 @@ export function queueFirstStarts(core: Core): void {
   }
 }
 
-/** Call it after a whole round, when the jobs have made their claims. Returns whether running work may wait for one. */
+/**
+ * Loads the queued executors whose resources are available. Call it after a whole round, when the jobs have made their
+ * claims. Returns whether running work may be waiting for one of the queued executors.
+ */
 export function beginFirstStarts(core: Core): boolean {
   let isAwaited = false;
   for (const resident of core.residents.values()) {
     const waiter = core.holdWaiters.get(keyOf(resident));
     if (waiter === undefined) continue;
     isAwaited ||= hasUnservedWork(core);
-    // The jobs ahead may wait for a script whose step needs this executor.
+    // An awaited executor ignores the jobs ahead, because they may wait for a script whose step needs this executor.
     const budget = isAwaited ? new Budget(core) : budgetAt(core, waiter, waiter.needs);
     if (budget.lack(waiter.needs) !== null) continue;
     if (blockingResidents(core, waiter).length > 0) evictFor(core, waiter);
@@ -60,7 +67,7 @@ export function beginFirstStarts(core: Core): boolean {
   return isAwaited;
 }
 
-/** The resources for which first starts wait. */
+/** The resources that the queued executors need for their first start. */
 export function resourcesOfFirstStarts(core: Core): string[] {
   return [...core.residents.values()].flatMap((each) =>
     Object.keys(core.holdWaiters.get(keyOf(each))?.needs.uses ?? {}),
@@ -73,7 +80,7 @@ function wantsFirstStart(core: Core, resident: Resident): boolean {
   return !isHeld || hasUnservedWork(core);
 }
 
-/** Whether a broken executor postpones its start, which would cost another one a load. */
+/** Whether a broken executor postpones its start, because the start would evict another executor. */
 function defersToOthers(core: Core, resident: Resident): boolean {
   const { failures } = resident.record;
   if (failures === undefined || failures.count < BROKEN_AFTER_FAILURES || hasUnservedJob(core)) return false;
@@ -85,7 +92,10 @@ function needsOfStart(core: Core, resident: Resident): Needs {
   return processNeeds(resident.name, (rulesOf(core, resident).needs as Needs).uses);
 }
 
-/** Whether work that has begun, and that a pause or a stop lets finish, may need the unknown tasks. */
+/**
+ * Whether a running job or an open session waits for a job that no executor serves. A pause or a stop lets such work
+ * finish, and it may need an executor whose tasks are unknown.
+ */
 function hasUnservedWork(core: Core): boolean {
   if (core.executions.size + core.sessions.size === 0) return false;
   return [...core.lanes.tasks.values()]

@@ -1,4 +1,6 @@
-/** The running jobs that cannot end while the host takes no new work. Neither a pause nor a stop may wait for them. */
+/**
+ * Finds the running jobs that cannot end while the host takes no new work. A pause or a stop must not wait for them.
+ */
 
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
@@ -18,7 +20,10 @@ export function heldWaiters(core: Core): HeldWaiters {
   return { byStop: behind(() => true), byDrain: behind(() => true, true), byPause: behind(isPaused) };
 }
 
-/** Call it after a change of the policy. By the time that a script is interrupted, its waiting command is gone. */
+/**
+ * Flags the executions that wait for jobs which cannot start during the host's stop. Call it after a change of the
+ * policy, because a script's waiting client has already disconnected when the script is interrupted.
+ */
 export function markHeldByStop(core: Core): void {
   if (!core.policy.draining) return;
   for (const run of [...heldWaiters(core).byStop, ...stalledWaiters(core)])

@@ -1,6 +1,7 @@
 /**
- * A resident executor may have made way before it had registered all its tasks, so a job that nobody serves has it loaded
- * again. The task's name may as well be mistyped. So this uses only idle resources, and makes way once it has loaded.
+ * Loads a resident executor again when a job has no executor, because it may have been evicted before it had registered
+ * all its tasks. The job's task name may simply be mistyped, so this uses only idle resources, and the executor can be
+ * evicted once it has loaded.
  */
 import { processNeeds } from '../model/resident.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
@@ -8,7 +9,7 @@ import { budgetAt } from '../sharing/hold-positions.js';
 import { beginLoad, isOver, LATE_TASK_MS, mayLoad, needsDiscovery, rulesOf } from '../sharing/residents.js';
 import type { Core } from '../state.js';
 
-/** Call it after a whole round, when the jobs have made their claims. */
+/** Loads the executors that need discovery. Call it after a whole round, when the jobs have made their claims. */
 export function discoverLateTasks(core: Core): void {
   for (const resident of core.residents.values()) {
     const rules = rulesOf(core, resident);
@@ -20,7 +21,8 @@ export function discoverLateTasks(core: Core): void {
       continue;
     }
     resident.needsDiscoverySince ??= core.now.mono;
-    // The wait doubles, because regular jobs could cut each search short, and pay with a load each time.
+    // The delay doubles, because regular jobs could cut each discovery short, and wait for a reload of their own
+    // executor each time.
     if (!isOver(core, resident, resident.needsDiscoverySince + LATE_TASK_MS * 2 ** resident.searches - core.now.mono))
       continue;
     if (blockingResidents(core, { needs }).length > 0) evictFor(core, { needs });

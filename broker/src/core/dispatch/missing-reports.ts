@@ -1,6 +1,7 @@
 /**
- * Explains a wait behind ended work of a plain executor. Tay's Python client sends no report after some errors of a
- * task, and the broker cannot tell that from a task that still runs. So only the owner can end such a wait. Changes nothing.
+ * Explains why a job waits when an ended job still occupies a plain Tay executor. Tay's Python client sends no report
+ * after some errors of a task, and the broker cannot distinguish that from a task that still runs. So only the owner
+ * can end such a wait. This file changes no state.
  */
 import type { WaitingView } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
@@ -8,7 +9,9 @@ import { isFinal, type Job } from '../model/job.js';
 import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
 
-/** Continues the message of a wait with the first such work that is in the job's way. Empty if there is none. */
+/**
+ * A suffix for a job's waiting message, which names the first unreported execution that blocks it. Empty if none does.
+ */
 export function missingReportText(core: Core, job: Job, { reason, jobs = [] }: WaitingView): string {
   const servers = reason === 'slot' ? serversOf(core, job).filter(({ extension }) => !extension) : [];
   for (const [id, { isLeftover, jobId }] of core.holds) {
@@ -16,7 +19,7 @@ export function missingReportText(core: Core, job: Job, { reason, jobs = [] }: W
     if (execution === undefined || execution.extension) continue;
     if (jobs.includes(jobId) || servers.some((peer) => peer === execution.connection)) return unreported(execution);
   }
-  // After a reconnect the client counts work of which the broker knows nothing.
+  // After a reconnect, Tay's client may refuse jobs because it still counts work that the broker no longer tracks.
   const full = servers.find(({ refusingUntil, leaving }) => refusingUntil > core.now.mono && !leaving);
   if (full === undefined) return '';
   return `; executor ${full.name ?? full.runtimeId} refuses jobs; if that lasts, a restart of that executor frees its slots`;

@@ -1,6 +1,6 @@
 /**
- * A pinned source is a symbolic link, which the workspace of every SDK refuses. So before a job of a session goes to an
- * executor that does not know pins, the broker turns them into copies. No job of the session starts meanwhile.
+ * Replaces a session's pinned sources with copies before one of its jobs goes to an executor that does not support
+ * pins. A pin is a symbolic link, which the workspace of every SDK refuses. No job of the session starts meanwhile.
  */
 
 import { fullDiskCode, leavesSourcesUnchanged } from '@reelhost/protocol/internal';
@@ -18,7 +18,7 @@ export function needsCopies(core: Core, job: Job, peer: Peer): boolean {
   return !endsSession(job) && !knowsPins(peer, session.task) && core.world.hasPins(session.id);
 }
 
-/** Holds a job that {@link needsCopies} and has left its lane. */
+/** Makes a job wait until its session's pins are copied. The caller has removed it from its lane. */
 export function awaitCopies(core: Core, job: Job): void {
   const session = sessionOf(core, job) as Session;
   if (session.awaitsCopies === null) core.effects.push({ kind: 'unpinSession', sessionId: session.id, jobId: job.id });
@@ -30,7 +30,10 @@ function sessionOf(core: Core, { definition: { sessionId } }: Job): Session | un
   return sessionId === null ? undefined : core.sessions.get(sessionId);
 }
 
-/** `jobId` needed the copies. It may have been cancelled since, and another job may wait in its place. */
+/**
+ * Handles the end of the copying that `jobId` has caused. That job may have been cancelled since, and another job may
+ * be waiting instead.
+ */
 export function sessionUnpinned(core: Core, sessionId: string, jobId: string, errorCode: string | null): void {
   if (errorCode !== null) log(core, 'warn', 'session.unpin_failed', { sessionId, code: errorCode });
   const session = core.sessions.get(sessionId);
@@ -44,7 +47,10 @@ export function sessionUnpinned(core: Core, sessionId: string, jobId: string, er
   applyTransition(core, job, { to: 'discarded', error: { type, message, retryable: true, code: TASK_FAILED } });
 }
 
-/** A local client may write to a staged file, in any queue, and would change the cached source through a pin. */
+/**
+ * Whether an executor may pin sources in this session. The session must leave its sources unchanged, because a local
+ * client, in any queue, could otherwise write to a staged file and change the cached source through the pin.
+ */
 export function mayPin(session: Session, peer: Peer): boolean {
   return leavesSourcesUnchanged(JSON.parse(session.labels)) && knowsPins(peer, session.task);
 }

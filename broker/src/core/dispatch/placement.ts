@@ -1,8 +1,8 @@
 /**
- * Finds the executor for a job that is due, or what is in its way. The dispatcher acts on the answer, and `inspect`
- * shows it. Among the executors that could start the job, the one with the fewest executions gets it, then the lowest
- * runtime id. If no slot is free, a quick job may wait at an executor that asked for it. So the executor is never idle
- * while the disk has its last report.
+ * Finds the executor for a due job, or the job's blocker. The dispatcher acts on the answer, and `inspect` shows it.
+ * Among the executors that could start the job, the one with the fewest executions gets it, then the lowest runtime id.
+ * If no slot is free, a quick job may be prefetched by an executor that has opted in, so that the executor is not idle
+ * while its last report is flushed.
  */
 
 import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
@@ -28,8 +28,9 @@ import { belongsTo, countSteps } from '../steps/step-records.js';
 import { stepRulesOf } from '../steps/step-rules.js';
 
 /**
- * From the farthest from a start to the nearest. `capacity`: the host has less than the job needs. `loan`: so has the
- * parent of a step. `parent`: the executor of a step's parent is away, so that attempt may be dead.
+ * The reasons why a job cannot start, from the farthest from a start to the nearest. `capacity`: the host has less than
+ * the job needs. `loan`: a step needs more than its parent holds. `parent`: the executor of a step's parent is
+ * disconnected, so that attempt may be dead.
  */
 const BLOCKERS = [
   'executor',
@@ -62,7 +63,7 @@ export function findPlacement(core: Core, job: Job, route: Route, budget: Budget
     if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
     if (route.large && !peer.extension) continue;
     const needs = needsOn(core, job, peer);
-    // A prefetched step could wait behind its own parent.
+    // A step is never prefetched, because it could wait behind its own parent.
     const mayPrefetch =
       needs === null && job.interruptions === 0 && !route.large && !isStep && !budget.awaited.has(peer);
     let blocker = ruleBlocker(core, job, peer, needs, budget, ancestors);
@@ -79,7 +80,7 @@ export function findPlacement(core: Core, job: Job, route: Route, budget: Budget
   return best;
 }
 
-/** What a job with a placement wants of resident executors. Null if none is in its way. */
+/** The demand for which resident executors must exit before this job can start. Null if none blocks the job. */
 export function evictionDemand(core: Core, job: Job, needs: Needs | null): Demand | null {
   if (needs === null || core.residents.size === 0) return null;
   const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
@@ -89,7 +90,10 @@ export function evictionDemand(core: Core, job: Job, needs: Needs | null): Deman
   return isLeaving || blockingResidents(core, demand).length > 0 ? demand : null;
 }
 
-/** An open session is work that has begun, so pause, drain and queues do not hold its jobs. */
+/**
+ * Returns the blocker that the host's rules impose on a job, if any. An open session counts as started work, so pauses,
+ * drains and queue limits do not block its jobs.
+ */
 function ruleBlocker(
   core: Core,
   job: Job,
@@ -104,7 +108,7 @@ function ruleBlocker(
   if (peer.rules.draining === true && core.residents.get(needs?.shared?.executor ?? '')?.isActive === false)
     return 'stopping';
   if (sessionId !== null) return null;
-  // A reserved job has begun too, on the executor that starts for it.
+  // A reserved job also counts as started, but only on the executor that is starting for it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(core, ancestors, needs) !== undefined) return 'loan';
@@ -114,8 +118,9 @@ function ruleBlocker(
 }
 
 /**
- * What a drain or a pause means for a job. Both let running jobs finish, so they do not hold a job that a running one
- * waits for, whether as its step or not. The exceptions are a passive wait, and a pause that has suspended the waiting job.
+ * Returns whether a drain or a pause blocks a job. Both let running jobs finish, so they do not block a job that a
+ * running one waits for, whether as its step or not. The exceptions are a passive wait (see sharing/nested-waits.ts),
+ * and a pause that has suspended the waiting job.
  */
 export function drainOrPauseBlocker(
   core: Core,
@@ -126,7 +131,7 @@ export function drainOrPauseBlocker(
   const isStopping = peer !== null && isDraining(core, peer);
   const isPaused = isPausedFor(core, job, peer);
   if (!isStopping && !isPaused) return null;
-  // The restart of one executor interrupts no job, so it must serve a passive wait too.
+  // Passive waiters count too if only this executor drains, because its restart interrupts no job.
   const find = isPaused || core.policy.draining ? activeWaitersOf : waitersOf;
   const waiters = ancestors.length > 0 ? ancestors : find(core, job);
   if (isStopping && (waiters.length === 0 || awaitsSuccessor(core, peer))) return 'stopping';
@@ -134,8 +139,8 @@ export function drainOrPauseBlocker(
 }
 
 /**
- * An executor that drains may be stopped at any moment, so even an awaited job is left to its successor. But that cannot
- * come while one of the executor's own jobs waits for others.
+ * Whether even an awaited job must wait for the executor's next process, because a draining executor may be stopped at
+ * any moment. False while one of the executor's own jobs waits for other jobs, because it cannot restart then.
  */
 function awaitsSuccessor(core: Core, peer: Peer): boolean {
   if (peer.rules.draining !== true) return false;
@@ -152,7 +157,7 @@ export function isPausedFor(core: Core, job: Job, peer: Peer | null): boolean {
   return peer?.rules.ignore_pause !== true && core.policy.tasks.get(definition.task)?.ignore_pause !== true;
 }
 
-/** Whether a slot is free, or the job may wait at the executor. */
+/** Whether the executor has a free slot for the job, or may prefetch it. */
 function hasCapacity(core: Core, job: Job, peer: Peer, mayPrefetch: boolean): boolean {
   if (peer.refusingUntil > core.now.mono) return false;
   if (core.coordinators.size > 0 && peer.extension && peer.inFlight >= MAX_RESUME_ENTRIES) return false;
@@ -177,8 +182,9 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
 }
 
 /**
- * The id of a cancelled or lost job whose work must stop before this one starts. A cleanup waits for its dependencies. A
- * step, and a job with steps, wait for their own last attempt. For work that outlasts its outcome, see `keepQueueSlot`.
+ * The id of a cancelled or lost job whose work must stop before this one starts. A cleanup job waits for its
+ * dependencies. A step, and a job with steps, wait for their own last attempt. For work that continues after it has
+ * reported its outcome, see `keepQueueSlot`.
  */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
   let cleaned: Set<string> | undefined;

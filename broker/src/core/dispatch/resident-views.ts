@@ -1,4 +1,4 @@
-/** What `inspect` shows of resident executors. Changes nothing. */
+/** Builds the views of resident executors for `inspect`. This file changes no state. */
 import type { DemandView, ResourcesView, WaitingView } from '@reelhost/protocol';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { NO_JOB } from '../model/hold.js';
@@ -11,7 +11,7 @@ import type { Core } from '../state.js';
 const stateOf = ({ load, isActive }: Resident): string => (load !== null && isActive ? load.state : 'unloading');
 const describeResident = (resident: Resident): string => `executor ${resident.name} (${stateOf(resident)})`;
 
-/** For a job that waits only for processes to exit. */
+/** The waiting reason of a job that waits only for resident executors to exit. */
 export function evictionView(core: Core, demand: Demand): WaitingView {
   const { uses, exclusive, shared } = demand.needs;
   const holders = blockingResidents(core, demand);
@@ -22,7 +22,7 @@ export function evictionView(core: Core, demand: Demand): WaitingView {
   return { reason: 'resource', message: `resource ${resources.join(' and ')}, ${held}`, jobs: [], resources };
 }
 
-/** Names those that hold a wanted resource, and have no job to be named by. */
+/** Names the idle resident executors that hold a wanted resource. A busy one is listed through its jobs instead. */
 export function idleHolders(core: Core, isCompetitor: (needs: Needs) => boolean): string[] {
   return [...core.residents.values()]
     .filter(
@@ -31,7 +31,10 @@ export function idleHolders(core: Core, isCompetitor: (needs: Needs) => boolean)
     .map(describeResident);
 }
 
-/** Continues the message of a job that no known executor serves. */
+/**
+ * A suffix for the waiting message of a job without an executor. It names the resident executors whose tasks are
+ * unknown.
+ */
 export function firstStartsText(core: Core): string {
   return [...core.residents.values()]
     .filter((each) => each.record.registration === null && rulesOf(core, each).start_id !== undefined)

@@ -1,8 +1,8 @@
 /**
  * Decides how a job continues: it ends, waits for another attempt, or returns to its lane.
  *
- * Use {@link endExecution} when an execution has ended. Use {@link applyTransition} when the job continues without it; a
- * running execution then keeps its slot.
+ * Use {@link endExecution} when an execution has ended. Use {@link applyTransition} when the job continues without it;
+ * a running execution then keeps its slot.
  */
 
 import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
@@ -48,9 +48,9 @@ import { recordStepEnd } from '../steps/step-replay.js';
 export type Transition =
   | { readonly to: 'completed'; readonly result: JsonText }
   | { readonly to: 'discarded' | 'cancelled'; readonly error: JobError }
-  /** Another try after a while. `uncounted`: this one was not the job's fault. */
+  /** The job is retried after a backoff. `uncounted`: the failure was not the job's fault, and costs no attempt. */
   | { readonly to: 'retryable'; readonly error: JobError; readonly uncounted: boolean }
-  /** The attempt does not count. The job returns to its place, or goes `behind` the others of its priority. */
+  /** The attempt does not count. The job returns to its position, or goes `behind` the others of its priority. */
   | { readonly to: 'available'; readonly behind?: boolean };
 
 /** A job that need not run counts as a success, so that a client which waits for a whole pipeline sees no failure. */
@@ -63,14 +63,17 @@ export function brokerError(type: BrokerFailure, message?: string): JobError {
 
 /** Handles the end of an execution: reported, refused or lost. `stopped` is false if it may still run. */
 export function endExecution(core: Core, execution: Execution, transition: Transition, stopped = true): void {
-  // The steps come first, so that the execution keeps its resources for those that are still stopping.
+  // End the steps first, so that the execution keeps its resources for steps that are still stopping.
   endSteps(core, execution.job, transition);
   if (execution.terms.hasOutcome) outlastJob(core, execution);
   else freeExecution(core, execution, stopped);
   applyTransition(core, execution.job, transition);
 }
 
-/** A job ends, or leaves its attempt. Durable with this turn. */
+/**
+ * Moves a job to its next state, and updates its dependents if it has ended. The current commit batch stores the
+ * change.
+ */
 export function applyTransition(core: Core, job: Job, transition: Transition): void {
   move(core, job, transition);
   if (job.dependents !== null && isFinal(job.state)) settleDependents(core, job);
@@ -83,22 +86,25 @@ export function abort(core: Core, job: Job, error: JobError = brokerError('cance
   if (execution !== null) stopExecution(core, execution, 'cancel');
 }
 
-/** The end of a step that nobody has cancelled. The details tell its executor to keep what a later attempt can use. */
+/**
+ * The error of a step that is interrupted rather than cancelled. Its `details` tell the step's executor to keep the
+ * work that a later attempt can use.
+ */
 export function stepInterruption(message = "its parent's attempt has ended"): JobError {
   return { ...brokerError('cancelled', message), details: '{"interrupted":true}' };
 }
 
-/** A step lives within the attempt that has asked for it. */
+/** Cancels a job's unfinished steps, because a step cannot outlive the attempt that has requested it. */
 function endSteps(core: Core, job: Job, transition: Transition): void {
   if (job.steps === null) return;
   const isCancelled = transition.to === 'cancelled' && transition.error.details === undefined;
   const open = [...job.steps];
-  // Their ends are no failures that the job could go past.
+  // Unlink the steps first, so that their cancellations are not recorded as failures that a later attempt could replay.
   job.steps = null;
   abortSteps(core, open, isCancelled ? brokerError('cancelled', 'its parent has ended') : stepInterruption());
 }
 
-/** Also cancels their parts, such as chunks: the handler that would do so may have died. */
+/** Cancels steps and their parts, such as chunks, because the handler that would cancel the parts may have died. */
 export function abortSteps(core: Core, steps: readonly Job[], error: JobError): void {
   if (steps.length === 0) return;
   const queues = new Set(steps.map(({ id }) => partsQueue(id)));
@@ -106,12 +112,14 @@ export function abortSteps(core: Core, steps: readonly Job[], error: JobError): 
   for (const job of [...steps, ...parts]) if (!isFinal(job.state)) abort(core, job, error);
 }
 
-/** A loop and no recursion, because a chain may have any length. */
+/**
+ * Releases, skips or fails the dependents of an ended job. It avoids recursion, because a chain may have any length.
+ */
 function settleDependents(core: Core, first: Job): void {
   const ended = [first];
   for (const parent of ended) {
     for (const job of parent.dependents ?? []) {
-      // Another of its dependencies has ended it in this loop.
+      // Another dependency may already have ended this job earlier in the loop.
       if (isFinal(job.state)) continue;
       if (hasFailed(parent) && job.definition.runIf === undefined) move(core, job, afterDependency(parent));
       else if (--job.blockers > 0) continue;
@@ -123,7 +131,7 @@ function settleDependents(core: Core, first: Job): void {
   }
 }
 
-/** The fate of a job whose dependency has failed. */
+/** The transition of a job whose dependency has failed. */
 export function afterDependency({ id, state, failure, error }: Job): Transition {
   let what = state === 'cancelled' ? 'was cancelled' : `failed: ${failure}`;
   if (error?.type === 'dependency_failed') what = 'did not run because its own dependency failed';
@@ -132,7 +140,7 @@ export function afterDependency({ id, state, failure, error }: Job): Transition 
 }
 
 function move(core: Core, job: Job, transition: Transition): void {
-  // A waiting job may have had a claim.
+  // The job may have claimed resources while it waited, which other jobs can now take.
   core.dispatchWanted = true;
   job.timer?.cancel();
   job.timer = null;
@@ -177,7 +185,7 @@ function finish(core: Core, job: Job, end: Extract<Transition, { to: 'completed'
   job.resultBytes = job.result?.length ?? 0;
   job.error = end.to === 'completed' ? null : end.error;
   job.failure = failureOf(end);
-  // Its message quotes that of the dependency.
+  // The error quotes the dependency's message, which another user may have written.
   if (job.error?.type === 'dependency_failed') inheritForeign(core, job);
   core.counters[end.to]++;
   if (job.step !== null) core.stepCounters[end.to]++;
@@ -198,7 +206,10 @@ function finish(core: Core, job: Job, end: Extract<Transition, { to: 'completed'
   if (job.definition.sessionId !== null) keepInSession(core, job, job.definition.sessionId);
 }
 
-/** A parent that makes progress is not what crashes its executor, so its interruptions count anew. */
+/**
+ * Removes an ended step from its parent. A success resets the interruption counts of all ancestors, because a job that
+ * makes progress is not the cause of its executor's crashes.
+ */
 function leaveParent(core: Core, step: Job, parent: Job | undefined): void {
   if (parent?.steps?.delete(step) === true) recordStepEnd(core, step, parent);
   let ancestor = hasFailed(step) ? undefined : parent;
@@ -210,7 +221,10 @@ function leaveParent(core: Core, step: Job, parent: Job | undefined): void {
   }
 }
 
-/** A success or a new job is a sign that the service of its key is back. Other waits of its jobs go on. */
+/**
+ * Ends the outage of an availability key. `evidence` is a successful or new job with that key, which suggests that the
+ * service is back. Jobs that wait for another reason keep waiting.
+ */
 export function endOutage(core: Core, evidence: Job): void {
   if (evidence.definition.availabilityKey === undefined) return;
   for (const job of core.outages.end(evidence)) {
@@ -226,11 +240,11 @@ function wakeHeld(core: Core, job: Job | undefined): void {
   if (job?.state === 'scheduled' && job.timer === null) jobDue(core, job);
 }
 
-/** The wait of a job is over. */
+/** Makes a job available when its delay has ended, unless it still has unfinished dependencies. */
 export function jobDue(core: Core, job: Job): void {
   job.timer = null;
   if (job.blockers > 0) return;
-  // It is available already if it was due before a dependency was retried.
+  // The job is already available if it was due before a dependency was retried.
   if (job.state !== 'available') moveJob(job, 'available');
   job.dueAt = null;
   makeReady(core, job);
@@ -272,7 +286,7 @@ function notifySubscribers(core: Core, job: Job): void {
   core.subscribers.delete(job.id);
   for (const peer of subscribers) {
     peer.watches.delete(job.id);
-    // A cancel does not wait for the results of other jobs.
+    // A cancellation bypasses the pacing, so that it does not wait behind the results of other jobs.
     if (job.state === 'cancelled') pushOutcome(core, peer, job);
     else sendOutcome(core, peer, job);
   }
@@ -291,7 +305,7 @@ function keepInSession(core: Core, job: Job, sessionId: string): void {
   release(session);
 }
 
-/** The fate of a job whose attempt has failed. `final`: another attempt would fail the same way. */
+/** The transition of a job whose attempt has failed. `final`: another attempt would fail the same way. */
 export function afterFailure(core: Core, execution: Execution, failure: JobError, final: boolean): Transition {
   const { job, phase } = execution;
   if (phase === 'stopping') return afterTimeout(core, execution, failure.details);
@@ -300,10 +314,10 @@ export function afterFailure(core: Core, execution: Execution, failure: JobError
   return { to: 'retryable', error: failure, uncounted: false };
 }
 
-/** The fate of a job whose time limit is over, whatever its executor reported except success. */
+/** The transition of a job that has timed out. It overrides any report of the executor except a success. */
 export function afterTimeout(core: Core, { job, terms, waitDetail }: Execution, details?: string): Transition {
   core.counters.timeouts++;
-  // A gateway sets the timeouts of a session's ops, not whoever reads this on the host.
+  // A session's op gets no advice, because the gateway sets its timeout and the host's owner cannot raise it.
   let advice = job.definition.sessionId === null ? `${waitClause(waitDetail)}; submit it with a longer timeout` : '';
   const timeoutMs = timeoutOf({ job, terms });
   if (timeoutMs < job.definition.timeoutMs)
@@ -320,7 +334,7 @@ function waitClause(detail: string | null): string {
 }
 
 /**
- * The fate of a job whose executor is gone and did not return. If the job may run again, it does, and the interruption
+ * Ends an execution whose executor is gone and did not return. If the job may run again, it does, and the interruption
  * counts unless the stop was orderly. Any other job ends as `executor_lost`, because its progress is unknown.
  */
 export function interrupt(core: Core, execution: Execution): void {
@@ -333,8 +347,8 @@ export function interrupt(core: Core, execution: Execution): void {
 }
 
 /**
- * The host's stop has cost a script the job that it waits for, and is about to end the script too. A script that ignores
- * the failure could succeed before that, with a part of its work, so it counts as interrupted at once.
+ * Interrupts a script at once when the host's stop has failed the job that it waits for. The stop would end the script
+ * soon anyway, but a script that ignores the failure could succeed before that, with only a part of its work done.
  */
 function interruptWaiter(core: Core, waiter: Execution): void {
   if (waiter.phase !== 'running' || waiter.connection?.rules.draining !== true) return;
@@ -345,7 +359,7 @@ function interruptWaiter(core: Core, waiter: Execution): void {
   for (const each of outer) interruptWaiter(core, each);
 }
 
-/** The fate of a job whose executor is gone or does not answer. */
+/** The transition of a job whose executor is gone or does not answer. */
 export function interruptedTransition(core: Core, execution: Execution): Transition {
   const { job, phase, runtimeId } = execution;
   core.counters.interrupted++;
@@ -355,8 +369,9 @@ export function interruptedTransition(core: Core, execution: Execution): Transit
 }
 
 /**
- * After a restart of the broker, no timer runs for an executor that is too blocked to reconnect. One that has died with
- * its host is not to blame: its wait ends within the resume window, unless the broker cannot see its process.
+ * Whether an execution has exceeded its time limit while no timer ran. That happens after a restart of the broker, if
+ * the executor is too blocked to reconnect. An executor that has died with its host does not count: the broker either
+ * finds it dead within the resume window, or cannot see its process.
  */
 function hasHungUntimed(core: Core, execution: Execution): boolean {
   const { awaySince, pid, cause } = execution;
@@ -373,7 +388,8 @@ function afterInterruption(core: Core, execution: Execution): Transition {
   const { job, extension, terms, cause, stderr } = execution;
   const executor = `executor ${terms.name ?? execution.runtimeId}`;
   if (!terms.excused && execution.isGivenUp && isStepOfOp(core, job)) {
-    // Here it would run beside its own leftovers. Its sender repeats the op in an empty folder.
+    // A local retry would run among the files of the interrupted attempt. The op's sender repeats it in an empty
+    // folder.
     return { to: 'discarded', error: brokerError('executor_lost', `${executor} was stopped while the job ran`) };
   }
   if (terms.excused || execution.isGivenUp) {
@@ -402,7 +418,7 @@ function isStepOfOp(core: Core, { step }: Job): boolean {
   return typeof core.jobs.get(step?.parent ?? '')?.definition.sessionId === 'string';
 }
 
-/** A restart lost the secrets of this job. It ends if nobody sends them again in time. */
+/** Waits for a client to resend the secrets that a restart has lost, and fails the job if none does so in time. */
 export function awaitSecrets(core: Core, job: Job): void {
   after(core, core.settings.secretsWindowMs, () => {
     if (job.secrets !== 'missing' || job.state === 'executing') return;

@@ -1,6 +1,6 @@
 /**
- * Finds work that should have stopped, whether its job has timed out, was cancelled or has its outcome. Changes nothing:
- * the supervisor replaces an executor whose work is overdue, and `health` reports work that blocks other jobs.
+ * Finds work that still runs although its job has timed out, was cancelled or has its outcome. This file changes no
+ * state. The supervisor replaces an executor whose work is overdue, and `health` reports work that blocks other jobs.
  */
 import type { StatsView } from '@reelhost/protocol/internal';
 import { isInResumeWindow } from '../jobs/executions.js';
@@ -32,7 +32,7 @@ export function stuckWork(core: Core): StuckWork[] {
       found.push({ job_id, execution_id, task, executor: terms.name ?? runtimeId, detached, overdue, blocking });
   };
   for (const run of core.executions.values()) {
-    // The work may have finished in time, while the broker was down.
+    // Wait for a pending report, because the work may have finished in time while the broker was down.
     const awaitsReport = isInResumeWindow(core, run) || run.connection?.owed.includes(run.executionId) === true;
     if (run.phase !== 'detached' && !awaitsReport) add(run, run.job.id, run.job.definition.task);
   }
@@ -56,7 +56,7 @@ function blocksJobs(core: Core, hold: Hold): boolean {
 function waitsBehind(core: Core, job: Job, { jobId, run }: Hold): boolean {
   const { reason, jobs = [], resources = [] } = waitingView(core, job) ?? {};
   if (reason === 'slot') return serversOf(core, job).some(({ runtimeId }) => runtimeId === run.runtimeId);
-  // A resident executor keeps its resources for this work.
+  // Count the executor's resources too, because a resident executor keeps them until this work has stopped.
   const held = mergeNeeds(run.terms.needs, core.policy.executors.get(run.terms.name ?? '')?.needs ?? null);
   // A job that nobody serves may be for a resident executor, which needs its resources to register its tasks.
   const wanted = reason === 'executor' ? resourcesOfFirstStarts(core) : resources;

@@ -1,4 +1,4 @@
-/** The time limit of an execution. */
+/** Starts, pauses and enforces the timeout of an execution. */
 
 import { stopExecution } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
@@ -7,18 +7,20 @@ import { timeoutOf } from '../model/run-limit.js';
 import { after, type Core, hostTime, log, loggedIds } from '../state.js';
 import { abortSteps, afterTimeout, applyTransition, stepInterruption } from './settlement.js';
 
-/** Gives an execution `ms` from now on. */
+/** Makes an execution time out `ms` from now. */
 export function limitTime(core: Core, execution: Execution, ms: number): void {
   execution.timeLimit = after(core, ms, () => timeLimitOver(core, execution));
 }
 
-/** Stops the time limit while the work stands still, and lets it go on afterwards. */
+/** Pauses the timeout while the executor reports the work as `held`, and resumes it afterwards. */
 export function holdTimeLimit(core: Core, execution: Execution, isHeld: boolean): void {
   if (execution.phase === 'running' && isHeld !== (execution.clock.heldAt !== null))
     renewTimeLimit(core, execution, isHeld);
 }
 
-/** Gives an execution the rest of its timeout, now or after a hold. The journal keeps what it has used. */
+/**
+ * Restarts the timer with the rest of the timeout, or pauses it if `isHeld`. The journal keeps the time used so far.
+ */
 export function renewTimeLimit(core: Core, execution: Execution, isHeld: boolean): void {
   const { job, timeLimit } = execution;
   const now = hostTime(core);
@@ -28,7 +30,7 @@ export function renewTimeLimit(core: Core, execution: Execution, isHeld: boolean
   if (!isHeld) limitTime(core, execution, Math.max(0, timeoutOf(execution) - usedMs(execution.clock, now)));
 }
 
-/** Asks the executor of an overdue run to stop. One with the extension may still report for a while. */
+/** Stops an execution that has timed out. An executor that speaks `reelhost.1` gets a grace period for its report. */
 function timeLimitOver(core: Core, execution: Execution): void {
   if (execution.phase === 'running') {
     execution.phase = 'stopping';

@@ -71,10 +71,10 @@ function blockerView(core: Core, job: Job): WaitingView {
   const shortage = ancestors.length > 0 ? stepShortage(core, ancestors, needs) : budget.lack(needs, job);
   const demand = blocker === null ? evictionDemand(core, job, needs) : null;
   if (demand !== null) return evictionView(core, demand);
-  // If slot and resource are both taken, the resource says more.
+  // If both the slot and a resource are taken, report the resource, which is more informative.
   switch (blocker === 'slot' ? (shortage ?? blocker) : blocker) {
     case 'executor': {
-      // Some executors withdraw their tasks during a pause.
+      // Report a pause first, because some executors withdraw their tasks during one.
       if (ancestors.length === 0 && drainOrPauseBlocker(core, job, null, ancestors) === 'paused') return PAUSED;
       const keeper = op === null ? undefined : keeperOf(core, task, op);
       if (keeper !== undefined) return { reason: 'executor', message: `executor ${keeper}, which serves the op ${op}` };
@@ -132,7 +132,7 @@ function blockerView(core: Core, job: Job): WaitingView {
   }
 }
 
-/** What running work and earlier jobs leave. It does not count clients that wait for a hold. */
+/** The capacity that running work and earlier jobs leave for this job. Clients that wait for a hold are not counted. */
 function budgetBefore(core: Core, job: Job): Budget {
   const budget = new Budget(core);
   for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.take(claim.needs, claim.job);

@@ -1,6 +1,6 @@
 /**
- * The jobs of one round that would start if their executor had read its earlier orders. They keep their resources and
- * their places in a queue, so that later jobs for other executors do not overtake them.
+ * Tracks the jobs of one round that would start if their executor had read its earlier `execute` messages. They keep
+ * their resources and queue slots, so that later jobs for other executors do not overtake them.
  */
 import type { Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
@@ -20,7 +20,10 @@ export class WithheldJobs {
     private readonly budget: Budget,
   ) {}
 
-  /** Takes the head of a lane. @returns whether it has left the lane for this round, so that the next job has its turn */
+  /**
+   * Withholds the first job of a lane. Returns whether the job has left the lane for this round, so that the next one
+   * can be considered.
+   */
   add(lane: Lane, job: Job, peer: Peer, needs: Needs | null): boolean {
     const { core } = this;
     const { queue, sessionId } = job.definition;
@@ -37,7 +40,7 @@ export class WithheldJobs {
     return true;
   }
 
-  /** Call it at the end of the round. */
+  /** Returns the withheld jobs to their lanes. Call it at the end of the round. */
   putBack(): void {
     for (const jobs of this.#byPeer.values())
       for (const { lane, job } of jobs) if (job.state === 'available') this.core.lanes.insert(job, lane.route);
