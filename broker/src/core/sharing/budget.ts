@@ -1,6 +1,6 @@
 /**
- * What is left of the host in one round of dispatching. Running work and earlier waiters both take from it. So a later
- * job gets only what no earlier one waits for, and a large request cannot starve.
+ * Tracks the host's free capacity during one round of dispatching. Both running work and earlier waiters reduce it. So
+ * a later job gets only capacity that no earlier one waits for, and a large request cannot starve.
  */
 import { type HoldWaiter, isAhead } from '../model/hold.js';
 import type { Job } from '../model/job.js';
@@ -24,7 +24,9 @@ export const EVERYTHING: Counts = () => true;
 type Share = Waiter & { readonly needs: Needs };
 
 export class Budget {
-  /** Executors at which an earlier job waits for a slot. With prefetched jobs none would ever be free. */
+  /**
+   * The executors at which an earlier job waits for a slot. They must not prefetch, or no slot would ever become free.
+   */
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
   /** The work in `#taken` that only waits, and so may be overtaken. */
@@ -43,7 +45,9 @@ export class Budget {
     for (const [id, { run }] of core.holds) if (counts(id)) this.take(countedNeeds(core, run.terms));
   }
 
-  /** `job` or `request`: the waiting work that claims them. */
+  /**
+   * Subtracts `needs` from the budget. Pass `job` or `request` if the work is still waiting, and so may be overtaken.
+   */
   take(needs: Needs | null, job?: Job, request?: HoldWaiter): void {
     if (needs === null) return;
     if (needs.shared !== undefined) return void this.#sharers.push({ needs, job, request });
@@ -62,7 +66,7 @@ export class Budget {
     return this.#reserved.get(queue) ?? 0;
   }
 
-  /** Takes what the clients need that wait for a hold ahead of this job. */
+  /** Subtracts the needs of the clients that wait for a hold ahead of this job. */
   advanceTo(job: Job): void {
     for (const [key, waiter] of this.core.holdWaiters) {
       if (this.#passed.has(waiter) || isAhead(job, waiter)) continue;
@@ -72,6 +76,9 @@ export class Budget {
     }
   }
 
+  /**
+   * Returns the shortage that blocks these needs, if any. `host` means that this or other work needs the whole host.
+   */
   lack(needs: Needs | null, job?: Job): 'host' | 'resource' | null {
     if (this.#isHostTaken || this.#sharersBefore(needs, job).some(({ exclusive }) => exclusive)) return 'host';
     if (needs === null) return null;
@@ -94,7 +101,7 @@ export class Budget {
   }
 
   #overtakenBy(needs: Needs, job: Job | undefined): Needs[] {
-    // Only a resident executor has a turn, so other jobs are spared a look at every waiter.
+    // Only a job of a resident executor can overtake (see turns.ts), so other jobs skip the scan of the waiters.
     if (needs.shared === undefined) return [];
     return this.#waiters.flatMap((other) => (overtakes(this.core, { job, needs }, other) ? other.needs : []));
   }
@@ -110,7 +117,7 @@ export class Budget {
   }
 }
 
-/** The hold of a resident executor counts once, however many jobs share it. */
+/** Sums the use of one resource. The hold of a resident executor counts once, however many jobs share it. */
 function totalOf(all: readonly Needs[], name: string): number {
   const held = new Map(all.map(({ shared }) => [shared?.executor, countOf(shared?.uses ?? {}, name)]));
   return [...held.values(), ...all.map((needs) => ownCount(needs, name))].reduce((sum, count) => sum + count, 0);

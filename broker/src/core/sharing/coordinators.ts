@@ -1,7 +1,7 @@
 /**
- * A running job that only waits for other jobs gives up its slot, its resources and its place in the queue. Otherwise
- * those jobs could wait for it in turn. After a restart it stays without resources, and the executor repeats
- * the mark with its progress.
+ * Tracks coordinators, which are running jobs that only wait for other jobs. A coordinator releases its executor slot,
+ * its resources and its queue slot, because the other jobs could otherwise deadlock with it. After a restart of the
+ * broker it stays without resources, and its executor repeats `coordinating` in its progress updates.
  */
 import { partsQueue } from '@reelhost/protocol';
 import { releaseHold } from '../jobs/holds.js';
@@ -10,7 +10,9 @@ import type { Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
-/** Lasts until the execution ends. While it is busy, no whole-host job starts. */
+/**
+ * Makes an execution a coordinator until it ends. While it has work of its own (`isBusy`), no whole-host job starts.
+ */
 export function coordinate(core: Core, execution: Execution, isBusy: boolean): void {
   core.dispatchWanted ||= execution.isBusy && !isBusy;
   execution.isBusy = isBusy;
@@ -18,7 +20,7 @@ export function coordinate(core: Core, execution: Execution, isBusy: boolean): v
   core.coordinators.add(execution);
   releaseHold(core, execution.executionId);
   execution.terms = { ...execution.terms, needs: null, units: undefined, hasCoordinated: true };
-  // Its parts do the work that could crash an executor, and each has its own count.
+  // Reset the count, because the job's parts do the work that could crash an executor, and each has its own count.
   execution.job.interruptions = 0;
   core.records.jobs.add(execution.job);
   core.dispatchWanted = true;
@@ -45,7 +47,7 @@ export function takenQueueSlots(core: Core, queue: string): number {
   return taken;
 }
 
-/** A part of a job that is due and has not started. */
+/** Finds a part of `whole`, such as a chunk, that is due and has not started. */
 export function nextPart(core: Core, whole: Job): Job | undefined {
   const queue = partsQueue(whole.id);
   for (const lanes of core.lanes.tasks.values()) {

@@ -1,6 +1,6 @@
 /**
- * Makes resident executors give way. The budget decides who is next, and counts only work, so an executor between jobs is
- * in nobody's way there. Work whose turn has come still needs room: it starts only when those processes have exited.
+ * Evicts idle resident executors whose resources other work needs. The budget decides which work is next, and ignores
+ * idle executors. That work still starts only when the processes that hold its resources have exited.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { countOf, type Needs, sharedUnits } from '../model/needs.js';
@@ -9,10 +9,10 @@ import type { Core } from '../state.js';
 import { Budget } from './budget.js';
 import { connectionsOf, isBusy, mayUnload, unload } from './residents.js';
 
-/** `units`: it can use only these. */
+/** The resources that waiting work requests. If `units` is set, the work can use only those units. */
 export type Demand = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
 
-/** The resident executors that hold something which this work lacks. Only those of `among` count. */
+/** The resident executors in `among` that hold resources of which the demand is short. */
 export function blockingResidents(
   core: Core,
   { needs, units }: Demand,
@@ -25,15 +25,16 @@ export function blockingResidents(
   return among.filter((resident) => {
     const { name, load } = resident;
     if (load === null || name === needs.shared?.executor) return false;
-    // A whole-host step runs beside the jobs that wait for steps, and so beside their executors.
+    // A busy executor does not block a whole-host step, because such a step may run beside jobs that wait for steps.
     if (needs.exclusive && !isBusy(core, resident)) return true;
     return scarce.some((each) => countOf(load.uses, each) > 0) || sharedUnits(units, load.units).length > 0;
   });
 }
 
 /**
- * Unloads no more executors than the work needs: one whose exit alone suffices, and of those the one that has been idle
- * longest. While the work must wait for an executor that cannot leave yet, all others stay, because they may fit beside it.
+ * Evicts no more executors than the demand needs. It prefers one whose exit alone suffices, and among those the one
+ * that has been idle longest. While the demand must wait for an executor that cannot be unloaded yet, none is evicted,
+ * because the others may fit beside the work.
  */
 export function evictFor(core: Core, demand: Demand): void {
   const staying = [...core.residents.values()].filter(({ isActive }) => isActive);
@@ -47,7 +48,7 @@ export function evictFor(core: Core, demand: Demand): void {
   if (!freesEnough(idle)) return;
   const alone = idle.find((resident) => freesEnough([resident]));
   let victims = alone === undefined ? idle : [alone];
-  // Of several, spare each one that can stay, beginning with the one that has worked last.
+  // Keep each victim whose exit is not needed, beginning with the most recently used.
   for (const spared of victims.toReversed()) {
     const others = victims.filter((resident) => resident !== spared);
     if (freesEnough(others)) victims = others;
@@ -55,7 +56,7 @@ export function evictFor(core: Core, demand: Demand): void {
   for (const resident of victims) unload(core, resident);
 }
 
-/** When it has registered or ended a job last, in monotonic ms. Zero if it is not connected. */
+/** When the executor last registered tasks or ended a job, in monotonic ms. Zero if it is not connected. */
 function lastWorkOf(core: Core, resident: Resident): number {
   return Math.max(0, ...connectionsOf(core, resident).map(({ workedAt }) => workedAt));
 }

@@ -1,11 +1,13 @@
-/** An op that only moves or reads a session's files does not queue for its executor's resources. */
+/** Exempts the ops that only move or read a session's files from waiting for their executor's resources. */
 import { opOf } from '../jobs/job-contents.js';
 import type { Job } from '../model/job.js';
 import { type Needs, needsOf } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
-/** What the rules of an executor add to the needs of a job. The executor lists such ops in the attribute `fileOps`. */
+/**
+ * The needs that an executor's rules add to a job. A session's op that is in the attribute `fileOps` gets no resources.
+ */
 export function executorNeeds(core: Core, job: Job, peer: Peer | null): Needs | null {
   const needs = peer?.rules.needs ?? null;
   const { task, sessionId } = job.definition;

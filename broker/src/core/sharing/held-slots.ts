@@ -1,4 +1,7 @@
-/** The work that a list of connected executors and their jobs misses. A supervisor must not take it for none. */
+/**
+ * Lists the work that the job lists of connected executors omit: jobs whose executor is starting or disconnected, and
+ * work that is still stopping. Without this list, a supervisor could mistake the host for idle.
+ */
 import type { StatsView } from '@reelhost/protocol/internal';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import type { Core } from '../state.js';

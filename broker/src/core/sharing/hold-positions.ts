@@ -1,13 +1,13 @@
 /**
- * The places in the queue of a client that waits for a hold. Each piece of its work has its own, taken when the broker
- * first hears of it. Only the oldest holds jobs back, and no later work inherits its place.
+ * Keeps the queue positions of a client that waits for a hold. Each piece of its work gets its own position when the
+ * client first names it. Only the oldest position blocks jobs, and no later work inherits it.
  */
 import { type HoldWaiter, isAhead, type Position } from '../model/hold.js';
 import { countOf, type Needs } from '../model/needs.js';
 import { after, type Core } from '../state.js';
 import { Budget } from './budget.js';
 
-/** A waiting client loses its places if it does not ask again within this time. */
+/** A waiting client loses its positions if it does not repeat its request within this time. */
 const POSITION_TIMEOUT_MS = 5_000;
 
 export function positionsOf(
@@ -28,7 +28,7 @@ export function positionsOf(
   return positions;
 }
 
-/** Behind every job that waits for the same resources, whatever its priority. */
+/** The position behind every job that waits for the same resources, whatever that job's priority. */
 export function lastPosition({ claims, lanes }: Core, { uses }: Needs): Position {
   const isCompetitor = (other: Needs): boolean =>
     other.exclusive || Object.keys(uses).some((name) => countOf(other.uses, name) > 0);
@@ -39,13 +39,18 @@ export function lastPosition({ claims, lanes }: Core, { uses }: Needs): Position
   return { priority, order: lanes.lastOrder };
 }
 
-/** Later jobs can starve a job of low priority, and a client behind it. So the client takes their priority, up to 0. */
+/**
+ * Raises a client's priority to that of later jobs, up to 0. Otherwise those jobs could starve a client that is queued
+ * behind a job of low priority.
+ */
 function raisedPosition({ claims, executions }: Core, { priority, order }: Position): Position {
   const later = [...claims, ...executions.values()].filter(({ job }) => job.order > order);
   return { priority: later.reduce((most, { job }) => Math.max(most, Math.min(0, job.priority)), priority), order };
 }
 
-/** What running work and earlier waiters leave for a hold. Without a place, every waiter is earlier. */
+/**
+ * The capacity that running work and earlier waiters leave for a hold. If `position` is null, every waiter is earlier.
+ */
 export function budgetAt(core: Core, position: Position | null, needs: Needs): Budget {
   const budget = new Budget(core);
   for (const claim of core.claims) if (position === null || isAhead(claim.job, position)) budget.take(claim.needs);
@@ -66,7 +71,7 @@ export function keepPositions(core: Core, key: string, waiter: Omit<HoldWaiter, 
   before?.timer?.cancel();
   const timer = after(core, POSITION_TIMEOUT_MS, () => dropPositions(core, key));
   core.holdWaiters.set(key, { ...waiter, ...first, timer });
-  // The jobs between the old place and the new one may start now.
+  // The jobs between the old position and the new one may start now.
   core.dispatchWanted ||= before !== undefined && (before.order !== first.order || before.priority !== first.priority);
 }
 

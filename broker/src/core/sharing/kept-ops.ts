@@ -1,6 +1,7 @@
 /**
- * Keeps the ops of a supervised executor for it while it is away. The journal records what each has registered last,
- * and the policy says whether its supervisor will bring it back. docs/reference/local-protocol.md, Ops have owners.
+ * Reserves the ops of a supervised executor while it is disconnected, so that no other executor gets them. The journal
+ * records each executor's last registration, and the policy says whether its supervisor will restart it.
+ * docs/reference/local-protocol.md, Ops have owners.
  */
 import { isSameProcess } from '../model/identity.js';
 import type { Policy } from '../model/needs.js';
@@ -9,20 +10,29 @@ import { after, type Core } from '../state.js';
 
 const POLL_MS = 1000;
 
-/** Call it when a peer has changed its tasks. One that has none may be starting or stopping, and keeps its ops. */
+/**
+ * Records a peer's ops after its tasks have changed. A peer without tasks may be starting or stopping, so it keeps its
+ * recorded ops.
+ */
 export function recordOps(core: Core, peer: Peer): void {
   if (peer.tasks.size === 0) return;
   peer.withdrawalTimer?.cancel();
   record(core, keeperName(peer));
 }
 
-/** Call it after `register_tasks`. A stopping executor sends none, so even an empty one confirms a withdrawal. */
+/**
+ * Records a peer's ops after `register_tasks`. A stopping executor never sends that request, so an empty registration
+ * confirms that the peer has withdrawn its ops on purpose.
+ */
 export function recordRegistration(core: Core, peer: Peer): void {
   if (peer.tasks.size > 0) recordOps(core, peer);
   else if (peer.withdrawalTimer !== null && peer.rules.draining !== true) record(core, keeperName(peer));
 }
 
-/** Call it when a peer has withdrawn its last task. If it stays after its jobs, it is not stopping, and its ops are free. */
+/**
+ * Watches a peer that has withdrawn its last task. If it is still connected a resume window after its last job, it is
+ * not stopping, so its ops are released.
+ */
 export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   peer.withdrawalTimer?.cancel();
   if (peer.closed || peer.rules.keeps_ops !== true) return;
@@ -32,13 +42,16 @@ export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   else peer.withdrawalTimer = after(core, POLL_MS, () => awaitStop(core, peer, since));
 }
 
-/** Call it after `hello`. A process that had ops and returns without a task has withdrawn them while it was away. */
+/**
+ * Call it after `hello`. If a process that had ops reconnects and registers no task, it has withdrawn them while it was
+ * disconnected, so {@link awaitStop} applies.
+ */
 export function recordReturn(core: Core, peer: Peer): void {
   const lists = core.keptOps.get(keeperName(peer) ?? '') ?? [];
   if (lists.some(({ identity }) => isSameProcess(identity ?? null, peer.identity))) awaitStop(core, peer);
 }
 
-/** On the main socket another user can claim any name. */
+/** The name under which a peer's ops are kept. Null for another user on the main socket, who could claim any name. */
 function keeperName({ name, isForeign, socket }: Peer): string | null {
   return isForeign && socket === null ? null : name;
 }
@@ -56,7 +69,10 @@ function record(core: Core, name: string | null): void {
   core.dispatchWanted = true;
 }
 
-/** Call it when the policy has changed. An executor may have registered before its new rules were in force. */
+/**
+ * Updates the kept ops after a change of the policy, because an executor may have registered before its new rules
+ * applied.
+ */
 export function reconcileKeptOps(core: Core, before: Policy): void {
   for (const name of before.executors.keys()) {
     if (!core.policy.executors.has(name) && core.keptOps.delete(name)) core.records.keptOps.set(name, null);
@@ -73,7 +89,7 @@ export function keeperOf(core: Core, task: string, op?: string): string | undefi
   return undefined;
 }
 
-/** Whether an executor is on its way that has never registered, so that its ops are unknown. */
+/** Whether the policy expects an executor that has never registered, so that its ops are unknown. */
 export function awaitsFirstRegistration(core: Core): boolean {
   return [...core.policy.executors.keys()].some((name) => keepsOps(core, name) && !core.keptOps.has(name));
 }

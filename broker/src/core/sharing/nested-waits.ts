@@ -1,9 +1,11 @@
 /**
- * Which running jobs wait for an independent job, as a script does for its plain `reelhost run`. The fact comes from the
- * waiting client: it names its job in `within_job`, and watches the other one. An awaited job is part of the work that
- * has begun, so a pause or a stop that lets its waiter finish must let it start. A job that was only queued is not,
- * and neither is that of a passive wait, which may cover a whole queue. Only `stop --drain` also starts a passive waiter's
- * own jobs, because an interrupted script would submit the finished ones again.
+ * Finds the running jobs that wait for an independent job, as a script does for its plain `reelhost run`. The waiting
+ * client reveals this: it names its own job in `within_job`, and watches the other one.
+ *
+ * A pause or a stop that lets the waiter finish must let the awaited job start. That does not apply to a job that was
+ * only submitted, nor to a wait that the client declares as passive, which may cover a whole queue. Only `stop --drain`
+ * also starts the jobs that a passive waiter has submitted, because an interrupted script would submit the finished
+ * ones again.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
@@ -13,28 +15,31 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { serversOf } from './servers.js';
 
-/** Bounds the work for one client. Its later jobs are examined when earlier ones have ended. */
+/** How many watched jobs of one client are examined. Its later jobs are examined when earlier ones have ended. */
 const MAX_EXAMINED = 1_024;
 
 /** The executions that cannot end while the host takes no new work. */
 export interface HeldWaiters {
-  /** Also before the stop has begun. */
+  /** The executions that a stop would block. The set is also computed before a stop has begun. */
   readonly byStop: ReadonlySet<Execution>;
-  /** Those of them that `stop --drain` holds too. */
+  /** The subset of `byStop` that `stop --drain` would block too. */
   readonly byDrain: ReadonlySet<Execution>;
-  /** Empty unless the host is paused. */
+  /** The executions that the current pause blocks. Empty unless the host is paused. */
   readonly byPause: ReadonlySet<Execution>;
 }
 
 /**
- * The executions whose programs wait for a job, for the job that it is a part of, or for one that depends on it. A step
- * has none, because its ancestors take their role.
+ * The executions whose programs wait for `job`, for the job that it is a part of, or for a job that depends on it.
+ * Empty for a step, whose waiters are its ancestors; see `ancestorsOf`.
  */
 export function waitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(core, job, () => true);
 }
 
-/** The waiters for whose sake a job starts during a pause or a stop. A passive one always gets the parts of a running job. */
+/**
+ * The waiters that let a job start during a pause or a stop. A passive waiter always counts if it watches a running
+ * job, so that the parts of that job can start.
+ */
 export function activeWaitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(
     core,
@@ -61,7 +66,7 @@ function findWaiters(core: Core, job: Job, counts: (client: Peer, watched: Job) 
   const jobs = new Set([job]);
   for (const each of jobs) {
     if (each.step !== null) continue;
-    // Another user could name any job's queue of parts.
+    // Another user's job is not treated as a part, because that user could submit to any job's queue of parts.
     const whole = each.foreign === 'submitted' ? undefined : core.jobs.get(wholeOfQueue(each.definition.queue) ?? '');
     if (whole !== undefined) jobs.add(whole);
     for (const dependent of each.dependents ?? []) jobs.add(dependent);
@@ -96,7 +101,7 @@ function neededJobs(core: Core, withOwn: boolean): Job[] {
   return awaitedJobs(core, waitingClients(core), (client, job) => waitStartsJob(core, client, job, withOwn));
 }
 
-/** A reserved job has begun, and so has any job of an open session. */
+/** Whether a job has yet to start. A reserved job counts as started, and so does any job of an open session. */
 function isQueued({ state, isReserved, definition }: Job): boolean {
   return state !== 'executing' && !isFinal(state) && !isReserved && definition.sessionId === null;
 }
@@ -107,7 +112,10 @@ function cannotStart(core: Core, job: Job): boolean {
     : job.state === 'scheduled' && (job.dueAt ?? 0) > core.now.wall;
 }
 
-/** The unfinished ones. Parts are left out: each job's parts have a lane to themselves. */
+/**
+ * The unfinished jobs that these clients watch, and their dependencies. The parts of those jobs are left out, because
+ * they already have a lane of their own.
+ */
 function awaitedJobs(
   core: Core,
   clients: readonly Peer[] = waitingClients(core),
@@ -131,7 +139,7 @@ function awaitedJobs(
   return jobs;
 }
 
-/** Whether it has steps, or one of its programs waits for a job. */
+/** Whether an execution has unfinished steps, or one of its programs waits for a job. */
 export function waitsForJobs(core: Core, execution: Execution): boolean {
   if ((execution.job.steps?.size ?? 0) > 0) return true;
   return waitingClients(core).some((client) => enclosingRun(core, client) === execution);
@@ -143,7 +151,7 @@ export function stalledWaiters(core: Core): Set<Execution> {
   return withEnclosingRuns(core, stalled);
 }
 
-/** Adds the executions that wait for these, at any depth. */
+/** Returns `runs` and all executions that wait for them, directly or indirectly. */
 export function withEnclosingRuns(core: Core, runs: readonly Execution[]): Set<Execution> {
   const all = new Set(runs);
   for (const { job } of all) for (const outer of enclosingRuns(core, job)) all.add(outer);
@@ -157,7 +165,7 @@ export function enclosingRuns(core: Core, job: Job): Execution[] {
   return parent === undefined ? [] : [parent];
 }
 
-/** Whether it, and each job that waits for it, would run again after a graceful interruption. */
+/** Whether a run, and each job that waits for it, would run again after a graceful interruption. */
 export function isRepeatableWithWaiters(core: Core, run: Parameters<typeof isRepeatable>[0]): boolean {
   const runs = new Set([run]);
   for (const { job } of runs) for (const waiter of waitersOf(core, job)) runs.add(waiter);
@@ -172,7 +180,10 @@ function waitingClients(core: Core): Peer[] {
   return clients;
 }
 
-/** Another user's claim to be within a job does not count, because it would get any job past a pause. */
+/**
+ * The execution within which a client runs. Another user's claim is ignored, because it would let any job bypass a
+ * pause.
+ */
 function enclosingRun(core: Core, { withinJob, isForeign }: Peer): Execution | undefined {
   return withinJob === null || isForeign ? undefined : runningExecution(core, withinJob);
 }

@@ -33,7 +33,7 @@ export function readGate(core: Core): void {
   core.dispatchWanted = true;
 }
 
-/** Finds the rules of a connection. One that the policy no longer names keeps its last rules until it ends. */
+/** Finds the rules of a connection. A connection that the policy no longer names keeps its last rules until it ends. */
 export function identify(core: Core, peer: Peer): void {
   for (const [name, rules] of core.policy.executors) {
     const key = peer.isPlaceholder ? peer.name : peer.runtimeId;
@@ -42,7 +42,7 @@ export function identify(core: Core, peer: Peer): void {
     peer.rules = rules;
   }
   peer.maxConcurrency = Math.min(peer.offeredSlots, peer.rules.max_concurrency ?? peer.offeredSlots);
-  // It would start a prefetched job at once.
+  // An executor with spare slots would start a prefetched job at once, and exceed the policy's limit.
   if (peer.maxConcurrency < peer.offeredSlots) peer.prefetch = 0;
   timeIdleness(core, peer);
 }
@@ -51,7 +51,7 @@ export function isDraining(core: Core, peer: Peer): boolean {
   return core.draining || core.policy.draining || peer.rules.draining === true;
 }
 
-/** What a job would take on this executor. */
+/** The needs of a job on this executor, including those that the policy adds for its task and for the executor. */
 export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
   const shared = peer === null ? null : sharedNeeds(core, peer);
   if (endsSession(job)) return peer?.isPlaceholder === true ? shared : null;
@@ -60,7 +60,7 @@ export function needsOn(core: Core, job: Job, peer: Peer | null): Needs | null {
   return mergeNeeds(mergeNeeds(needs, (core.policy.tasks.get(task) ?? NO_RULES).needs), ofExecutor);
 }
 
-/** What the process of a resident executor holds, or would hold. */
+/** The resources that a resident executor's process holds, or would hold once loaded. Null for any other executor. */
 function sharedNeeds(core: Core, { name, rules }: Peer): Needs | null {
   if (name === null || rules.resident_id === undefined) return null;
   return processNeeds(name, core.residents.get(name)?.load?.uses ?? rules.needs?.uses ?? {});
@@ -84,7 +84,10 @@ export function termsOf(
   return { name, silenceMs, excused, needs, identity, mark, parent, outlives: attributes['outlivesExecutor'] === true };
 }
 
-/** Running work takes the resources that the policy now gives it, and keeps those that it had, with their units. */
+/**
+ * Applies the current policy to an execution. It gains any newly required resources, and keeps its old ones and their
+ * units.
+ */
 export function renewTerms(core: Core, execution: Execution): void {
   const { job, connection: peer, terms: before } = execution;
   if (peer === null) return;

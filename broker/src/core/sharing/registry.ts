@@ -1,6 +1,6 @@
 /**
- * Which tasks executors offer, and the list of executors for subscribers. Each update has the whole list, and several
- * changes share one update. docs/reference/local-protocol.md, Registration, Registry.
+ * Registers the tasks of executors, and sends the list of executors to subscribers. Each update has the whole list, and
+ * several changes share one update. docs/reference/local-protocol.md, Registration, Registry.
  */
 
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
@@ -15,7 +15,7 @@ import { type HeldWaiters, isRepeatableWithWaiters, stalledWaiters, waitersOf } 
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
-/** Room for the rest of the message, and for 4,096 executors without their tasks. */
+/** UTF-16 units that are reserved for the rest of the message, and for 4,096 executors without their tasks. */
 const ENVELOPE_UNITS = 1_048_576;
 
 export function watchRegistry(core: Core, peer: Peer, request: RequestOf<'watch_registry'>): void {
@@ -23,12 +23,15 @@ export function watchRegistry(core: Core, peer: Peer, request: RequestOf<'watch_
   reply(core, peer, 'registry', request.request_id, registryFields(core, peer, request.task_prefix));
 }
 
-/** A subscriber such as a bridge passes on what executors can do, so they must run to notice a fault. */
+/**
+ * Whether a subscriber needs executors to stay out of standby. A bridge, for example, advertises their capabilities,
+ * and only a running executor can notice a fault.
+ */
 export function needsLiveRegistry({ runtimeId }: Peer): boolean {
   return runtimeId !== SUPERVISOR_RUNTIME_ID;
 }
 
-/** The executors have changed. Subscribers get an update now, or at the end of the current interval. */
+/** Schedules an update for subscribers after the executors have changed, at most once per `registryIntervalMs`. */
 export function registryChanged(core: Core): void {
   if (core.registrySubscribers.size === 0 || core.registryDirty) return;
   core.registryDirty = true;
@@ -48,7 +51,7 @@ function sendRegistry(core: Core): void {
   }
 }
 
-/** The free space was measured. Registry subscribers get an update when `low` changes. */
+/** Records a measurement of the free disk space. Registry subscribers get an update when `low` changes. */
 export function spaceMeasured(core: Core, freeBytes: number): void {
   const reserveBytes = core.settings.hostReserveBytes;
   const low = freeBytes < reserveBytes;
@@ -60,7 +63,7 @@ export function spaceMeasured(core: Core, freeBytes: number): void {
 }
 
 function registryFields(core: Core, subscriber: Peer, prefix: string): string {
-  // An executor that has never run has declared no attributes yet. The subscription starts it.
+  // Omit an executor that has never run, because it has declared no attributes yet. The subscription starts it.
   const hasRun = ({ name }: Peer): boolean => core.standby.get(name ?? '')?.retired !== null;
   const executors = listedExecutors(core).filter((peer) => hasRun(peer) || !needsLiveRegistry(subscriber));
   return `,"runtimes":${runtimesText(core, prefix, null, executors)},"space":${JSON.stringify(spaceView(core))}`;
@@ -95,7 +98,7 @@ export function runtimesText(
   return `[${shown.map(({ text }) => text).join(',')}]`;
 }
 
-/** An executor on standby is listed once: by its placeholder, until its next process has registered. */
+/** Lists each executor once. A placeholder represents a standby executor until its next process has registered. */
 export function listedExecutors(core: Core): Peer[] {
   const placeholders = [...core.standby.values(), ...core.residents.values()].flatMap(
     ({ placeholder }) => placeholder ?? [],
@@ -170,7 +173,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
   return `${head.slice(0, -1)},"tasks":{${tasks.join(',')}}}`;
 }
 
-/** `register_tasks`: adds, or replaces the declaration. */
+/** Handles `register_tasks`, which adds tasks or replaces their declarations. */
 export function registerTasks(core: Core, peer: Peer, request: RegisterTasks): void {
   if (peer.mode === 'client') return refuseClient(core, peer, request);
   const more = request.tasks.filter((task) => !peer.tasks.has(task)).length;
@@ -203,11 +206,11 @@ export function serve(core: Core, peer: Peer, task: string, declaration: TaskDec
   servers[isOwner ? 'others' : 'owners'].delete(peer);
 }
 
-/** `unregister_tasks`: what runs goes on. */
+/** Handles `unregister_tasks`. Running jobs of those tasks continue. */
 export function unregisterTasks(core: Core, peer: Peer, request: RequestOf<'unregister_tasks'>): void {
   if (peer.mode === 'client') return refuseClient(core, peer, request);
   for (const task of request.tasks) withdraw(core, peer, task);
-  // The tasks may be those of an earlier connection.
+  // The request counts even if it has removed nothing, because an earlier connection may have registered the tasks.
   if (request.tasks.length > 0 && peer.tasks.size === 0) awaitStop(core, peer);
   else recordOps(core, peer);
   registryChanged(core);
@@ -219,7 +222,7 @@ export function withdraw(core: Core, peer: Peer, task: string): void {
   if (servers === undefined || !peer.tasks.delete(task)) return;
   if (servers.owners.delete(peer)) core.ownersAwayUntil = core.now.mono + core.settings.resumeWindowMs;
   servers.others.delete(peer);
-  // Its jobs may have had claims.
+  // The task's waiting jobs may have claimed resources, which other jobs can now take.
   core.dispatchWanted = true;
   if (servers.owners.size + servers.others.size === 0) core.servers.delete(task);
 }

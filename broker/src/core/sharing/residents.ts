@@ -1,10 +1,11 @@
 /**
- * The life of resident executors. docs/adr/0029-resident-executors.md
+ * Loads and unloads resident executors. docs/adr/0029-resident-executors.md
  *
  *   the policy names a `start_id` → loading → loaded → unloading → the policy no longer names it
  *
  * The supervisor starts a process only for a load that is in the journal, and withdraws its `start_id` only when that
- * process and its programs have exited. Nothing else ends a load: no timer, no lost connection, no restart of the broker.
+ * process and its programs have exited. Nothing else ends a load, not even a timer, a lost connection or a restart of
+ * the broker.
  */
 import { RawJson } from '@reelhost/protocol';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
@@ -17,9 +18,9 @@ import { serversOf } from './servers.js';
 import { placeholderFor } from './standby.js';
 import { pickUnits } from './units.js';
 
-/** A new process may register its tasks in several messages, so it stays at least this long. */
+/** The shortest time for which a process stays loaded, because it may register its tasks in several messages. */
 const REGISTER_MS = 300;
-/** How long after its first task the host expects further ones. */
+/** How long after an executor's first registration the broker expects further tasks from it. */
 export const LATE_TASK_MS = 60_000;
 
 export function rulesOf(core: Core, { name }: Resident): Rules {
@@ -31,7 +32,10 @@ export function restoreResidents(core: Core): void {
   core.dispatchWanted ||= core.residents.size + core.policy.residents.length > 0;
 }
 
-/** Follows the policy, the connections and the clock. Call it before each round of dispatching. */
+/**
+ * Reconciles resident executors with the policy, their connections and their timeouts. Call it before each round of
+ * dispatching.
+ */
 export function reconcileResidents(core: Core): void {
   for (const name of core.policy.residents) if (!core.residents.has(name)) core.residents.set(name, new Resident(name));
   for (const resident of core.residents.values()) {
@@ -50,7 +54,10 @@ export function reconcileResidents(core: Core): void {
   }
 }
 
-/** A start that was overdue may be downloading its weights. The next one gets twice as long, if `timeout_ms` allows that. */
+/**
+ * Enforces the timeout of a load. After an overdue start the next one gets twice as long, if `timeout_ms` allows that,
+ * because the executor may be downloading model weights.
+ */
 function limitLoading(core: Core, resident: Resident, { since }: Load): void {
   const doubledMs = Math.min(2 * (resident.record.overdueMs ?? 0), rulesOf(core, resident).timeout_ms ?? 0);
   const limitMs = Math.max(LOAD_WITHIN_MS, doubledMs);
@@ -63,11 +70,11 @@ function processExited(core: Core, resident: Resident, { state }: Load): void {
   if (state === 'loading') record(core, resident, { overdueMs: undefined });
   if (state === 'loading' || state === 'overdue') {
     const failures = { count: (resident.record.failures?.count ?? 0) + 1, at: hostTime(core) };
-    // Its jobs would otherwise ask for one failing start after the other, at the head of the queue.
+    // Forget the tasks, or their jobs would stay at the head of the queue and trigger one failing start after another.
     forgetTasks(core, resident, { hasFailed: true, failures });
   }
   if (state !== 'unloading') unload(core, resident);
-  // The programs of its jobs may still run.
+  // Keep the hold while the programs of the executor's jobs may still run.
   if (isBusy(core, resident)) return;
   record(core, resident, { load: null });
   core.finishedJobs.delete(resident.name);
@@ -79,7 +86,10 @@ function forgetTasks(core: Core, resident: Resident, change: Partial<ResidentRec
   record(core, resident, { ...change, ...former, registration: null });
 }
 
-/** Drops the tasks that have not come again. Their jobs would otherwise ask for one load after the other. */
+/**
+ * Drops the tasks that the current process has not registered again within {@link LATE_TASK_MS}. Their jobs would
+ * otherwise trigger one load after another.
+ */
 function completeRegistration(core: Core, resident: Resident): void {
   const { load, registration } = resident.record;
   if (registration === null || load?.state !== 'loaded' || hostTime(core) < load.since + LATE_TASK_MS) return;
@@ -98,18 +108,22 @@ export function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.
     .some((job) => serversOf(core, job).length === 0);
 }
 
-/** Whether it may have an unknown task, for which a job waits. */
+/**
+ * Whether a job has no executor while this executor's registration may be incomplete, so that it might serve the job.
+ */
 export function needsDiscovery(core: Core, { record: { registration } }: Resident): boolean {
   return registration !== null && registration.isComplete !== true && hasUnservedJob(core);
 }
 
-/** Whether its supervisor would start a process now. */
+/** Whether the supervisor would start a process for this executor now. */
 export function mayLoad(core: Core, resident: Resident): boolean {
   const { start_id: startId, draining, needs } = rulesOf(core, resident);
   return resident.load === null && startId !== undefined && draining !== true && needs !== null;
 }
 
-/** Gives the executor its hold, which asks the supervisor for a process. There must be room for it. */
+/**
+ * Gives the executor its hold, which makes the supervisor start a process. The caller must have checked the capacity.
+ */
 export function beginLoad(core: Core, resident: Resident): void {
   const rules = rulesOf(core, resident);
   const needs = rules.needs as Needs;
@@ -120,12 +134,12 @@ export function beginLoad(core: Core, resident: Resident): void {
   core.dispatchWanted = true;
 }
 
-/** Call it after `register_tasks`. */
+/** Records a resident executor's tasks, and marks it as loaded. Call it after `register_tasks`. */
 export function residentRegistered(core: Core, peer: Peer): void {
   const resident = core.residents.get(peer.name ?? '');
   if (resident === undefined || peer.rules.resident_id === undefined || peer.tasks.size === 0) return;
   const { load, registration } = resident.record;
-  // On the main socket another user can claim any name.
+  // Reject a process without an active load, and another user on the main socket, who could claim any name.
   peer.isRetired ||= !resident.isActive || (peer.isForeign && peer.socket === null);
   if (peer.isRetired || load === null) return;
   const isFirst = load.state === 'loading';
@@ -142,7 +156,7 @@ export function residentRegistered(core: Core, peer: Peer): void {
   dropPlaceholder(core, resident);
 }
 
-/** From this step on the process gets no job, so its stop cannot race with a dispatch. */
+/** Begins to unload an executor. Its process gets no job from now on, so its stop cannot race with a dispatch. */
 export function unload(core: Core, resident: Resident): void {
   for (const peer of connectionsOf(core, resident)) peer.isRetired = true;
   resident.awaySince = null;
@@ -150,7 +164,7 @@ export function unload(core: Core, resident: Resident): void {
   reconcilePlaceholder(core, resident);
 }
 
-/** Whether it is loaded and between jobs. */
+/** Whether an executor is loaded and idle, and has had time to register its tasks. */
 export function mayUnload(core: Core, resident: Resident): boolean {
   const { load } = resident;
   if (load?.state !== 'loaded' || isBusy(core, resident)) return false;
@@ -158,7 +172,10 @@ export function mayUnload(core: Core, resident: Resident): boolean {
   return isOver(core, resident, load.since + stayMs - hostTime(core));
 }
 
-/** Unloads for a pause, after `idle_stop_ms`, and if a process does not reconnect. Call it after a whole round. */
+/**
+ * Unloads idle executors during a pause, after `idle_stop_ms`, or if they do not reconnect. Call it after a whole round
+ * of dispatching.
+ */
 export function unloadUnused(core: Core): void {
   for (const resident of core.residents.values()) {
     if (!mayUnload(core, resident)) continue;
@@ -187,7 +204,9 @@ export function connectionsOf(core: Core, { name }: Resident): Peer[] {
   return [...core.peers.values()].filter((peer) => peer.name === name && peer.mode !== 'client' && !peer.isRetired);
 }
 
-/** Whether a wait is over. If not, its end causes a round of dispatching. */
+/**
+ * Whether `leftMs` has run out. If not, sets the executor's timer to trigger a dispatch then, unless it is already set.
+ */
 export function isOver(core: Core, resident: Resident, leftMs: number): boolean {
   if (leftMs <= 0) return true;
   resident.timer ??= after(core, leftMs, () => {
@@ -196,7 +215,10 @@ export function isOver(core: Core, resident: Resident, leftMs: number): boolean 
   return false;
 }
 
-/** An executor in its backoff has no placeholder, so that its jobs keep nothing from others. */
+/**
+ * Creates or drops the placeholder of an executor. During its restart backoff an executor has none, so that its jobs
+ * claim no resources that other jobs could use.
+ */
 function reconcilePlaceholder(core: Core, resident: Resident): void {
   const { registration, load } = resident.record;
   const rules = rulesOf(core, resident);

@@ -1,4 +1,4 @@
-/** Which executors may take a job, whether or not they have room. */
+/** Finds the executors that may take a job, whether or not they have free capacity. */
 
 import { opOf } from '../jobs/job-contents.js';
 import { mayServe } from '../jobs/ownership.js';
@@ -9,7 +9,7 @@ import type { Route } from '../model/ready-lanes.js';
 import type { Core } from '../state.js';
 import { keeperOf } from './kept-ops.js';
 
-/** The executors that could take a job once they have room. */
+/** The executors that could take a job once they have free capacity. */
 export function serversOf(core: Core, job: Job): Peer[] {
   const op = hasOwners(core, job.definition.task) ? opOf(core, job) : null;
   return [...candidates(core, job, { pin: null, large: false, op })].filter((peer) => mayServe(core, peer, job));
@@ -20,14 +20,18 @@ export function hasOwners(core: Core, task: string): boolean {
   return (core.servers.get(task)?.owners.size ?? 0) > 0 || keeperOf(core, task) !== undefined;
 }
 
-/** A job whose op is listed waits for those that list it, even if they are busy or restart. Every other job goes to the rest. */
+/**
+ * The executors to consider for a job. An op that executors list goes only to them, even if they are busy or
+ * restarting. Every other job goes to the executors without a list.
+ */
 export function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<Peer> {
   const { task } = job.definition;
   const servers = core.servers.get(task);
   if (servers === undefined) return [];
   const { owners, others } = servers;
   if (op !== null) {
-    // An owner keeps nothing of a session outside its directory, so it may work beside the pinned process.
+    // The pin does not apply to an executor that lists its ops, because it keeps a session's state only in the
+    // session's directory.
     const listing = [...owners].filter(
       (peer) => peer.tasks.get(task)?.ops?.includes(op) === true && mayServe(core, peer, job),
     );

@@ -1,8 +1,9 @@
 /**
  * Lets a supervisor stop idle executors and start them again for a job. docs/reference/local-protocol.md, Standby.
  *
- * The broker decides that an executor is idle in the same step in which it stops giving it jobs, so a stop cannot race
- * with a dispatch. A placeholder keeps the executor's registration. A job that would start on it asks for the executor.
+ * The broker decides that an executor is idle in the same transition in which it stops giving it jobs, so a stop cannot
+ * race with a dispatch. A placeholder keeps the executor's registration. A job that is placed on the placeholder
+ * triggers the executor's start.
  */
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
 import { attributesShowFault } from '@reelhost/protocol/internal';
@@ -12,10 +13,12 @@ import { endStandby, needsLiveRegistry, registryChanged, serve } from './registr
 
 /** An executor that takes longer to start no longer holds back later jobs, and its tasks count as unserved. */
 const START_TIMEOUT_MS = 30_000;
-/** No connection has this number. */
+/** The connection id of a placeholder. No real connection has it. */
 const NO_CONNECTION = 0;
 
-/** At the broker's start: the executors that the supervisor starts with their first job. */
+/**
+ * At the broker's start, creates placeholders for the executors that the supervisor starts only for their first job.
+ */
 export function registerUnstarted(core: Core): void {
   for (const [name, rules] of core.policy.executors) {
     if (rules.standby_tasks === undefined) continue;
@@ -29,7 +32,7 @@ export function registerUnstarted(core: Core): void {
 export function timeIdleness(core: Core, peer: Peer): void {
   peer.idleTimer?.cancel();
   const { name, rules } = peer;
-  // See residents.ts.
+  // residents.ts unloads idle resident executors.
   if (rules.resident_id !== undefined) return;
   const idleMs = rules.idle_stop_ms;
   if (name === null || idleMs === undefined || peer.mode === 'client' || peer.isRetired || peer.isPlaceholder) return;
@@ -44,9 +47,9 @@ export function timeIdleness(core: Core, peer: Peer): void {
 function mayStop(core: Core, peer: Peer): boolean {
   const { tasks, inFlight, isForeign, rules, silentSince } = peer;
   if (inFlight > 0 || isForeign || rules.draining === true || silentSince !== null) return false;
-  // One that cannot work has to notice when it can again.
+  // An executor with a fault keeps running, so that it can notice when the fault is gone.
   if (hasFault(peer)) return false;
-  // The supervisor stops it by its name.
+  // The supervisor stops an executor by name, so the name must be unique.
   const isDuplicate = (other: Peer): boolean => other !== peer && other.name === peer.name && other.mode !== 'client';
   if ([...core.peers.values()].some(isDuplicate)) return false;
   if ([...core.sessions.values()].some(({ state, task }) => state === 'open' && tasks.has(task))) return false;
@@ -86,7 +89,8 @@ export function requestStart(core: Core, { name }: Peer): void {
   const standby = core.standby.get(name ?? '');
   if (standby === undefined || standby.startTimer !== null) return;
   const expire = (): void => {
-    // The old process gets no more jobs, so a stalled supervisor must still learn to stop it.
+    // Stay on standby while the retired process is connected. It gets no more jobs, so a stalled supervisor must still
+    // see that it has to be stopped.
     if (standby.retired?.closed === false) standby.startTimer = after(core, START_TIMEOUT_MS, expire);
     else endStandby(core, name);
   };
@@ -94,29 +98,35 @@ export function requestStart(core: Core, { name }: Peer): void {
   registryChanged(core);
 }
 
-/** Call it for each new subscriber of the registry. */
+/** Starts the standby executors that a new subscriber of the registry needs to be running. */
 export function startForSubscriber(core: Core, subscriber: Peer): void {
   if (!needsLiveRegistry(subscriber)) return;
   for (const { placeholder, retired } of core.standby.values()) {
-    // One that has never run has no attributes to show.
+    // An executor that has never run must start, because it has declared no attributes yet.
     if (retired === null || placeholder.rules.standby_when_watched !== true) requestStart(core, placeholder);
   }
 }
 
-/** Call it for each new session. Its ops may need several executors, which would otherwise start one after the other. */
+/**
+ * Starts the standby executors of a new session's task together, because the session's ops would otherwise start them
+ * one after another.
+ */
 export function startForSession(core: Core, task: string): void {
   for (const { placeholder } of core.standby.values()) {
     if (placeholder.rules.standby_when_watched === true && placeholder.tasks.has(task)) requestStart(core, placeholder);
   }
 }
 
-/** Call it when the policy has changed, and when a retired executor has disconnected. */
+/**
+ * Ends each standby that the policy no longer allows. Call it when the policy has changed, and when a retired executor
+ * has disconnected.
+ */
 export function reconcileStandby(core: Core): void {
   for (const [name, standby] of core.standby) if (!isStillValid(core, name, standby)) endStandby(core, name);
 }
 
 function isStillValid(core: Core, name: string, { retired, placeholder }: Standby): boolean {
-  // It gets no more jobs, so the supervisor must still learn to stop it.
+  // The retired process gets no more jobs, so the supervisor must still see that it has to be stopped.
   if (retired?.closed === false) return true;
   const rules = core.policy.executors.get(name);
   const isNeeded = [...core.lanes.reserved].some(([job, peer]) => job.isReserved && peer === placeholder);

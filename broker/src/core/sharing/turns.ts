@@ -1,4 +1,7 @@
-/** The turn of a resident executor. It saves loads, and ends by itself, so that no job starves. */
+/**
+ * Gives a resident executor a turn, which is a period after its load in which its jobs may overtake earlier work. That
+ * saves loads. The turn has a time limit, so that no job starves.
+ */
 import type { HoldWaiter } from '../model/hold.js';
 import { type Job, runsBefore } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
@@ -8,7 +11,7 @@ import { type Core, hostTime } from '../state.js';
 /** Without `turn_ms`, a turn lasts this many times as long as the executor took to start. */
 const TURN_FACTOR = 10;
 
-/** A waiting job, or a request for a hold. With neither, the work has begun, and nothing overtakes it. */
+/** A waiting job, or a request for a hold. If neither is set, the work has started, and cannot be overtaken. */
 export interface Waiter {
   readonly needs: Needs | null;
   readonly job?: Job | undefined;
@@ -16,8 +19,9 @@ export interface Waiter {
 }
 
 /**
- * Whether a job of a loaded executor passes earlier work of its priority. By default that is only a job which waits for
- * another resident executor. With `turn_ms` it is all work, except its executor's own jobs and a job for the whole host.
+ * Whether a job of a loaded executor overtakes earlier work of the same priority. By default it overtakes only jobs
+ * that wait for another resident executor. With `turn_ms` it overtakes all work, except its executor's own jobs and
+ * whole-host jobs.
  */
 export function overtakes(core: Core, later: Waiter, earlier: Waiter): boolean {
   if (later.job === undefined || later.job.priority !== (earlier.job ?? earlier.request)?.priority) return false;
@@ -36,8 +40,9 @@ export function residentOf(core: Core, needs: Needs | null): Resident | undefine
 }
 
 /**
- * The order of one round of dispatching. A job has had its place in the queue once a model loads for it. If urgent work
- * could still pass it, that work would wait for one load after the other, and the job would never run.
+ * Returns the comparator for one round of dispatching. A job comes first once a resident executor is loading for it. If
+ * urgent work could still overtake the job, that work would wait for one load after another, and the job would never
+ * run.
  */
 export function orderOfRound(core: Core): (a: Job, b: Job) => boolean {
   const begun = new Set<Job>();

@@ -1,10 +1,10 @@
 /**
- * Decides which units of a resource an execution gets. They are part of its terms, so they are as durable as its hold
- * and never change while it runs.
+ * Decides which units of a resource an execution gets. They are stored in its `ExecutionTerms`, so they are as durable
+ * as its hold and never change while it runs.
  *
- * A reload can make the two disagree. A held unit that the policy no longer lists takes nothing from the listed ones.
- * An execution that began before its resource had names still counts. Its program probably uses the default device, so
- * the first free units are left to it.
+ * After a reload, the held units and the policy can disagree. A held unit that the policy no longer lists does not
+ * count against the listed ones. An execution that began before its resource had named units still counts. Its program
+ * probably uses the default device, so the first free units are left to it.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { HoldWaiter } from '../model/hold.js';
@@ -26,7 +26,7 @@ function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefin
   return core.residents.get(needs?.shared?.executor ?? '')?.load?.units;
 }
 
-/** The resources of which a client waits for the very unit that this job's executor holds. */
+/** The resources in which a waiting client wants a unit that the resident executor of `needs` holds. */
 export function awaitedOfResident(core: Core, { units }: HoldWaiter, needs: Needs | null): string[] {
   return sharedUnits(units, residentUnits(core, needs));
 }
@@ -36,7 +36,7 @@ export function ownUnits(core: Core, { units, needs }: ExecutionTerms, name: str
   return unitsOf(units, name).filter((unit) => !unitsOf(residentUnits(core, needs), name).includes(unit));
 }
 
-/** The free units. Those that a client waits for come last: it cannot use others, and a job can. */
+/** The free units. Those that a client waits for come last, because the client cannot use others, and a job can. */
 function unitsForJobs(core: Core, name: string): string[] {
   const awaited = new Set([...core.holdWaiters.values()].flatMap(({ units }) => unitsOf(units, name)));
   return freeUnits(core, name).sort((a, b) => Number(awaited.has(a)) - Number(awaited.has(b)));
@@ -60,7 +60,9 @@ export function freeUnits(core: Core, name: string): string[] {
   return [...free].slice(unnamed);
 }
 
-/** What a waiting client keeps from later jobs. Of named units that is only the free ones among its own. */
+/**
+ * The needs that a waiting client claims against later jobs. If it names units, only the free ones among them count.
+ */
 export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Needs {
   const uses = { ...needs.uses };
   for (const [name, wanted] of Object.entries(units)) {
@@ -69,13 +71,18 @@ export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Nee
   return { ...needs, uses };
 }
 
-/** The execution in whose hold the resources of a step are counted. A coordinator has given its own up. */
+/**
+ * The id of the nearest lender that still holds the resources which a step borrows. A coordinator has released its own.
+ */
 export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | undefined {
   // A coordinator that is stopping has a hold again, but no resources.
   return lenders?.find((id) => (core.holds.get(id)?.run.terms.needs ?? null) !== null);
 }
 
-/** What a holder takes of the capacity that the policy has now. */
+/**
+ * The part of an execution's needs that counts against the current capacity. Borrowed resources do not count, nor do
+ * units that the policy no longer lists.
+ */
 export function countedNeeds(core: Core, terms: ExecutionTerms): Needs | null {
   const { policy } = core;
   const { needs, units } = terms;

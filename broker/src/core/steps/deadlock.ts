@@ -2,8 +2,8 @@
  * Finds waits that can never end. A running job waits for its steps, and for the jobs that its programs watch. It is
  * stuck if one of those could not end even after all work that is not stuck has ended.
  *
- * One wait is given up at a time, because that may free the others. The broker fails a step itself. For any other wait
- * it only tells the client, whose job is independent.
+ * One wait is aborted at a time, because that may free the others. The broker fails a step itself. For any other wait
+ * it only notifies the client, because the awaited job is independent.
  */
 import { executionOf } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
@@ -18,30 +18,30 @@ import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, stepShortage } from './lending.js';
 
-/** Bounds the work for one parent or client. Later jobs are examined when earlier ones have ended. */
+/** How many awaited jobs of one parent or client are examined. Later jobs are examined when earlier ones have ended. */
 const MAX_EXAMINED = 1_024;
 
 interface Wait {
   readonly waiter: Execution;
   readonly job: Job;
-  /** Null for a step. */
+  /** The client that watches `job`, or null if `job` is a step of the waiter. */
   readonly client: Peer | null;
 }
 
 type Stuck = ReadonlySet<Execution>;
 
-/** Why this client must stop waiting for a job. */
+/** Describes the deadlock for which this client must stop waiting for a job, if there is one. */
 export function endlessWait(core: Core, client: Peer, job: Job): string | undefined {
   const found = client.withinJob === null ? undefined : findDeadlock(core);
   return found?.wait.client === client && found.wait.job === job ? found.why : undefined;
 }
 
 export function findDeadlock(core: Core): { readonly wait: Wait; readonly why: string } | undefined {
-  // An executor that has not come back yet may have a free slot.
+  // Report nothing soon after a restart, because an executor that has not reconnected yet may have a free slot.
   if (core.now.mono < core.executorsBackAt) return undefined;
   const waits = allWaits(core);
   const stuck = stuckAmong(core, waits);
-  // The first of each waiter is enough. A step that runs ends when its own wait does.
+  // One endless wait per waiter is enough. A running step is skipped, because it ends once its own wait is aborted.
   const found = new Map<Execution, { readonly wait: Wait; readonly why: string }>();
   for (const wait of waits) {
     if (!stuck.has(wait.waiter) || found.has(wait.waiter)) continue;
@@ -49,7 +49,7 @@ export function findDeadlock(core: Core): { readonly wait: Wait; readonly why: s
     if (why !== undefined) found.set(wait.waiter, { wait, why });
   }
   const newestFirst = [...found.values()].sort((a, b) => b.wait.job.seq - a.wait.job.seq);
-  // Others only stand behind the deadlock.
+  // Prefer a wait that is part of the cycle to one that is only blocked by it.
   const isCause = ({ waiter, job }: Wait): boolean => {
     const others = waits.filter((other) => other.waiter !== waiter);
     return whyEndless(core, job, stuckAmong(core, others)) === undefined;
@@ -94,7 +94,10 @@ export function runsBehind(core: Core, runs: readonly Execution[]): Stuck {
   return runs.length === 0 ? new Set() : stuckAmong(core, allWaits(core), runs);
 }
 
-/** Assumes that all waiters are stuck, and drops those that can end even so, until none can. The `given` ones stay. */
+/**
+ * Finds the stuck executions. It assumes that all waiters are stuck, and repeatedly drops those that can end anyway.
+ * The executions in `given` always count as stuck.
+ */
 function stuckAmong(core: Core, waits: readonly Wait[], given: readonly Execution[] = []): Stuck {
   let stuck = new Set([...waits.map(({ waiter }) => waiter), ...given]);
   for (;;) {
@@ -125,7 +128,10 @@ function whyEndless(core: Core, awaited: Job, stuck: Stuck): string | undefined 
   return undefined;
 }
 
-/** Why a job cannot start beside the stuck executions, and behind the claims of the jobs that they block. */
+/**
+ * Why a job cannot start while the stuck executions run. Resources that earlier blocked jobs have claimed count as
+ * taken.
+ */
 function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
   if (stuck.size === 0) return undefined;
   const isStep = ancestorsOf(core, job).length > 0;
@@ -141,8 +147,9 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
 }
 
 /**
- * Whether a drain ends the wait for it, which is so only for another user's client. A script could ignore the failure of a
- * passive wait and succeed, so the stop interrupts that script instead.
+ * Whether a drain treats a job as new work, and so aborts a wait for it. That affects only another user's client. A
+ * passive wait is not aborted, because its script could ignore the failure and succeed; the stop interrupts that script
+ * instead.
  */
 function isNewWork(core: Core, job: Job): boolean {
   return job.definition.sessionId === null && ancestorsOf(core, job).length + waitersOf(core, job).length === 0;
@@ -152,7 +159,10 @@ export function among(runs: readonly Execution[]): Counts {
   return (id) => runs.some(({ executionId }) => executionId === id);
 }
 
-/** An executor may still come for a task that has none. */
+/**
+ * Why a job cannot start until one of `runs` has ended. A missing executor alone is no reason, because one may still
+ * connect.
+ */
 export function whyBlocked(
   core: Core,
   job: Job,
@@ -180,7 +190,10 @@ export function whyBlocked(
   return reasons.includes(undefined) ? undefined : reasons[0];
 }
 
-/** A resident executor needs its resources before it can register the job's task. */
+/**
+ * Why a job gets no executor, if `runs` hold the resources that a resident executor needs to start and register its
+ * task.
+ */
 function whyNotStarted(core: Core, { definition }: Job, runs: readonly Execution[]): string | undefined {
   const blocked = new Map<string, string>();
   for (const { name, needs } of core.holdWaiters.values()) {

@@ -1,6 +1,6 @@
 /**
- * What a step may take of the host while its parent runs. It borrows the resources of the nearest ancestor that holds
- * any. This file counts only running work; step-queue.ts adds those that wait.
+ * Decides which resources a step may use while its parent runs. A step borrows the resources of the nearest ancestor
+ * that holds any. This file counts only running work; step-queue.ts adds waiting work.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
@@ -18,7 +18,10 @@ export type Ancestors = readonly Execution[];
 
 const NONE: Ancestors = [];
 
-/** The parts of a step, such as its chunks, count as steps. Otherwise the step would wait for them for ever. */
+/**
+ * Finds the running ancestors of a step. The parts of a step, such as its chunks, count as steps too, because the step
+ * would otherwise wait for them for ever.
+ */
 export function ancestorsOf(core: Core, job: Job): Ancestors {
   const wholeId = wholeOfQueue(job.definition.queue);
   if (wholeId === undefined) return NONE;
@@ -33,7 +36,7 @@ export function ancestorsOf(core: Core, job: Job): Ancestors {
   return job.step !== null || (found.length > 1 && job.foreign !== 'submitted') ? found : NONE;
 }
 
-/** Those that hold resources. Nothing is lent by a resident executor, nor to a step whose `needs` are on one. */
+/** The ancestors that can lend resources. A job on a resident executor neither lends nor borrows. */
 export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): Ancestors {
   if (needs?.shared !== undefined) return NONE;
   return ancestors.filter(
@@ -42,21 +45,25 @@ export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): 
 }
 
 /**
- * The job whose place in the queue this one takes. A part takes that of its whole. A step gets a place of its own, unless
- * it borrows, or waits for a slot of an executor where an ancestor has one: the jobs ahead wait for that ancestor.
+ * The job whose queue position `job` inherits, if any. A part inherits from the job that it belongs to. A step inherits
+ * from its parent only if it borrows resources, or waits for a slot of an executor on which an ancestor runs, because
+ * the jobs ahead then wait for that ancestor.
  */
 export function positionSource(core: Core, job: Job): Job | undefined {
   const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');
   if (job.step === null) return whole;
   const ancestors = ancestorsOf(core, job);
-  // An executor that is away may serve the task.
+  // A disconnected executor is assumed to serve the task.
   const sharesSlots = ({ connection }: Execution): boolean =>
     connection?.tasks.has(job.definition.task) !== false &&
     (needsOn(core, job, connection) === null || (connection !== null && freeSlots(core, connection) <= 0));
   return lendersAmong(ancestors).length > 0 || ancestors.some(sharesSlots) ? whole : undefined;
 }
 
-/** Why a step may never have what it needs. Two jobs that each hold one resource and wait for another would deadlock. */
+/**
+ * Why a step can never get its resources, if so. It must not need more than its lender holds, because two jobs that
+ * each hold one resource and wait for another would deadlock.
+ */
 export function loanFault(core: Core, ancestors: Ancestors, needs: Needs | null): string | undefined {
   const held = lendersAmong(ancestors, needs)[0]?.terms.needs?.uses;
   if (needs === null) return undefined;
@@ -97,7 +104,9 @@ export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, co
   return Object.keys(needs.uses).filter((name) => wanted(name) > countOf(lender.terms.needs?.uses ?? {}, name));
 }
 
-/** Like {@link Budget.lack}. */
+/**
+ * Returns the shortage that blocks a step, like {@link Budget.lack}, but allows for its ancestors and what they lend.
+ */
 export function stepShortage(
   core: Core,
   ancestors: Ancestors,
@@ -112,13 +121,16 @@ export function stepShortage(
   return scarceForStep(core, ancestors, needs, counts).length > 0 ? 'resource' : null;
 }
 
-/** Otherwise the whole-host steps of two jobs would each wait for the other job. */
+/**
+ * Whether an execution only waits for its steps or parts. It then does not block a whole-host step, because the
+ * whole-host steps of two jobs would otherwise each wait for the other job.
+ */
 function onlyWaits(core: Core, execution: Execution | undefined): boolean {
   if (execution === undefined) return false;
   return core.coordinators.has(execution) ? !execution.isBusy : (execution.job.steps?.size ?? 0) > 0;
 }
 
-/** Where the resources of a job that starts now come from. */
+/** Picks the units for a starting job, from its lender if it has one, and otherwise from the host's free units. */
 export function takeResources(core: Core, job: Job, needs: Needs): Pick<ExecutionTerms, 'units' | 'lenders'> {
   const [lender] = lendersAmong(ancestorsOf(core, job), needs);
   if (lender === undefined) return { units: pickUnits(core, needs) };

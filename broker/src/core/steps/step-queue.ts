@@ -1,6 +1,6 @@
 /**
- * A step that borrows nothing waits behind the jobs and clients that asked for its resources earlier. It passes only
- * those that cannot start before a script has ended, because that script may be waiting for the step.
+ * Makes a step that borrows nothing wait behind the jobs and clients that requested its resources earlier. The step
+ * overtakes those that cannot start before a script has ended, because that script may be waiting for the step.
  */
 import { isAhead } from '../model/hold.js';
 import { isSuspect, type Job, runsBefore } from '../model/job.js';
@@ -12,7 +12,10 @@ import type { Core } from '../state.js';
 import { among, runsBehindSteps, whyBlocked } from './deadlock.js';
 import { ancestorsOf, lendersAmong } from './lending.js';
 
-/** What earlier waiters keep from a step, if running work leaves enough. Like {@link Budget.lack}. */
+/**
+ * Returns the shortage that earlier waiters cause for a step, like {@link Budget.lack}. The caller has checked that
+ * running work leaves enough.
+ */
 export function shortageInQueue(
   core: Core,
   step: Job,
@@ -29,10 +32,10 @@ export function shortageInQueue(
   return needs !== null && left.scarce(needs).length > 0 ? 'resource' : null;
 }
 
-/** The needs of the waiters that a step must not pass. */
+/** The needs of the waiters that a step must not overtake. */
 function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
   const runs = runsBehindSteps(core);
-  // What those runs hold, and what the waiters behind them keep from later ones.
+  // This budget counts the resources that `runs` hold, and the claims of the waiters that they block.
   const blocked = new Budget(core, among(runs));
   const ahead: Needs[] = [];
   const clients = new Map(core.holdWaiters);
@@ -43,7 +46,8 @@ function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
       if (blocked.lack(client.needs) !== null) blocked.take(client.needs);
       else if (overtakes(core, { job: step, needs: wanted }, { request: client, needs: client.needs })) continue;
       else if (awaitedOfResident(core, client, wanted).length === 0) ahead.push(awaitedNeeds(core, client));
-      // The step's executor must give way, so no other unit helps.
+      // The client wants the unit of the step's executor, which must be evicted. No other unit helps the step, so claim
+      // all.
       else ahead.push({ uses: core.policy.resources, exclusive: false });
     }
   };

@@ -1,4 +1,4 @@
-/** Finds the steps of a job, in the open turn or in the journal. */
+/** Records and finds the steps of a job, in the current commit batch or in the journal. */
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
@@ -15,7 +15,7 @@ export function recordStep(core: Core, record: StepRecord): void {
   core.jobs.get(record.root)?.stepLedger?.records.set(record.path, record);
 }
 
-/** The journal is read once for a root that has not ended. Change a record with {@link recordStep}. */
+/** Returns all step records of a root job, which are cached until it ends. Change a record with {@link recordStep}. */
 export function ledgerOf(core: Core, rootId: string): StepLedger {
   const root = core.jobs.get(rootId);
   if (root?.stepLedger) return root.stepLedger;
@@ -29,12 +29,12 @@ export function ledgerOf(core: Core, rootId: string): StepLedger {
   return ledger;
 }
 
-/** The new jobs of the open turn that are steps of a root. */
+/** The steps of a root job that the current commit batch has created, and that the journal does not have yet. */
 function unwrittenSteps(core: Core, root: string): Job[] {
   return [...core.records.jobs].filter(({ stored, step }) => !stored && step?.root === root);
 }
 
-/** The journal counts only once, because that takes longer with each step. */
+/** Counts the steps of a root job. The count is cached, because the journal's query takes longer with each step. */
 export function countSteps(core: Core, root: Job): number {
   root.stepCount ??= core.archive.countSteps(root.id);
   return root.stepCount;
@@ -46,7 +46,7 @@ export function recordedSteps(core: Core, root: string): Job[] {
   return [...jobs, ...unwrittenSteps(core, root)];
 }
 
-/** Lets the parent know an unfinished step. */
+/** Adds a step to its parent's set of unfinished steps. */
 export function linkStep(core: Core, job: Job): void {
   const parent = job.step === null ? undefined : core.jobs.get(job.step.parent);
   if (parent === undefined) return;
@@ -59,7 +59,7 @@ export function openSteps(job: Job): Job[] {
   return [...(job.steps ?? [])].flatMap((step) => [step, ...openSteps(step)]);
 }
 
-/** The id of the attempt within which a step runs, or a part of a step. */
+/** The id of the parent execution of a step, or of a step's part. */
 export function parentExecutionOf(core: Core, job: Job): string | undefined {
   if (job.step === null && job.foreign === 'submitted') return undefined;
   const step = job.step ?? core.jobs.get(wholeOfQueue(job.definition.queue) ?? '')?.step;

@@ -1,6 +1,6 @@
 /**
- * Records the order in which a job's steps were asked for and have ended. That order decides which failures a later
- * attempt gets back, and which replayed steps may be out of date. docs/reference/steps.md.
+ * Records the order in which a job's steps were requested and have ended. That order decides which failures are
+ * replayed to a later attempt, and which replayed steps may be out of date. docs/reference/steps.md.
  */
 import { executionOf } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
@@ -16,7 +16,7 @@ export function isReplayable(job: Job, { course }: StepRecord): boolean {
   return hasFailed(job) ? course.isPassed === true : course.followsCutOff !== true;
 }
 
-/** The course of a step whose request gets a new job. */
+/** Numbers a request that gets a new job, and returns the step's new history. */
 export function newRun(ledger: StepLedger, earlier: StepRecord | undefined): StepCourse {
   const requestNumber = ++ledger.requests;
   return { asked: requestNumber, ran: requestNumber, firstEnded: earlier?.course.firstEnded };
@@ -36,7 +36,10 @@ export function recordRefusal(core: Core, record: StepRecord, refused: StepCours
   recordStep(core, { ...record, course: { ...record.course, refused } });
 }
 
-/** Among the steps that had ended before this one ran, and have run again since: the one that ended last. */
+/**
+ * Finds the step that makes a replay stale. Of the steps that had ended before this one ran and have run again since,
+ * it returns the one that ended last.
+ */
 function lastRepeatedBefore({ records }: StepLedger, { path, course: { ran } }: StepRecord): StepRecord | undefined {
   let found: StepRecord | undefined;
   for (const other of records.values()) {
@@ -54,7 +57,8 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
   const ledger = ledgerOf(core, job.step.root);
   const record = ledger.records.get(pathKey(job.step.path));
   if (record?.askedIn !== execution.executionId) return;
-  // The signal that stops a script also cancels its step, and the script's trap may then run another step.
+  // Ignore a cancellation during an orderly stop. The signal that stops a script also cancels its step, and a step that
+  // the script's trap then runs would make that cancellation replayable.
   if (job.state === 'cancelled' && execution.terms.excused) return;
   const { firstEnded = ledger.requests } = record.course;
   const mayBeServer = (isStopped(job) && hasSpannedStep(core, ledger, record)) || undefined;
@@ -65,8 +69,9 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
 }
 
 /**
- * A shutdown may reach a script and its step before the supervisor has closed the host to further steps. The script's
- * executor has then withdrawn its tasks. What the script runs next, such as the cleanup in its trap, builds on nothing.
+ * Whether a step was requested after a shutdown had interrupted an earlier one. A shutdown may reach a script and its
+ * step before the supervisor has closed the host to further steps. The script's executor has then withdrawn its tasks.
+ * The script's next step, such as the cleanup in its trap, follows unfinished work, and must not be replayed.
  */
 function wasRequestedAfterCutOff(core: Core, script: Execution, { records }: StepLedger, step: StepRecord): boolean {
   if (script.terms.excused || script.connection?.tasks.size !== 0) return false;
@@ -79,7 +84,9 @@ function wasRequestedAfterCutOff(core: Core, script: Execution, { records }: Ste
   return false;
 }
 
-/** Whether its shell has asked for another step since, which has ended by itself. */
+/**
+ * Whether the shell that requested this step has since requested another one, which has ended without being stopped.
+ */
 function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }: StepRecord): boolean {
   if (course.shell === undefined) return false;
   for (const other of records.values()) {
@@ -90,20 +97,27 @@ function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }
   return false;
 }
 
-/** A step has succeeded, so its script has gone past the steps that had failed when it asked for this one. */
+/**
+ * Marks as `isPassed` the steps that had failed before `success` was requested, because the script continued after
+ * them.
+ */
 function passFailures(core: Core, { records }: StepLedger, success: StepRecord): void {
   for (const record of records.values()) {
     const { failed, isPassed, mayBeServer, shell } = record.course;
     if (failed === undefined || isPassed === true || record.askedIn !== success.askedIn) continue;
     if (failed >= success.course.asked) continue;
-    // The next attempt needs a server again. A shell that does not go on was stopped as a whole, as by `timeout sh`.
+    // A stopped background server is not replayed, because the next attempt needs it again. The step was a server only
+    // if its own shell has continued. Otherwise the whole shell was stopped, as by `timeout sh`.
     const isServer = mayBeServer === true && shell === success.course.shell;
     const course: StepCourse = { ...record.course, ...(isServer ? { failed: undefined } : { isPassed: true }) };
     recordStep(core, { ...record, course });
   }
 }
 
-/** A job has failed by itself, perhaps because of a step that it went past. So all its failed steps must run again. */
+/**
+ * Makes all failed steps of a job run again in its next attempt. Call it when the job itself has failed, because a
+ * step's failure that it ignored may be the cause.
+ */
 export function repeatFailedSteps(core: Core, { id, step }: Job): void {
   for (const record of ledgerOf(core, step?.root ?? id).records.values()) {
     if (record.course.isPassed !== true || (step !== null && !isNestedIn(record.path, pathKey(step.path)))) continue;

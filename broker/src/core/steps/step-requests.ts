@@ -22,7 +22,7 @@ export interface NewStep {
   readonly terms: StepTerms;
   readonly record: Omit<StepRecord, 'course'>;
   readonly origin: Pick<StepCourse, 'programAskedAt' | 'shell'>;
-  /** The job that it replaces. */
+  /** The step's job from an earlier attempt, which the new job replaces. */
   readonly old: Job | null;
 }
 
@@ -33,7 +33,9 @@ function refusal(reason: string, text: string): Refusal {
   return { kind: 'refused', reason, text };
 }
 
-/** `id` is that of a new job. The answer `new` changes nothing before {@link addStep}. */
+/**
+ * Answers a request for a step. `id` is the id for a new job. The answer `new` changes nothing before {@link addStep}.
+ */
 export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string): StepAnswer {
   const execution = runningParent(core, peer, request, request.options.parent ?? '');
   if ('reason' in execution) return execution;
@@ -54,7 +56,7 @@ export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string
     recordRefusal(core, earlier, 'duplicate');
     return refusal('duplicate', `this attempt has already used ${stepTitle(terms)}; give each step its own name`);
   }
-  // The job of an earlier attempt has ended with that attempt.
+  // `old` is finished here, because a step ends with the attempt that has requested it.
   if (!isReplayable(old, earlier)) return { ...newStep, old };
   const isSame =
     old.definition.task === request.task &&
@@ -100,11 +102,11 @@ function rootOf(core: Core, id: string): Job {
   return core.jobs.get(id) as Job;
 }
 
-/** Makes a new job the step. Call it before the job is admitted. */
+/** Records a new job as a step of its parent. Call it before the job is admitted. */
 export function addStep(core: Core, job: Job, { terms, record, origin, old }: NewStep): void {
   const root = rootOf(core, terms.root);
   if (old === null) root.stepCount = countSteps(core, root) + 1;
-  // A job that names the old one in `after` must still find that it has failed.
+  // Keep the old job if another job names it in `after`, because that job must still see the failure.
   else if ([...dependentsFinder(core)(old.id)].length === 0) tombstoneJob(core, old);
   job.step = terms;
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;

@@ -1,4 +1,4 @@
-/** What a step inherits from the jobs that it runs within. Its executor gets this with `execute`. */
+/** Computes the rules that a step inherits from its ancestors. Its executor gets them with `execute`. */
 import type { Execute } from '@reelhost/protocol';
 import type { Job } from '../model/job.js';
 import { pathKey } from '../model/step-record.js';
@@ -10,7 +10,8 @@ export function stepRulesOf(core: Core, job: Job): Execute['step_rules'] {
   const ancestors = ancestorsOf(core, job);
   if (ancestors.length === 0) return undefined;
   const { tasks, executors } = core.policy;
-  // The nearest task decides first. An inner executor, such as that of commands, only runs a step for an outer one.
+  // The nearest task has precedence, but among executors the outermost has, because an inner one, such as the command
+  // executor, only runs a step on behalf of an outer one.
   const rules = [
     tasks.get(job.definition.task),
     ...ancestors.map((each) => tasks.get(each.job.definition.task)),

@@ -1,4 +1,4 @@
-/** The members by which `inspect` shows a job's place among steps, and where its own steps stand. */
+/** Builds the JSON members with which `inspect` shows a job's parent, its step path and the state of its own steps. */
 import { BROKER_FAILURES, type WaitingView } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import { jobMembers, rawJobMember } from '../jobs/job-view.js';
@@ -27,7 +27,7 @@ export function stepMembers(core: Core, job: Job, waitOf: (step: Job) => Waiting
   return own + rawJobMember('steps', `[${texts.join(',')}]`);
 }
 
-/** What the record of a finished step says about its replays. */
+/** The JSON members that describe the replays of a finished step. */
 function replayMembers(
   core: Core,
   { id, state, step }: Job,

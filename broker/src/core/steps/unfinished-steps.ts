@@ -1,4 +1,4 @@
-/** Finds a step whose work a job has left undone. Such a job must not succeed. docs/reference/steps.md. */
+/** Checks whether a job has left a step unfinished, in which case it must not succeed. docs/reference/steps.md. */
 
 import type { Succeeded } from '@reelhost/protocol';
 import { isInterruptedStep, type LeftoverPeriod } from '@reelhost/protocol/internal';
@@ -11,7 +11,7 @@ import { pathKey, type StepTerms, stepTitle } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { ledgerOf } from './step-records.js';
 
-/** A job's row holds their names, and is written while the disk is full. */
+/** Limits the names in `UndeliveredStep.unstored`, because they are written to the job's row while the disk is full. */
 const MAX_UNSTORED_STEPS = 256;
 
 /** The message of `step_unfinished`, or undefined if the job may succeed. */
@@ -28,9 +28,9 @@ export function whyUnfinished(core: Core, execution: Execution, report: Succeede
 }
 
 /**
- * Records that the client of a script could not give it the output of a step. A script without `pipefail` would not
- * notice, so its attempt cannot succeed. `named` is null for a step that has not become a job. With that step's `name`,
- * the script can make up for it by asking for the step again.
+ * Records that a client could not deliver a step's output to its script. A script without `pipefail` would not notice,
+ * so its attempt must not succeed. `named` is null for a step that has not become a job. If that step's `name` is
+ * given, the script can still succeed by requesting the step again.
  */
 export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?: string): void {
   const execution = scriptOf(core, peer);
@@ -42,7 +42,7 @@ export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?
   const earlier = job.undeliveredStep?.askedIn === askedIn ? job.undeliveredStep.unstored : [];
   if (earlier === undefined) return;
   const missing = earlier.filter((each) => each !== name && !isAccepted(core, execution, each));
-  // An attempt can use a name only once.
+  // An accepted step cannot be requested again, because an attempt can use a name only once.
   const mayRepeat = name !== undefined && !isAccepted(core, execution, name) && missing.length < MAX_UNSTORED_STEPS;
   const what = step
     ? `it did not get the whole output of its ${stepTitle(step)}`
@@ -62,8 +62,8 @@ function isAccepted(core: Core, { job, executionId }: Execution, name: string): 
 }
 
 /**
- * Records a script's `cancel`, which the command of a step or of a plain `run` sends when it gets a signal. A step counts
- * even if it has ended, because its command was still passing on the output.
+ * Records a script's `cancel`, which the command of a step or of a plain `run` sends when it gets a signal. A step
+ * counts even if it has ended, because its command was still passing on the output.
  */
 export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): void {
   const execution = scriptOf(core, peer);
@@ -71,7 +71,10 @@ export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): vo
   execution.lastCancel = { title: step === null ? `job ${id}` : `its ${stepTitle(step)}`, at: core.now.wall };
 }
 
-/** The running job within which a client is. Another user is believed only for a job that such a user's executor runs. */
+/**
+ * The execution within which a client runs. Another user's claim is trusted only if another user's executor runs that
+ * job.
+ */
 function scriptOf(core: Core, peer: Peer): Execution | undefined {
   const script = core.jobs.get(peer.withinJob ?? '');
   const execution = script === undefined ? null : executionOf(core, script);
@@ -80,7 +83,10 @@ function scriptOf(core: Core, peer: Peer): Execution | undefined {
   return !peer.isForeign || isServedByOther ? execution : undefined;
 }
 
-/** The work whose command was among the leftovers that the executor has ended. An earlier cancel is the script's own. */
+/**
+ * The title of the job or step that was cancelled because the executor killed the script's remaining processes. A
+ * cancel before the executor's first signal came from the script itself, and does not count.
+ */
 function cutOffWork({ lastCancel }: Execution, { leftovers = [] }: Succeeded): string | undefined {
   if (lastCancel === null) return undefined;
   const { title, at } = lastCancel;
@@ -89,7 +95,7 @@ function cutOffWork({ lastCancel }: Execution, { leftovers = [] }: Succeeded): s
     : undefined;
 }
 
-/** A step that still runs, or one that outlived the program of the job and has not come to a good end. */
+/** Finds a step that still runs, or one that outlived the job's program and then failed or had its command killed. */
 function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Succeeded): StepTerms | undefined {
   const { job, executionId } = execution;
   const open = job.steps?.values().next().value?.step;
@@ -98,7 +104,7 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
     const { programAskedAt: requestedAt } = course;
     const step = askedIn === executionId ? findJob(core, id) : null;
     if (requestedAt === undefined || step === null || step === 'expired') continue;
-    // A replayed step has ended before it was asked for.
+    // A replayed step has ended before its request, so use the later time.
     const endedAt = Math.max(requestedAt, step.completedAt ?? 0);
     const during = leftovers.filter(({ since, until }) => endedAt > since && requestedAt <= until);
     // A stop before the executor's first signal is the script's own, as with `kill $!` on its last line.
@@ -109,7 +115,7 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
   return undefined;
 }
 
-/** Whether its script has stopped it, or has ended before it. */
+/** Whether a step was interrupted, because its script stopped it or ended first. */
 export function isStopped(step: Job): boolean {
   const { error } = step;
   return (
