@@ -1,8 +1,8 @@
 /**
- * What the core has decided in a turn: records and effects.
+ * Defines the core's output for one commit batch: records to store and effects to carry out.
  *
- * The driver commits the records in one transaction. Only then it carries out the effects, in order: nothing is visible
- * before it is durable.
+ * The driver commits the records in one transaction before it carries out the effects, in order. So no peer sees a
+ * change before it is durable.
  */
 import type { Hold } from './model/hold.js';
 import type { Job, Secrets } from './model/job.js';
@@ -13,7 +13,7 @@ import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
 import type { StoredPayload } from './ports.js';
 
-/** What the driver has to do once the records of the turn are durable, in this order. */
+/** An action that the driver carries out, in order, once the records of the commit batch are durable. */
 export type Effect =
   /** One message; `requestId` is null when it has none. */
   | {
@@ -32,10 +32,10 @@ export type Effect =
       readonly secrets: Secrets | null;
       readonly tail: string;
     }
-  /** Reports `taken` with these bytes when the connection has taken all that was sent to it. */
+  /** Requests a `taken` input with this byte count, once the connection's send buffer is no longer full. */
   | { readonly kind: 'requestReceipt'; readonly to: ConnectionId; readonly bytes: number }
   | { readonly kind: 'closeConnection'; readonly to: ConnectionId }
-  /** `data` is base64. */
+  /** Writes a piece of a job's output. `data` is base64. */
   | {
       readonly kind: 'writeOutput';
       readonly source: { readonly jobId: string; readonly executionId: string; readonly attempt: number };
@@ -58,14 +58,14 @@ export type Effect =
       readonly fields: Readonly<Record<string, unknown>>;
     };
 
-/** What must be durable before the effects of the turn are carried out. */
+/** The changes that must be durable before the effects of their commit batch are carried out. */
 export interface Records {
   readonly jobs: Set<Job>;
   /** Ids of finished jobs that `retry` has replaced. */
   readonly replacedJobs: string[];
-  /** Leftovers by execution id. Null: it has ended. */
+  /** Holds that need a row of their own, by execution id. Null deletes the row. */
   readonly holds: Map<string, Hold | null>;
-  /** By root and path. */
+  /** Changed step records, by root job and path. */
   readonly steps: Map<string, StepRecord>;
   readonly sessions: Set<Session>;
   readonly schedules: Set<Schedule>;
@@ -75,9 +75,9 @@ export interface Records {
   readonly forgottenSchedules: string[];
   /** Tasks of which a job has started for the first time. */
   readonly taskNames: string[];
-  /** By the executor's name. Null: it was removed. */
+  /** The ops that each executor has declared, by its name. Null deletes the record. */
   readonly keptOps: Map<string, OpLists | null>;
-  /** The same. */
+  /** The records of resident executors, by name. Null deletes the record. */
   readonly residents: Map<string, ResidentRecord | null>;
 }
 

@@ -1,5 +1,6 @@
 /**
- * The only file of the core that other folders import: its door, what goes through it, and how stored objects are made.
+ * Exports the core's entry point, its inputs and outputs, and the classes of stored objects. Other folders import no
+ * other file of the core.
  */
 export { type Effect, hasNoRecords, noRecords, type Records } from './effects.js';
 export { withheldBytes } from './jobs/pacing.js';

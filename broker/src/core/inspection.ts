@@ -1,4 +1,4 @@
-/** Questions, which change nothing. `inspect` shows what the broker holds, page by page. docs/reference/local-protocol.md */
+/** Handles the read-only requests `inspect`, `status` and `result`. See docs/reference/local-protocol.md. */
 
 import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
 import type { StatsView } from '@reelhost/protocol/internal';
@@ -40,14 +40,14 @@ import { stepMembers } from './steps/step-view.js';
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
 
-/** A shorter beginning of an id would select a large part of a long history. */
+/** The shortest id prefix to search for. A shorter one would match a large part of a long history. */
 const SHORTEST_ID = 4;
 
 const MAX_AWAITED_TASKS = 100;
 
-/** Also a filter for jobs: those with a `failure`, whatever their state. */
+/** A `state` filter that selects the jobs with a `failure`, whatever their real state. */
 const FAILED = 'failed';
-/** Also a filter for jobs: the next to start, in one page. */
+/** A `state` filter that selects the next jobs to start, in a single page. */
 const WAITING = 'waiting';
 
 /** Describes an invalid filter or cursor. An empty page, or the first page again, would look like a valid reply. */
@@ -110,7 +110,7 @@ function isLive(state: string | undefined): boolean {
   return state === WAITING || JOB_STATES.some((each) => each === state && !isFinal(each));
 }
 
-/** Unfinished jobs are all in memory, so a long history is not searched. Newest first, like the journal's pages. */
+/** Lists unfinished jobs from memory, to avoid searching a long history. The newest come first, as in the journal. */
 function liveJobs(core: Core, request: Inspect): JobPage {
   const before = request.cursor === undefined ? Number.POSITIVE_INFINITY : Number(request.cursor);
   const { state, tasks, top_level: isTopLevel } = request;
@@ -131,7 +131,7 @@ function findPage(core: Core, request: Inspect): JobPage {
   return isLive(request.state) ? liveJobs(core, request) : core.archive.listJobs(request);
 }
 
-/** Jobs up to the size of a frame, because errors can be long. The next page begins where this one ends. */
+/** Returns a page of jobs and the next cursor. The page ends early if long errors would make it exceed a frame. */
 function jobsPage(core: Core, request: Inspect): [string, string | null] {
   const page = findPage(core, request);
   const texts: string[] = [];
@@ -149,7 +149,7 @@ function jobsPage(core: Core, request: Inspect): [string, string | null] {
   return [`[${texts.join(',')}]`, page.nextCursor];
 }
 
-/** The session of a job as a member. Its labels tell a client what the job belongs to. */
+/** Returns the job's JSON member `session`, whose labels show a client what the job belongs to. */
 function sessionOf(core: Core, { definition }: Job): string {
   const session = definition.sessionId === null ? null : findSession(core, definition.sessionId);
   if (session === null) return '';
@@ -159,7 +159,7 @@ function sessionOf(core: Core, { definition }: Job): string {
   );
 }
 
-/** The members that say when a job may run. Defaults are left out. */
+/** Returns the JSON members that say when a job may run. Defaults are left out. */
 function sharingOf(core: Core, job: Job, endless?: string): string {
   const { after, runIf, needs, cwd, umask } = job.definition;
   let waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
@@ -172,7 +172,7 @@ function sharingOf(core: Core, job: Job, endless?: string): string {
     foreign: job.foreign ?? undefined,
     ...job.origin,
   };
-  // A job that is still stopping has its units only in its hold.
+  // A job that is still stopping has lost its execution, so read its resource units from its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};
   const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined, waiting };
   const steps = stepMembers(core, job, (step) => waitingView(core, step));

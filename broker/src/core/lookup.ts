@@ -1,4 +1,4 @@
-/** Jobs and sessions, wherever they are: in memory or only in the journal. */
+/** Looks up jobs and sessions, first in memory and then in the journal. */
 import type { Job, JsonText } from './model/job.js';
 import type { Peer } from './model/peer.js';
 import type { Session } from './model/session.js';
@@ -8,18 +8,18 @@ export function findJob(core: Core, id: string): Job | 'expired' | null {
   return core.jobs.get(id) ?? core.recent.get(id) ?? findArchived(core, id);
 }
 
-/** The same without the jobs that retention has removed and only memory still has. */
+/** Like {@link findJob}, but ignores cached jobs that retention has removed from the journal. */
 export function findDurableJob(core: Core, id: string): Job | 'expired' | null {
   const recent = core.recent.get(id);
   return core.jobs.get(id) ?? (recent !== undefined && core.records.jobs.has(recent) ? recent : findArchived(core, id));
 }
 
-/** The journal does not know the tombstones of the open turn yet. */
+/** Reads a job from the journal, taking into account the tombstones that are not committed yet. */
 function findArchived(core: Core, id: string): Job | 'expired' | null {
   return core.records.tombstones.includes(id) ? 'expired' : core.archive.findJob(id);
 }
 
-/** The job that a request asks for. Null if there is none or its result is no longer kept: the request is refused. */
+/** Returns the job that a request names. If it is unknown or has expired, refuses the request and returns null. */
 export function keptJob(core: Core, peer: Peer, request: RequestRef, id: string): Job | null {
   const job = findJob(core, id);
   if (job !== null && job !== 'expired') return job;
@@ -30,7 +30,7 @@ export function keptJob(core: Core, peer: Peer, request: RequestRef, id: string)
   return null;
 }
 
-/** The raw result of a completed job, from wherever it is. */
+/** Returns the JSON text of a completed job's result, from memory or from the journal. */
 export function resultOf(core: Core, job: Job): JsonText {
   return job.result ?? core.archive.readResult(job) ?? 'null';
 }

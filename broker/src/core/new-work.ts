@@ -1,18 +1,18 @@
 /**
- * When the broker takes new work: not while it stops or cannot write its journal. Below the host's reserve of disk space
- * it refuses new sessions and new jobs outside sessions. Open sessions continue.
+ * Decides whether the broker accepts new work. It accepts none while it stops or cannot write its journal. Below the
+ * host's reserve of disk space it refuses new sessions and new jobs outside sessions. Open sessions continue.
  */
 import type { Peer } from './model/peer.js';
 import { type Core, type RequestRef, refuse } from './state.js';
 
-/** Refuses a request for new work that cannot be taken now. Returns false if it can. */
+/** Refuses a request for new work if the broker cannot accept it now. Returns whether it was refused. */
 export function refuseNewWork(core: Core, peer: Peer, request: RequestRef, needsSpace: boolean): boolean {
   if (!core.draining) return refuseUnstorable(core, peer, request, needsSpace);
   refuse(core, peer, request, 'unavailable', 'the broker is stopping', ',"reason":"stopping"');
   return true;
 }
 
-/** Refuses a request for which the journal or the disk has no room. Returns false if they have. */
+/** Refuses a request if the journal cannot be written or disk space is low. Returns whether it was refused. */
 export function refuseUnstorable(core: Core, peer: Peer, request: RequestRef, needsSpace: boolean): boolean {
   const { degraded, settings, space } = core;
   if (degraded !== null) {

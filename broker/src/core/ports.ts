@@ -1,4 +1,7 @@
-/** What the core may ask while it decides. It changes nothing, except for directories, sockets and claims. */
+/**
+ * Defines the interfaces through which the core queries the journal and the host. Their only side effects are on
+ * directories, sockets, claim files and stored orders.
+ */
 
 import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { HostProcess } from './model/identity.js';
@@ -24,69 +27,77 @@ export interface Archive {
   /** Some of the root's steps that have failed at `since` or later, the last to fail first. */
   failedSteps(root: string, since: number): Job[];
   findSession(id: string): Session | null;
-  /** Newest first. All jobs, those that ended in a state, or those of the session `id` or whose id begins with it. */
+  /**
+   * Lists jobs, newest first: all of them, those that ended in `state`, or those with the session or id prefix `id`.
+   */
   listJobs(request: PageRequest): JobPage;
-  /** With `id` only sessions whose id, or one of whose labels, begins with it. */
+  /** Lists sessions. With `id`, lists only those whose id or one of whose labels has that prefix. */
   listSessions(request: PageRequest): SessionPage;
-  /** The latest `limit` jobs outside sessions, and as many sessions, that ended at `since` (UTC ms) or later. Oldest first. */
+  /**
+   * Lists the latest `limit` jobs outside sessions, and as many sessions, that ended at `since` (UTC ms) or later. The
+   * oldest come first.
+   */
   listEnded(since: number, limit: number): Ended;
   taskNames(): string[];
-  /** By the executor's name. */
+  /** The stored op lists of executors, by name. */
   keptOps(): Map<string, OpLists>;
-  /** The same. */
+  /** The stored records of resident executors, by name. */
   residents(): Map<string, ResidentRecord>;
 }
 
-/** A cursor is opaque. */
+/** The filters and the position of a page. The cursor is opaque. */
 export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id' | 'tasks' | 'top_level'>;
 
-/** What is needed to find the arguments of a job in the journal. */
+/** The fields needed to find the arguments of a job in the journal. */
 export type StoredPayload = Pick<Readonly<Job>, 'id' | 'seq' | 'args' | 'completedAt'>;
 
 export type JobPage = { readonly jobs: Job[]; readonly nextCursor: string | null };
 export type Ended = { readonly jobs: Job[]; readonly sessions: Session[] };
 export type SessionPage = { readonly sessions: Session[]; readonly nextCursor: string | null };
 
-/** The host around the broker. */
+/** The core's access to the host: its processes, clock, policy and files. */
 export interface World {
   facts(): JournalFacts;
   readonly processes: Processes;
   /** The host's monotonic clock in ms when `Moment.mono` is 0. It goes on across restarts of the broker. */
   readonly hostClockMs: number;
-  /** That of the host. Only its owner can submit a job with a looser one. */
+  /** The host's umask. Only the owner can submit a job with a more permissive one. */
   readonly umask: number;
-  /** Whether the work gate is closed. */
+  /** Whether `reelhost pause` or a `[guest]` rule has paused the host. */
   isPaused(): boolean;
   /** The policy at the start. */
   readonly policy: HostPolicy;
-  /** Reads the policy again and opens its sockets. Returns a sentence if it is wrong. */
+  /** Reads the policy again and opens its sockets. Returns an error message if the policy is invalid. */
   reloadPolicy(): HostPolicy | string;
-  /** Makes the directory of a session. One that is there already is kept. @throws the error of the file system */
+  /** Creates a session's directory unless it exists. @throws the error of the file system */
   makeDirectory(sessionId: string): void;
   /** Whether an executor has pinned cached sources in the session. */
   hasPins(sessionId: string): boolean;
-  /** Whether a process of the host's owner has announced a `retry` of this job, or this schedule order. It counts once. */
+  /**
+   * Consumes the claim file with which a process of the host's owner has announced a request for this job or schedule
+   * order. Returns whether there was one.
+   */
   takeClaim(jobId: string): boolean;
-  /** Gives a job a durable copy of its schedule's order. After a failure the job has none, and fails with `no_order`. */
+  /** Gives a job a durable copy of its schedule's order. If the copy fails, the job fails with `no_order`. */
   copyOrder(orderId: string, jobId: string): void;
 }
 
 export interface Processes {
-  /** The process that has this pid in this PID namespace. Null in any doubt. */
+  /** Finds the process with this pid in this PID namespace. Returns null unless the match is certain. */
   find(pid: number, namespace: string | null): HostProcess | null;
   isRunning(process: HostProcess): boolean;
   /** Whether programs of a dead executor still run, or the guard that ends them. */
   hasLeftPrograms(executor: HostProcess, instanceId: string | null): boolean;
 }
 
-/** The journal's file, for `inspect` `stats` and with its names. */
+/** Statistics of the journal, under the field names of `inspect` `stats`. */
 export interface JournalFacts {
   readonly durability: 'full' | 'normal';
   readonly bytes: number;
   readonly wal_bytes: number;
   /** Finished jobs by state. */
   readonly finished: Readonly<Record<string, number>>;
-  /** The steps among them. */
+  /** The finished jobs that are steps, by state. */
   readonly finishedSteps?: Readonly<Record<string, number>>;
   /** The damaged journal that was set aside at this start, if any. */
   readonly set_aside: string | null;

@@ -3,8 +3,8 @@
  * extension can be resumed for a while. Jobs on a plain Tay connection were interrupted by the end of the broker, as
  * Tay documents.
  *
- * A restored execution cannot time out before its executor is back. If that does not come, as after a power cut, the
- * job was interrupted, however long ago it started.
+ * A restored execution cannot time out before its executor is back. If the executor does not return, as after a power
+ * cut, the job was interrupted, however long ago it started.
  */
 
 import {
@@ -59,9 +59,9 @@ export function restore(core: Core, stored: StoredState): void {
     core.holds.set(hold.run.executionId, hold);
     tieToJob(core, hold);
   }
-  // All come back before any ends, because a parent's hold waits for those of its steps.
+  // Restore all holds before releasing any, because a parent's hold waits for those of its steps.
   for (const hold of core.holds.values()) awaitEnd(core, hold);
-  // The graph comes first, because restoring an execution can end its job.
+  // Build the dependency graph first, because restoring an execution can end its job.
   for (const job of stored.jobs) core.jobs.set(job.id, job);
   for (const job of stored.jobs) link(core, job);
   for (const job of stored.jobs) linkStep(core, job);
@@ -75,19 +75,19 @@ export function restore(core: Core, stored: StoredState): void {
     (job.state === 'executing' ? running : waiting).push(job);
   }
   waiting.sort((a, b) => (a.dueAt ?? a.createdAt) - (b.dueAt ?? b.createdAt) || a.seq - b.seq);
-  // All come back before any ends, because the end of a job stops its steps.
+  // Restore all executions before ending any, because the end of a job stops its steps.
   const executions = running.map((job) => restoreExecution(core, job));
-  // A step's place in the queue depends on the executions of its ancestors.
+  // Queue the waiting jobs only now, because a step's position depends on the executions of its ancestors.
   for (const job of waiting) restoreWaiting(core, job);
   const strays = stored.jobs.filter((job) => hasOutlivedAttempt(core, job));
   abortSteps(core, strays, stepInterruption());
   for (const execution of executions) if (execution.phase === 'running') continueExecution(core, execution);
   restoreSessions(core);
-  // The deadlines of restored work are left to the next host, which has the configured limits.
+  // A temporary broker drops the timers of restored work, because only the next host has the configured limits.
   if (core.isBorrowed) core.timers = new Timers();
 }
 
-/** Only a journal of 0.5.0 has such steps. */
+/** Whether a step has outlived the parent's attempt that requested it. Only a journal of 0.5.0 has such steps. */
 function hasOutlivedAttempt(core: Core, job: Job): boolean {
   return job.step !== null && findStep(core, job.step.root, job.step.path)?.askedIn !== parentExecutionOf(core, job);
 }
@@ -119,7 +119,7 @@ function restoreExecution(core: Core, job: Job): Execution {
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, clock, job, session, null);
   // 0.5.0 did not store the parent.
   execution.terms = { ...terms, parent: terms.parent ?? parentExecutionOf(core, job) };
-  // With neither, no executor can prove that it is the process which never received the job.
+  // Without a stored identity or fingerprint, no executor can prove that it never received the job. So assume it did.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
   return execution;
@@ -127,7 +127,7 @@ function restoreExecution(core: Core, job: Job): Execution {
 
 function continueExecution(core: Core, execution: Execution): void {
   const { job, extension } = execution;
-  // A borrower does not know the host's `max_interruptions`, and does not stay to wait for an executor.
+  // A temporary broker does not know the host's `max_interruptions`, and does not stay to wait for an executor.
   const isDecided = core.isBorrowed ? hasEnded(core, execution) && !restartsForFree(execution) : !extension;
   if (isDecided) return interrupt(core, execution);
   waitForExecutor(core, execution);
@@ -135,7 +135,10 @@ function continueExecution(core: Core, execution: Execution): void {
   log(core, 'info', 'execution.awaited', { ...loggedIds(core, job), runtimeId: execution.runtimeId });
 }
 
-/** Adds what a journal of 0.2.0 or earlier lacks. A run gets the identity of its session, so a resume keeps both. */
+/**
+ * Fills in the clock and the executor's identity, which a journal of 0.2.0 or earlier lacks. An execution gets the same
+ * identity as its session, so that an executor which resumes it keeps both.
+ */
 function currentRun(
   core: Core,
   run: StoredExecution,
@@ -160,7 +163,10 @@ function restoreSession(core: Core, session: Session): void {
   core.records.sessions.add(session);
 }
 
-/** Those releases stored the pid of `hello` unchecked, so it may be that of another PID namespace. */
+/**
+ * Builds an executor's identity from a journal of 0.2.0 or earlier. Those releases stored the pid of `hello` unchecked,
+ * so it may belong to another PID namespace.
+ */
 function recordedExecutor(
   core: Core,
   runtimeId: string,
@@ -186,7 +192,7 @@ function restoreWaiting(core: Core, job: Job): void {
     job.timer = core.timers.atUtc(job.dueAt, due);
     return;
   }
-  // The wall clock may have been set back meanwhile, so no wait is longer than it can have been at first.
+  // Cap the wait at its longest possible original length, because the wall clock may have been set back.
   job.timer =
     job.state === 'retryable'
       ? after(core, Math.min(MAX_RETRY_WAIT_MS, Math.max(0, job.dueAt - core.now.wall)), due)
@@ -203,7 +209,7 @@ function restoreSessions(core: Core): void {
   const lost = [...core.sessions.values()].filter((session) => session.state === 'lost');
   lost.sort((a, b) => (a.lostAt ?? a.openedAt) - (b.lostAt ?? b.openedAt));
   for (const session of lost) {
-    // A journal of an earlier release has no time for this.
+    // Earlier releases did not store when a session was lost.
     if (session.lostAt === null) core.records.sessions.add(session);
     session.lostAt ??= core.now.wall;
     keepLost(core, session);

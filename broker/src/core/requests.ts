@@ -1,4 +1,4 @@
-/** Requests of connections: which one goes where, and when a connection may send which. */
+/** Checks that a connection may send a request now, and routes the request to its handler. */
 
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { markHeldByStop } from './dispatch/held-waiters.js';
@@ -46,7 +46,7 @@ export interface UnusableRequest {
   readonly report: Omit<ReportIds, 'request_id'> | undefined;
 }
 
-/** Handles a valid request. `bodyBytes` as in the input. */
+/** Handles a valid request. `bodyBytes` is the size of its `args`, `result` or `error`; see `Input` in step.ts. */
 export function requestReceived(core: Core, peer: Peer, request: Request, bodyBytes: number): void {
   if (isOutOfOrder(core, peer, request.type, request)) return;
   if (peer.outstanding.size > 0) {
@@ -73,7 +73,7 @@ export function requestUnusable(core: Core, peer: Peer, unusable: UnusableReques
   reportUnusable(core, peer, { ...request, ...report }, brokerError(failure, message));
 }
 
-/** `hello` comes first and once. Refuses everything else. */
+/** Refuses a request before `hello`, or a second `hello`. Returns whether the request was refused. */
 function isOutOfOrder(core: Core, peer: Peer, type: string, request: RequestRef): boolean {
   if ((peer.mode === 'new') === (type === 'hello')) return false;
   if (peer.mode === 'new') refuse(core, peer, request, 'hello_required', 'the first request must be hello');

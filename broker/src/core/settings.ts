@@ -1,7 +1,7 @@
 /**
- * Every limit and duration of the broker: one name, one default, one range. The command line, the documentation and the
- * tests read this table. Limits that Tay also has (local executor protocol v1) use Tay's defaults,
- * except connections and queue concurrency: a host has a connection for each task, and slots bound its work.
+ * Defines the name, default and range of every limit and duration of the broker. The command line, the documentation
+ * and the tests read this table. Limits that Tay also has (local executor protocol v1) use Tay's defaults, except
+ * connections and queue concurrency, because a host has a connection for each task, and slots bound its work.
  *
  * An operator uses the key in lower case with underscores: `maxFrameBytes` is `max_frame_bytes`.
  */
@@ -91,7 +91,7 @@ export const LIMITS = {
   maxSessionGraceMs: row('ms', 20_000, 0, HOUR, '`invalid_session`', 'the longest `grace_ms`'),
   maxCancelWaitMs: row('ms', 20_000, 0, HOUR, '`invalid_request`', 'the longest `wait_ms` of a `cancel`'),
   maxSessions: row('count', 4_096, 1, 1_000_000, '`capacity`', 'sessions that are not closed'),
-  // Not less than the default: gateways rely on the answers to the last 256 ops.
+  // The minimum equals the default, because gateways rely on the answers to the last 256 ops.
   sessionResults: row('count', 256, 256, 100_000, '`job_expired`', 'results kept per session'),
   lostSessionMs: row('ms', DAY, 0, 365 * DAY, '`session_closed`', 'how long a lost session waits to be closed'),
   maxLostSessions: row('count', 256, 0, 1_000_000, '`session_closed`', 'lost sessions; the oldest are closed'),
@@ -198,9 +198,9 @@ export function settingsOf(
 ): Settings | string {
   const given = KEYS.map((key) => [key, named[key] ?? LIMITS[key].value]);
   const values = Object.fromEntries(given) as Record<LimitKey, number>;
-  // Up to 0.2.0 one limit held for all connections, and operators rely on that.
+  // Up to 0.2.0 `max_timeout_ms` applied to all connections, and operators rely on that.
   values.extensionMaxTimeoutMs = named.extensionMaxTimeoutMs ?? named.maxTimeoutMs ?? values.extensionMaxTimeoutMs;
-  // Up to 0.5.0 an operator raised max_output_bytes for the sake of steps too.
+  // Up to 0.5.0 `max_output_bytes` also limited the output of steps, so raising it still raises this limit.
   values.maxStepOutputBytes = named.maxStepOutputBytes ?? Math.max(values.maxStepOutputBytes, values.maxOutputBytes);
   for (const [inner, outer, margin] of NESTED_LIMITS) {
     if (values[inner] + margin <= values[outer]) continue;

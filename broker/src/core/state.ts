@@ -25,7 +25,7 @@ type LogEffect = Extract<Effect, { readonly kind: 'log' }>;
 /** A request of one type as the protocol package reads it. */
 export type RequestOf<T extends Request['type']> = Extract<Request, { readonly type: T }>;
 
-/** What a reply needs of its request. */
+/** The part of a request that its reply needs. */
 export type RequestRef = { readonly request_id: string };
 
 /** Who this broker is, for `hello_ok` and for execution ids. */
@@ -33,7 +33,7 @@ export interface Identity {
   readonly version: string;
   /** Random id of the journal. */
   readonly instance: string;
-  /** Number of this start of the journal. */
+  /** How many times a broker has started on this journal, including this start. */
   readonly generation: number;
   /** Absolute path of the folder in which all session directories are. */
   readonly sessionsDir: string;
@@ -46,7 +46,7 @@ export interface Degraded {
   readonly since: number;
 }
 
-/** The whole state of a broker, and the decisions of the current turn so far. */
+/** The whole state of a broker, and the decisions of the current commit batch so far. */
 export class Core {
   readonly peers = new Map<ConnectionId, Peer>();
   /** Unfinished jobs. */
@@ -54,42 +54,42 @@ export class Core {
   readonly recent: RecentJobs;
   readonly sessions = new Map<string, Session>();
   readonly schedules = new Map<string, Schedule>();
-  /** See jobs/task-names.ts. */
+  /** The tasks of which a job has ever started. See jobs/task-names.ts. */
   readonly taskNames: Set<string>;
   readonly lanes = new ReadyLanes();
   readonly outages = new Outages();
-  /** By task. */
+  /** The executors that serve each task, by task name. */
   readonly servers = new Map<string, Servers>();
-  /** By the executor's name. */
+  /** Executors on standby, by name. */
   readonly standby = new Map<string, Standby>();
-  /** By the executor's name. */
+  /** Resident executors, by name. */
   readonly residents = new Map<string, Resident>();
-  /** By the executor's name. See sharing/kept-ops.ts. */
+  /** The stored op lists of executors, by name. See sharing/kept-ops.ts. */
   readonly keptOps: Map<string, OpLists>;
-  /** Until this monotonic ms an executor that lists its ops may come back. */
+  /** The monotonic ms until which the broker waits for disconnected executors that have declared specific ops. */
   ownersAwayUntil = Number.NEGATIVE_INFINITY;
   /** Until this monotonic ms the executors that have outlived the last broker may come back. */
   executorsBackAt = Number.NEGATIVE_INFINITY;
-  /** Executing jobs per queue, sessions' jobs apart. */
+  /** The number of executing jobs per queue, not counting jobs of sessions. */
   readonly executing = new Map<string, number>();
   /** Every execution that holds a slot or waits for its executor to come back. */
   readonly executions = new Map<string, Execution>();
-  /** By execution id. */
+  /** All holds, by execution id. A client's hold has the key `hold.<hold_id>`. */
   readonly holds = new Map<string, Hold>();
   /** The clients that wait for a hold, by its key in `holds`. */
   readonly holdWaiters = new Map<string, HoldWaiter>();
   /** The executions that only wait for other jobs. */
   readonly coordinators = new Set<Execution>();
-  /** What waiting jobs kept from later ones in the last round of dispatching. */
+  /** The resources that waiting jobs reserved in the last dispatch, so that later jobs cannot take them. */
   claims: { readonly job: Job; readonly needs: Needs; readonly peer: Peer }[] = [];
   /** Set while a search for a deadlock is planned. */
   deadlockCheck: Timer | null = null;
   policy: Policy;
-  /** The work gate is closed. */
+  /** Whether `reelhost pause` or a `[guest]` rule has paused the host. */
   isPaused: boolean;
-  /** How many jobs a named executor had when its connection ended, until its supervisor asks. */
+  /** How many jobs a named executor had when its connection ended. Kept until `executor_exited` arrives. */
   readonly jobsAtExit = new Map<string, number>();
-  /** The jobs that fail when their executor is back. See peers/unannounced-stops.ts. */
+  /** Jobs that were stopped too often, and fail when their executor reconnects. See peers/unannounced-stops.ts. */
   readonly stoppedTooOften = new Set<Job>();
   /** How many jobs a named executor has finished since its supervisor last reported its exit. */
   readonly finishedJobs = new Map<string, number>();
@@ -99,15 +99,15 @@ export class Core {
   readonly lostSessions = new Set<Session>();
   /** Ids of cancelled schedules that are still remembered, oldest first. */
   readonly endedSchedules = new Set<string>();
-  /** Firings since a monotonic ms, for the limit of a second. */
+  /** Counts the schedules' firings since a monotonic ms, to enforce `max_firings` per second. */
   firings = { since: Number.NEGATIVE_INFINITY, count: 0 };
-  /** Firings of schedules that wait for the end of the last one, by its job. */
+  /** Firings with overlap `queue`, by the id of the earlier job that each one waits for. */
   readonly queuedFirings = new Map<string, () => void>();
-  /** By job. */
+  /** The connections that watch each job, by job id. */
   readonly subscribers = new Map<string, Set<Peer>>();
-  /** By finished job: the connections that get its outcome when they have read more. */
+  /** The connections for which flow control is holding back a finished job's outcome, by job id. */
   readonly owedOutcomes = new Map<string, Set<Peer>>();
-  /** With the prefix of the task keys that each asks for. */
+  /** The connections of `watch_registry`, each with the task prefix that it has requested. */
   readonly registrySubscribers = new Map<Peer, string>();
   /** The connections of `watch_ends`. `sentAt`: monotonic ms of the last push. */
   readonly endWatchers = new Map<Peer, { ends: EndTally | null; sentAt: number }>();
@@ -120,19 +120,22 @@ export class Core {
   dispatchWanted = false;
   nextPush = 0;
   residentArgsBytes = 0;
-  /** Characters of all replies since the last turn ended. */
+  /** Characters of all replies since the last commit batch ended. */
   repliedChars = 0;
   /** UTF-16 units of all secrets that are held for unfinished jobs. */
   secretsHeld = 0;
   /** Monotonic ms of the start. */
   startedAt = 0;
   draining = false;
-  /** It serves one command while no host runs. It decides nothing that depends on the host's limits. */
+  /**
+   * Whether this is a temporary broker, which serves one command while no host runs. It decides nothing that depends on
+   * the host's limits.
+   */
   isBorrowed = false;
   degraded: Degraded | null = null;
   /** Free space on the disk of the state directory, null before it is measured. `low`: less than the host's reserve. */
   space: { readonly freeBytes: number | null; readonly low: boolean } = { freeBytes: null, low: false };
-  /** What has happened since this process began, as `inspect` `stats` shows it. */
+  /** Event counts since this process began, as `inspect` `stats` shows them. */
   readonly counters = newCounters();
   /** The share of steps in the counters of the same names. */
   readonly stepCounters = { enqueued: 0, completed: 0, discarded: 0, cancelled: 0 };
@@ -155,11 +158,11 @@ export class Core {
     this.isPaused = world.isPaused();
   }
 
-  /** Sets the moment from which the peers of the last broker can return. */
+  /** Sets the broker's start time, at which the resume window for the previous broker's peers begins. */
   startAt(now: Moment): void {
     this.now = now;
     this.startedAt = now.mono;
-    // Executors outlive a broker. A new journal has never had any.
+    // Executors may have outlived the previous broker, unless this is the journal's first start.
     if (this.identity.generation > 1) this.ownersAwayUntil = now.mono + this.settings.resumeWindowMs;
   }
 }
@@ -199,7 +202,7 @@ export function push(core: Core, peer: Peer, type: string, fields: string): void
   core.effects.push({ kind: 'send', to: peer.id, type, requestId, text: messageText(type, requestId, fields) });
 }
 
-/** Ends a connection with an error that answers no request. It gets no further work meanwhile. */
+/** Ends a connection with an error that answers no request. The peer gets no further work meanwhile. */
 export function disconnect(core: Core, peer: Peer, code: ErrorCode, message: string): void {
   const text = encodeError(undefined, code, { message });
   core.effects.push({ kind: 'send', to: peer.id, type: 'error', requestId: null, text });
@@ -234,7 +237,7 @@ export function loggedIds(core: Core, job: Job): { readonly jobId: string; reado
   return jobId === undefined ? { jobId: job.id } : { jobId, localId: job.id };
 }
 
-/** A line for the log, written with this turn's effects. */
+/** Adds a log line to the effects of the current commit batch. */
 export function log(core: Core, level: LogEffect['level'], event: string, fields: LogEffect['fields']): void {
   core.effects.push({ kind: 'log', level, event, fields });
 }

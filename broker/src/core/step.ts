@@ -1,10 +1,10 @@
 /**
- * The door of the broker's core. Nothing outside this folder changes its state.
+ * The entry point of the broker's core. Nothing outside this folder changes its state.
  *
- *   take(input) … take(input) → endTurn() → the driver commits the records → committed() → the driver carries out the effects in order
+ *   take(input) … → endTurn() → the driver commits the records → committed() → it carries out the effects in order
  *
- * A turn whose records cannot be committed stays open: it takes further inputs, and the next `endTurn` returns all of
- * it.
+ * This cycle is one commit batch. If its records cannot be committed, the batch stays open and takes further inputs,
+ * and the next `endTurn` returns all its records and effects.
  */
 
 import type { ErrorCode, Request } from '@reelhost/protocol';
@@ -32,7 +32,7 @@ import { restoreResidents } from './sharing/residents.js';
 import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, disconnect } from './state.js';
 
-/** What the shell reports to the core. Inputs of a connection that has ended are ignored. */
+/** An event that the driver reports to the core. Inputs of a connection that has ended are ignored. */
 export type Input =
   | {
       readonly kind: 'connected';
@@ -41,7 +41,7 @@ export type Input =
       readonly isForeign: boolean;
     }
   | { readonly kind: 'closed'; readonly from: ConnectionId }
-  /** An executor has not answered a `ping` in time; it was last heard `silentMs` ago. */
+  /** An executor has not answered a `ping` in time; it was last seen `silentMs` ago. */
   | { readonly kind: 'silent'; readonly from: ConnectionId; readonly silentMs: number }
   | { readonly kind: 'heard'; readonly from: ConnectionId }
   | { readonly kind: 'taken'; readonly from: ConnectionId; readonly bytes: number }
@@ -66,7 +66,7 @@ export type Input =
   /** Deadlines may have passed. */
   | { readonly kind: 'time' };
 
-/** What the shell may see of a connection. */
+/** The fields of a connection that code outside the core may read. */
 export type PeerView = Pick<
   Readonly<Peer>,
   | 'mode'
@@ -81,13 +81,13 @@ export type PeerView = Pick<
   | 'owedPongs'
 >;
 
-/** What the shell may see of the state. `records` and `effects` are those of the open turn. */
+/** The state that code outside the core may read. `records` and `effects` are those of the current commit batch. */
 export interface View {
   readonly peers: ReadonlyMap<ConnectionId, PeerView>;
   readonly isPaused: boolean;
-  /** The unfinished ones. */
+  /** The unfinished jobs. */
   readonly jobs: { has(id: string): boolean };
-  /** The finished jobs whose outcomes a connection has yet to be sent. */
+  /** The finished jobs whose outcome still has to be sent to some connection. */
   readonly owedOutcomes: ReadonlyMap<string, unknown>;
   readonly schedules: ReadonlyMap<string, Pick<Readonly<Schedule>, 'cancelledAt' | 'definition'>>;
   readonly executions: ReadonlyMap<
@@ -96,7 +96,7 @@ export interface View {
   >;
   readonly records: { readonly jobs: { readonly size: number } };
   readonly effects: readonly Effect[];
-  /** Characters of all replies since the last turn ended. */
+  /** Characters of all replies since the last commit batch ended. */
   readonly repliedChars: number;
 }
 
@@ -110,12 +110,12 @@ export class Engine {
     this.view = this.#core;
   }
 
-  /** Takes over what a journal holds. Called once, before the first input. */
+  /** Restores the state from the journal. Call it once, before the first input. */
   restore(stored: StoredState, isBorrowed = false, now: Moment = this.#core.now): void {
     this.#core.startAt(now);
     this.#core.isBorrowed = isBorrowed;
     registerUnstarted(this.#core);
-    // A borrower has no policy, and would take every process for gone.
+    // A temporary broker has no policy, so it would wrongly conclude that every resident executor has exited.
     if (!isBorrowed) restoreResidents(this.#core);
     restore(this.#core, stored);
   }
@@ -169,7 +169,7 @@ export class Engine {
     }
   }
 
-  /** Starts what can be started, and returns everything decided since the last commit. */
+  /** Ends the commit batch: dispatches jobs, and returns all records and effects since the last commit. */
   endTurn(): { readonly records: Records; readonly effects: readonly Effect[] } {
     const core = this.#core;
     dispatch(core);
@@ -179,14 +179,14 @@ export class Engine {
     return { records: core.records, effects: core.effects };
   }
 
-  /** The records of the turn are in the journal. A new turn begins. */
+  /** Begins a new commit batch. Call it when the records of the current one are in the journal. */
   committed(): void {
     const core = this.#core;
     for (const job of core.records.jobs) {
       job.stored = true;
       if (job.completedAt !== null) jobEnded(core, job);
       if (job.resident || job.args === null || job.argsBytes <= KEPT_ARGS_BYTES) continue;
-      // The recent jobs have counted them.
+      // A finished job keeps its arguments, because the cache of recent jobs has already counted their size.
       if (!core.jobs.has(job.id)) continue;
       core.residentArgsBytes -= job.argsBytes;
       job.args = null;

@@ -1,4 +1,4 @@
-/** The `cancel` request. The job's end is durable before the executor is asked to stop. */
+/** Handles `cancel`. The job's end is durable before the executor is asked to stop. */
 
 import { abort, abortSteps, stepInterruption } from '../dispatch/settlement.js';
 import { hasEnded, runsNow } from '../jobs/executions.js';
@@ -12,7 +12,10 @@ import { after, type Core, type RequestOf, refuse, reply } from '../state.js';
 import { executionsWithin } from '../steps/step-records.js';
 import { noteCancel, noteUndelivered } from '../steps/unfinished-steps.js';
 
-/** Handles `cancel`. A second cancel of the same job succeeds too, and a resent one does not end a retry. */
+/**
+ * Handles `cancel`. A second cancel of the same job succeeds too. A request with the `cancel_id` of an earlier cancel
+ * does not end a job that has been retried since.
+ */
 export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>): void {
   const { job_id: id, wait_ms: waitMs, request_id: requestId } = request;
   const job = findJob(core, id);
@@ -32,9 +35,10 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   let isStopped = !executions.some((execution) => execution.connection === null && !hasEnded(core, execution));
   if (!isFinal(job.state)) {
     job.cancelId = request.cancel_id ?? job.cancelId;
-    // The moment of a cancel decides where the output ends.
+    // Mark the job as foreign, because another user could choose where its output ends by timing the cancel.
     if (peer.isForeign) markForeign(core, job, 'cancelled');
-    // A step's own client passes on the signal that ends its script, whose next attempt may continue the work.
+    // A client inside the parent job cancels its step when a signal ends the script. That counts as an interruption, so
+    // that the script's next attempt may continue the work.
     if (peer.withinJob === job.step?.parent) abortSteps(core, [job], stepInterruption('its parent has stopped it'));
     else abort(core, job);
   }

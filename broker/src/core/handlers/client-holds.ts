@@ -1,10 +1,11 @@
 /**
- * A client's hold: resources for work that is no job, such as a request to a model server. It goes behind the jobs
- * that were waiting for them. Asking again extends it, and tells the client when a job wants it. A client that waits
- * keeps its places in the queue (hold-positions.ts) while it goes on asking, so that later jobs cannot starve it.
+ * Handles `hold` and `release`, with which a client reserves resources for work that is not a job, such as a request to
+ * a model server. A hold queues behind the jobs that already wait for those resources. Repeating the request extends
+ * the hold, and the reply says whether a job wants it. A waiting client keeps its queue positions (hold-positions.ts)
+ * as long as it repeats the request, so that later jobs cannot starve it.
  *
- * Its row in the journal stays after a release, for as long as the connection lasts, so only the first `hold` waits for
- * the disk. A restarted broker therefore counts it as held until the client is back or dead.
+ * The hold's journal row stays after a release until the connection closes, so only the first `hold` waits for the
+ * disk. A restarted broker therefore counts the resources as held until the client reconnects or is dead.
  */
 import { usesFault } from '@reelhost/protocol';
 import { dispatch } from '../dispatch/dispatch.js';
@@ -28,17 +29,17 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   if (peer.hold !== null && peer.hold.run.executionId !== key) {
     return refuse(core, peer, request, 'invalid_request', 'a connection has one hold_id');
   }
-  // Jobs that came in this turn must have made their claims.
+  // Dispatch first, so that jobs enqueued in this commit batch claim their resources ahead of the hold.
   dispatch(core);
   const present = core.holds.get(key);
   const demand = demandOf(core, request);
   core.holds.delete(key);
-  // `waits` alone stands for one piece of work, which starts when the hold is granted.
+  // `waits` without `waiters` stands for one piece of work, which starts when the hold is granted.
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
   const positions = positionsOf(core, key, waiters, demand.needs, present !== undefined);
   const [first = null] = positions.values();
   const blocker = blockerOf(core, demand, first) ?? evictBlockingResidents(core, demand) ?? takenUnit(core, demand);
-  // A wish that no end of a job can meet must keep no job waiting.
+  // Do not queue a demand that exceeds the host's total resources, because it would block the jobs behind it.
   const isPossible = usesFault(demand.needs.uses, core.policy.resources) === undefined;
   const keepsWaiting = blocker !== null || request.waiters !== undefined;
   if (isPossible && keepsWaiting) keepPositions(core, key, { ...demand, name: request.name, positions });
@@ -52,13 +53,13 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   reply(core, peer, 'hold_state', request.request_id, `,"state":"${state}","message":${JSON.stringify(blocker ?? '')}`);
 }
 
-/** Handles `release`, also of a hold that does not exist. */
+/** Handles `release`. Releasing a hold that does not exist succeeds too. */
 export function releaseForClient(core: Core, peer: Peer, request: RequestOf<'release'>): void {
   releaseHold(core, keyOf(request.hold_id));
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** The work may go on without the connection, so the hold stays until its process is dead or its time is over. */
+/** Keeps a disconnected client's hold until its process dies or the hold expires, because its work may continue. */
 export function clientLeft(core: Core, { hold }: Peer): void {
   if (hold === null) return;
   const key = hold.run.executionId;
@@ -68,7 +69,10 @@ export function clientLeft(core: Core, { hold }: Peer): void {
   awaitEnd(core, hold);
 }
 
-/** The work cannot be told which device to use. So of named units it takes those that it names, or else all. */
+/**
+ * Returns the resources that a hold takes. The broker cannot choose a device for the client's work, so of a resource
+ * with named units the hold takes those that the request names, or else all of them.
+ */
 function demandOf({ policy }: Core, request: Request): Demand {
   const named = Object.keys(request.uses).flatMap((name) => {
     const chosen = unitsOf(request.units, name);
@@ -89,7 +93,7 @@ function blockerOf(core: Core, { needs }: Demand, position: Position | null): st
   return scarce === undefined ? null : `a job needs resource ${scarce}`;
 }
 
-/** Has resident executors give way. Returns the obstacle until they have exited. */
+/** Evicts the resident executors that block a demand. Returns the blocker's description until they have exited. */
 function evictBlockingResidents(core: Core, demand: Demand): string | null {
   const [resident] = blockingResidents(core, demand);
   if (resident === undefined) return null;
@@ -110,7 +114,7 @@ function keep(core: Core, peer: Peer, request: Request, demand: Demand, present:
   const key = keyOf(request.hold_id);
   const stored = peer.hold;
   if (stored === null) {
-    // The client's last connection may not have ended yet.
+    // Detach the hold from the client's previous connection, which may still be open.
     for (const other of core.peers.values()) if (other.hold?.run.executionId === key) other.hold = null;
   }
   const found =
@@ -119,7 +123,7 @@ function keep(core: Core, peer: Peer, request: Request, demand: Demand, present:
       : { pid: stored.run.pid, mark: stored.run.terms.mark };
   const { pid = null, mark = null } = found || {};
   const terms: ExecutionTerms = { ...NO_TERMS, ...demand, identity: key, mark };
-  // A clock that stands still: the row does not say when the hold was last extended.
+  // Store a stopped clock, because the journal row is not updated when the hold is extended.
   const clock = { since: hostTime(core), heldAt: hostTime(core) };
   const startedAt = present?.run.startedAt ?? core.now.wall;
   const run = { executionId: key, runtimeId: peer.runtimeId, pid, extension: true, idempotent: false, startedAt };
@@ -133,7 +137,7 @@ function keep(core: Core, peer: Peer, request: Request, demand: Demand, present:
     releaseHold(core, key);
   });
   core.holds.set(key, hold);
-  // Units that a reload has taken from it are free now.
+  // A policy reload may have taken units from the hold, and waiting jobs can use them now.
   core.dispatchWanted ||= present !== undefined && !isStored;
   peer.hold = hold;
 }

@@ -1,6 +1,6 @@
 /**
- * Handles `remove`: drops the arguments, result and output of a finished job. Its id stays as a tombstone until retention
- * forgets it, so a repeated `enqueue` never runs the job a second time.
+ * Handles `remove`: drops the arguments, result and output of a finished job. Its id stays as a tombstone until
+ * retention forgets it, so a repeated `enqueue` never runs the job a second time.
  */
 
 import { wholeOfQueue } from '@reelhost/protocol';

@@ -19,7 +19,7 @@ import { scriptOf } from '../sharing/nested-waits.js';
 import { type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { admit, createJob } from './submission.js';
 
-/** An id in a JSON array, with its quotes and comma. */
+/** The size of one job id in a JSON array, with its quotes and comma. */
 const LISTED_ID_BYTES = 35;
 const OWNER_ONLY = "only the host's owner can run it again, with: reelhost retry";
 
@@ -31,7 +31,7 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
   const jobWithOrder = peer.isForeign ? firstWithOrder(core, id) : undefined;
-  // The CLI of 0.3.0 uses the shared socket, and makes a claim.
+  // The CLI of 0.3.0 uses the shared socket, so it proves with a claim file that it acts for the owner.
   if (jobWithOrder !== undefined && !core.world.takeClaim(id)) {
     const text = jobWithOrder === id ? OWNER_ONLY : `job ${jobWithOrder} of the owner depends on it, so ${OWNER_ONLY}`;
     return refuse(core, peer, request, 'retry_rejected', text, ',"reason":"owner_only"');
@@ -53,7 +53,7 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
 
 type RetryFault = { readonly reason: string; readonly text: string };
 
-/** A job that cleans up could remove what the new run makes. */
+/** Refuses a retry while a cleanup job (`run_if`) of this job runs, because it could remove the new run's files. */
 function cleanupFault(core: Core, id: string): RetryFault | null {
   for (const { job } of core.executions.values()) {
     if (job.definition.runIf === undefined || !cleansUpAfter(core, job).has(id)) continue;
@@ -75,7 +75,10 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   return parent && { reason: 'dependency_failed', text: `it depends on job ${parent.id}; retry that job first` };
 }
 
-/** Among a job and those that have failed with it: one that runs the owner's command or uses the owner's variables. */
+/**
+ * Returns the first job that runs the owner's command or uses the owner's variables, among `rootId` and the dependents
+ * that failed because of it.
+ */
 function firstWithOrder(core: Core, rootId: string): string | undefined {
   const dependentsOf = dependentsFinder(core);
   const ids = new Set([rootId]);
@@ -91,10 +94,10 @@ function reviveDependents(core: Core, rootId: string, script: string | null): st
   const ids = [rootId];
   for (const parentId of ids) {
     for (const job of dependentsOf(parentId)) {
-      // One with `run_if` that has not run yet waits for the new outcome.
+      // An unfinished dependent has `run_if`, and must now wait for the outcome of the retry.
       if (core.jobs.has(job.id)) {
         link(core, job);
-        // A revived job that is skipped has that outcome already.
+        // If the revived dependency was skipped at once, there is nothing to wait for, so decide now.
         if (job.blockers === 0 && isNeedless(core, job)) applyTransition(core, job, SKIPPED);
       } else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
         ids.push(replace(core, job, script).id);

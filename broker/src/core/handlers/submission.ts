@@ -93,7 +93,7 @@ function idOf(core: Core, options: EnqueueOptions): string {
   return core.entropy.jobId();
 }
 
-/** `same`: the request defines the job as it is. */
+/** Replies to an `enqueue` of an existing job. `same` says whether the request matches the job's definition. */
 function answerKnown(core: Core, peer: Peer, request: Enqueue, job: Job, same: boolean, secrets: Secrets | null): void {
   if (!same && (request.session_id === undefined || job.definition.sessionId !== request.session_id)) {
     return refuse(core, peer, request, 'invalid_enqueue', `job ${job.id} exists with another definition`);
@@ -126,7 +126,7 @@ function tooLarge(core: Core, peer: Peer, request: Enqueue, what: string, limit:
 function mayEnqueue(core: Core, peer: Peer, request: Enqueue, session: Session | null): boolean {
   const { maxLiveJobs, maxSecretsHeld } = core.settings;
   const fault = request.session_id === undefined ? null : sessionFault(request.session_id, session, request.task);
-  // A stopping broker records a step for the next broker. A refusal would fail the running parent.
+  // A stopping broker still stores a step for the next broker, because a refusal would fail the running parent.
   const refuses = request.options.parent === undefined ? refuseNewWork : refuseUnstorable;
   if (fault !== null) refuse(core, peer, request, ...fault);
   else if (refuses(core, peer, request, session === null)) return false;
@@ -164,14 +164,14 @@ export function createJob(
   return job;
 }
 
-/** Puts a new job into its lane, or lets it wait for its time and its dependencies. */
+/** Queues a new job for dispatch, or makes it wait for its start time and its dependencies. */
 export function admit(core: Core, job: Job): void {
   const failed = failedDependency(core, job);
   if (failed !== null) return applyTransition(core, job, afterDependency(failed));
   link(core, job);
   if (job.blockers === 0 && isNeedless(core, job)) return applyTransition(core, job, SKIPPED);
   const { runAt } = job.definition;
-  // A retried job has already waited.
+  // Count the delay from the job's creation, so that a retried job does not wait again.
   const delayMs = (job.definition.delayMs ?? 0) - Math.max(0, core.now.wall - job.createdAt);
   if (delayMs > 0) {
     job.state = 'scheduled';

@@ -1,8 +1,9 @@
 /**
- * The graph of `after`. A job can only name jobs that exist, so there is no cycle. The journal keeps a job as long as
- * one that names it has not succeeded.
+ * Maintains the dependency graph of `after`. A job can only name jobs that exist, so there is no cycle. The journal
+ * keeps a job as long as any of its dependents has not succeeded.
  *
- * A job with `run_if` cleans up. It waits for the end of all its dependencies, and never runs beside their work.
+ * A job with `run_if` is a cleanup job. It waits until all its dependencies have ended, and never runs at the same time
+ * as their work.
  */
 import { findDurableJob, findJob } from '../lookup.js';
 import { hasFailed, isSkipped, type Job } from '../model/job.js';
@@ -29,7 +30,7 @@ export function failedDependency(core: Core, job: Job): Job | null {
   return null;
 }
 
-/** Whether a job whose dependencies have all ended need not run. One that has begun keeps its retries. */
+/** Whether to skip a job whose dependencies have all ended. A job that has already started keeps its retries. */
 export function isNeedless(core: Core, job: Job): boolean {
   const { after, runIf } = job.definition;
   if (after.length === 0 || runIf === 'always' || job.attempt > job.spentAttempts || job.state === 'retryable')
@@ -38,7 +39,10 @@ export function isNeedless(core: Core, job: Job): boolean {
   return runIf === 'failure' ? !parents.some(hasFailed) : parents.some(isSkipped);
 }
 
-/** Ids of the jobs after which a job cleans up: its dependencies, and those because of which they did not run. */
+/**
+ * Returns the ids that a `run_if` job cleans up after: its dependencies, and recursively the dependencies of each one
+ * that ended as `dependency_failed`.
+ */
 export function cleansUpAfter(core: Core, { definition }: Job): Set<string> {
   const ids = new Set(definition.runIf === undefined ? [] : definition.after);
   for (const id of ids) {
@@ -65,9 +69,9 @@ export function unlink(core: Core, job: Job): void {
   job.blockers = 0;
 }
 
-/** Finds the jobs that name one in `after` and had not succeeded at the last commit. */
+/** Returns a function that lists a job's dependents, except those that had succeeded at the last commit. */
 export function dependentsFinder(core: Core): (parentId: string) => Generator<Job> {
-  // The journal does not know the jobs of the open turn yet.
+  // The jobs of the current commit batch are not in the journal yet.
   const unwritten = [...core.records.jobs].filter((job) => !job.stored && job.definition.after.length > 0);
   return function* (parentId) {
     const fresh = unwritten.filter((job) => job.definition.after.includes(parentId)).map((job) => job.id);

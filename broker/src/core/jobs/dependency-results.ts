@@ -1,6 +1,7 @@
 /**
- * Writes `after` of `execute`: how the dependencies of a job have ended. Results and errors are included as long as they
- * fit, and never in part. The executor asks for the others, which the journal keeps until the job has succeeded.
+ * Builds the `after` field of an execute message, which says how the dependencies of a job have ended. Results and
+ * errors are included as long as they fit, and never in part. The executor requests the others, which the journal keeps
+ * until the job has succeeded.
  */
 import { isWithin, quote } from '@reelhost/protocol';
 import { findJob, resultOf } from '../lookup.js';
@@ -10,13 +11,13 @@ import { ENVELOPE_BYTES } from '../settings.js';
 import type { Core } from '../state.js';
 import { errorText } from './job-view.js';
 
-/** The longest entry without a result or an error. */
+/** The maximum size of an entry of `after`, without its result or error. */
 export const DEPENDENCY_BYTES = 128;
-/** UTF-16 units of all results and errors in one `execute`. Most jobs never read them. */
+/** The limit, in UTF-16 units, for all results and errors in one execute message. Most jobs never read them. */
 const MAX_INCLUDED = 131_072;
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
-/** Left for the details of an error in an entry. */
+/** The JSON nesting levels that remain for an error's details inside an entry of `after`. */
 const DETAILS_LEVELS = 29;
 
 export function afterField(core: Core, job: Job, peer: Peer): string {
@@ -25,7 +26,7 @@ export function afterField(core: Core, job: Job, peer: Peer): string {
   let capacity = capacityFor(core, job, peer);
   const entries = job.definition.after.map((id) => {
     const parent = findJob(core, id);
-    // Only a damaged journal loses one. The executor's question for it then gets an error.
+    // Only a damaged journal loses a dependency. If the executor requests its result, it gets an error.
     if (parent === null || parent === 'expired') return `{"job_id":"${id}","state":"discarded","failed":true}`;
     const head = `{"job_id":"${id}","state":"${parent.state}","failed":${hasFailed(parent)}`;
     const outcome = parent.resultBytes > capacity ? '' : outcomeField(core, parent);
@@ -42,7 +43,10 @@ function historyFields(parent: Job): string {
   return parent.attempt === parent.spentAttempts ? `,"started":false${foreign}` : foreign;
 }
 
-/** The frame must fit, and the orders for all slots of the executor share one bound. */
+/**
+ * Returns how many UTF-16 units of results and errors to include. The message must fit into a frame, and the execute
+ * messages for all slots of the executor share half of `max_unread_bytes`.
+ */
 function capacityFor({ settings }: Core, job: Job, peer: Peer): number {
   const growth = job.secrets === null || job.secrets === 'missing' ? 0 : job.secrets.growth;
   const taken = ENVELOPE_BYTES + job.argsBytes + growth + job.definition.after.length * DEPENDENCY_BYTES;

@@ -1,4 +1,7 @@
-/** Handles `watch_ends`. Ends are counted and pushed together, so the messages do not grow with a large batch. */
+/**
+ * Handles `watch_ends`. Finished jobs and sessions are counted and pushed as one summary, so a large batch of jobs does
+ * not cause a flood of messages.
+ */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isSkipped, type Job } from '../model/job.js';
 import type { EndTally, Peer } from '../model/peer.js';
@@ -23,19 +26,19 @@ function countEarlierEnds(core: Core, peer: Peer, { since, missed_since }: Reque
   if (missed_since !== undefined) {
     const missed = core.archive.listEnded(missed_since, MAX_MISSED_ENDS);
     for (const job of missed.jobs) jobs.set(job.id, job);
-    // The journal does not have those of the open turn yet.
+    // Sessions closed in the current commit batch are not in the journal yet.
     const closing = [...core.records.sessions].filter(({ closedAt }) => closedAt !== null);
     for (const session of [...missed.sessions, ...closing]) countSession(core, peer, session);
   }
   if (since !== undefined) {
     for (const job of core.recent.values()) if ((job.completedAt ?? 0) >= since) jobs.set(job.id, job);
   }
-  // Their commit counts them.
+  // Leave out the jobs of the current commit batch, because `jobEnded` counts them after the commit.
   for (const { id } of core.records.jobs) jobs.delete(id);
   for (const job of jobs.values()) countJob(core, peer, job);
 }
 
-/** Call it when the end of a job is committed. */
+/** Counts a finished job for all `watch_ends` subscribers. Call it once the job's end is committed. */
 export function jobEnded(core: Core, job: Job): void {
   if (core.endWatchers.size > 0) for (const peer of core.endWatchers.keys()) countJob(core, peer, job);
 }
@@ -65,7 +68,7 @@ function noEnds(): EndTally {
   return { done: 0, failed: 0, cancelled: 0, job_ids: [], session_ids: [], skipped: 0, last_ended_at: 0 };
 }
 
-/** The tally of the next push. The first end after a push schedules the next one. */
+/** Returns the tally for a subscriber's next push. The first call after a push schedules the next push. */
 function openTally(core: Core, peer: Peer): EndTally {
   const watch = core.endWatchers.get(peer);
   if (watch === undefined || watch.ends !== null) return watch?.ends ?? noEnds();

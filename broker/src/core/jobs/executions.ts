@@ -1,4 +1,4 @@
-/** The life of executions. Each one occupies a slot of its executor, its session, and a place in its queue. */
+/** Begins, detaches and frees executions. Each one occupies an executor's slot, and its session or a queue slot. */
 
 import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
@@ -7,7 +7,9 @@ import { type Core, isDead, push } from '../state.js';
 import { awaitEnd, hasStoppingSteps, keepLeftover, keepQueueSlot, releaseHold, takeHold } from './holds.js';
 import { probeStart } from './start-probe.js';
 
-/** An execution starts, or is restored after a restart. It takes its slot, its session and its place in the queue. */
+/**
+ * Registers a new or restored execution, which takes its executor's slot, its resources, and its session or queue slot.
+ */
 export function beginExecution(core: Core, execution: Execution): void {
   const { job, session, connection } = execution;
   const { queue, sessionId } = job.definition;
@@ -20,7 +22,7 @@ export function beginExecution(core: Core, execution: Execution): void {
   if (sessionId === null) core.executing.set(queue, (core.executing.get(queue) ?? 0) + 1);
 }
 
-/** Separates a job from its execution. If the executor is away, the execution ends now. */
+/** Separates a job from its execution. If the executor is disconnected, the execution ends now. */
 export function detachExecution(core: Core, job: Job): void {
   const execution = executionOf(core, job);
   job.execution = null;
@@ -31,7 +33,7 @@ export function detachExecution(core: Core, job: Job): void {
   else keepLeftover(core, execution);
 }
 
-/** An execution has its outcome, but its work goes on. It leaves its session, which may take the next job. */
+/** Handles an execution whose work continues after it has reported its outcome. Its session may take the next job. */
 export function outlastJob(core: Core, execution: Execution): void {
   if (execution.session !== null) execution.session.runningExecution = null;
   execution.session = null;
@@ -42,23 +44,29 @@ export function executionOf(core: Core, job: Job): Execution | null {
   return job.execution === null ? null : (core.executions.get(job.execution.executionId) ?? null);
 }
 
-/** Whether an execution without a connection has certainly ended. An absent executor may still work. */
+/** Whether an execution without a connection has certainly ended. A disconnected executor may still be working. */
 export function hasEnded(core: Core, execution: Execution): boolean {
   return !execution.extension || isDead(core, execution.pid, execution.terms.mark);
 }
 
-/** Whether its executor is away, but not yet for longer than a healthy one may take to reconnect. */
+/** Whether the execution's executor is disconnected, but still within the time that it may take to reconnect. */
 export function isInResumeWindow(core: Core, { awaySince }: Execution): boolean {
   return awaySince !== null && core.now.mono < awaySince + core.settings.resumeWindowMs;
 }
 
-/** False also for a job that died with its host, and waits for the next one to decide how it continues. */
+/**
+ * Whether a job is really running. In a temporary broker this is false for an `executing` job that died with its host,
+ * which keeps that state until the next host decides how it continues.
+ */
 export function runsNow(core: Core, job: Job): boolean {
   const execution = core.isBorrowed ? executionOf(core, job) : null;
   return execution === null ? job.state === 'executing' : !hasEnded(core, execution);
 }
 
-/** Frees slot and session, and answers the requests that waited for the end. `stopped`: it runs no more. */
+/**
+ * Frees an execution's slot and session, and answers the requests that waited for its end. `stopped` says whether the
+ * work is known to have stopped.
+ */
 export function freeExecution(core: Core, execution: Execution, stopped: boolean): void {
   const { connection, job, session } = execution;
   if (connection !== null) {
@@ -73,7 +81,8 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   if (connection !== null) releaseHold(core, execution.executionId);
   else {
     const hold = keepLeftover(core, execution);
-    // Whoever closes the session asks again, and must learn when the absent executor has stopped.
+    // The client repeats `close_session` to learn when the disconnected executor has stopped, so track that in the
+    // hold.
     if (!stopped && (session?.state === 'closing' || session?.state === 'closed')) hold.sessionId = session.id;
     awaitEnd(core, hold, execution.awaySince ?? core.now.mono);
   }
@@ -87,10 +96,10 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   if (session.runningExecution === execution) {
     session.runningExecution = null;
     release(session);
-  } else core.records.sessions.add(session); // It was closed over this execution.
+  } else core.records.sessions.add(session); // The session was closed while this execution still ran.
 }
 
-/** Asks the executor to stop. It may be away or ignore the request. */
+/** Sends `cancel_execution`, unless the executor is disconnected. The executor may ignore the request. */
 export function stopExecution(
   core: Core,
   execution: Pick<Execution, 'connection' | 'executionId'>,

@@ -1,9 +1,11 @@
 /**
- * Decides when the resources of an execution are free: when its executor reports, comes back without the work, or is
- * dead and its programs are gone. A cancel, a timeout, a lost connection and a restart of the broker prove none of these.
+ * Decides when the resources of an execution are free: when its executor reports, reconnects without the work, or is
+ * dead and its programs are gone. A cancel, a timeout, a lost connection or a restart of the broker does not prove
+ * that.
  *
- * An execution without resources has a hold only as a leftover, because a whole-host job must wait for it too.
- * A parent's hold also lasts until its steps have stopped: they may use its resources without having asked for them.
+ * A leftover is the hold of an execution that its job no longer waits for, but whose work may still run. Even an
+ * execution without resources gets one, because a whole-host job must wait for it too. A parent's hold also lasts until
+ * its steps have stopped, because they may use its resources without having requested them.
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
@@ -27,7 +29,7 @@ export function takeHold(core: Core, execution: Execution): Hold {
   return hold;
 }
 
-/** The job goes on without this execution, whose work may still run. */
+/** Stores the execution's hold as a leftover, because the job has moved on while this work may still run. */
 export function keepLeftover(core: Core, execution: Execution): Hold {
   const hold = takeHold(core, execution);
   hold.isLeftover = true;
@@ -37,8 +39,9 @@ export function keepLeftover(core: Core, execution: Execution): Hold {
 }
 
 /**
- * Work that outlasts its outcome may still write the job's files. So the job's next attempt, its cleanups and the next
- * job of a full queue wait for it. That wait has a limit, because the work may hang.
+ * Keeps the queue slot of work that continues after reporting its outcome, because that work may still write the job's
+ * files. The job's next attempt, its cleanup jobs and the next job of a full queue wait for it. That wait has a limit,
+ * because the work may hang.
  */
 export function keepQueueSlot(core: Core, hold: Hold, queue: string): void {
   hold.turnIn = queue;
@@ -48,7 +51,7 @@ export function keepQueueSlot(core: Core, hold: Hold, queue: string): void {
   });
 }
 
-/** Whether the next attempt and the cleanups of a leftover's job still wait for its own work, or for that of its steps. */
+/** Whether the job's next attempt and cleanup jobs must still wait for this hold's work, or for that of its steps. */
 export function delaysFollowers(core: Core, { run, turnIn, awaitsSteps }: Hold): boolean {
   if (turnIn !== null || !(run.terms.hasOutcome || awaitsSteps)) return true;
   return [...core.holds.values()].some(
@@ -56,7 +59,7 @@ export function delaysFollowers(core: Core, { run, turnIn, awaitsSteps }: Hold):
   );
 }
 
-/** Whether a hold is that of a job's run which has yet to report. */
+/** Whether a hold belongs to an execution of job `id` that has not reported its outcome yet. */
 export function isUnreported({ jobId, run }: Hold, id: string): boolean {
   return jobId === id && !run.terms.hasOutcome;
 }
@@ -82,12 +85,15 @@ export function hasStoppingSteps(core: Core, executionId: string): boolean {
   return false;
 }
 
-/** Whether its end matters to the next user of its resources or slot, to its parent, or to a supervisor that limits it. */
+/**
+ * Whether anything waits for the execution to stop: the next user of its resources or slot, its parent job, or a
+ * supervisor that enforces its time limit.
+ */
 export function isAwaited({ needs, parent, hasOutcome, limit }: ExecutionTerms): boolean {
   return needs !== null || parent !== undefined || hasOutcome === true || limit !== undefined;
 }
 
-/** Records in the session of a leftover whether its work has stopped. */
+/** Records in the hold's session, if it has one, whether the work has stopped. */
 export function recordSessionStopped(core: Core, { sessionId }: Hold, stopped: boolean): void {
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (session === null) return;
@@ -96,8 +102,9 @@ export function recordSessionStopped(core: Core, { sessionId }: Hold, stopped: b
 }
 
 /**
- * How much longer `timeout_sec` spares a leftover from the journal. Its work may have ended while the broker was down,
- * and its executor needs time to say so. A hold without a visible process would expire before it could be blamed.
+ * Returns how much longer a hold restored from the journal is exempt from its executor's `timeout_sec`. The work may
+ * have ended while the broker was down, and the executor needs time to report that. A hold without a known process gets
+ * no grace, because it would expire before it could be reported as overdue.
  */
 export function remainingGraceMs(core: Core, { run, leftAt, connection }: Hold): number {
   if (run.terms.limit === undefined || run.pid === null || leftAt !== null || connection !== null) return 0;
@@ -105,8 +112,8 @@ export function remainingGraceMs(core: Core, { run, leftAt, connection }: Hold):
 }
 
 /**
- * Watches a leftover whose executor has been away since a monotonic ms. If the broker cannot see its process, the hold
- * ends with the resume window.
+ * Polls a hold whose executor has disconnected, and releases it when the work has stopped or its time is up. If the
+ * broker cannot see the process, the hold ends one resume window after `disconnectedSince` (monotonic ms).
  */
 export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mono): void {
   const { executionId, runtimeId, pid, extension, clock, terms } = hold.run;
@@ -114,7 +121,7 @@ export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mo
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
   const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
   const allowedMs = hold.timeoutMs + (terms.limit?.stopMs ?? 0);
-  // An absent executor has no slot to keep.
+  // Ignore `hasOutcome`, which only keeps a slot occupied, because a disconnected executor has no slots.
   const leftMs = isAwaited({ ...terms, hasOutcome: undefined })
     ? Math.max(remainingGraceMs(core, hold), allowedMs - elapsedMs)
     : 0;
@@ -126,7 +133,7 @@ export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mo
       return;
     }
     if (isAwaited(terms)) log(core, 'warn', 'hold.expired', { jobId: hold.jobId, runtimeId, peerPid: pid });
-    // Nothing proves that the work has stopped.
+    // The hold has only expired, so do not record in its session that the work has stopped.
     hold.sessionId = null;
     releaseHold(core, executionId);
   };
@@ -141,15 +148,19 @@ function hasStopped(core: Core, hold: Hold): boolean {
   return !core.world.processes.hasLeftPrograms({ pid, mark }, instanceIdOf(identity));
 }
 
-/** An executor whose work outlives it removes the remains of its predecessor before it registers the task. */
+/**
+ * Whether an executor that connected after the execution began serves its task. If work can outlive its executor, as a
+ * container does, the next executor removes that work before it registers the task.
+ */
 function hasSuccessor(core: Core, { task, run }: Hold): boolean {
   const since = (run.clock?.since ?? 0) - core.world.hostClockMs;
   return [...core.peers.values()].some((peer) => peer.tasks.has(task) && peer.connectedAt > since);
 }
 
 /**
- * An executor is back. It owes a report for each step, job with steps, or holder of resources or of a session, that it
- * still runs, because it would not report the end of unwanted work. Other leftovers that still run expire by themselves.
+ * Compares the holds of abandoned executions with the `resume` list of their reconnected executor, and releases those
+ * whose work has ended. For a running step, job with steps, or holder of resources or of a session, the broker requests
+ * a report, because the executor would not report the end of unwanted work. Other such holds expire by themselves.
  */
 export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {

@@ -1,13 +1,13 @@
 /**
- * What the broker reads in the arguments and results of jobs. The string `args.op` is the op, by which executors declare
- * what they serve and what may run again.
+ * Extracts the few values that the broker needs from the arguments and results of jobs. The string `args.op` is the op,
+ * by which executors declare what they serve and what may run again.
  */
 import { lastErrorLine } from '@reelhost/daemon/last-error-line';
 import { sameJson } from '@reelhost/protocol';
 import type { Job, JsonText } from '../model/job.js';
 import type { Core } from '../state.js';
 
-/** Characters of a title in a list. */
+/** The maximum length of a job's title in a list. */
 const MAX_TITLE = 200;
 /** Larger arguments are not read for a list, which may have 500 jobs. */
 const MAX_LISTED_BYTES = 16_384;
@@ -19,11 +19,11 @@ export function opOf(core: Core, job: Job): string {
 }
 
 function readOp(args: string): string {
-  // Most arguments have no such key, written plainly or with escapes. They are not parsed.
+  // Skip parsing unless the text may contain the key `op`, plainly or with escapes. Most arguments do not.
   return args.includes('"op"') || args.includes('\\u') ? readNames(args).op : '';
 }
 
-/** The op, and the string `args.title`: what a person calls the job. Empty if there is none. */
+/** Returns the op and `args.title`, the job's name for people. Each is empty if the arguments have none. */
 export function namesOf(core: Core, job: Job): { readonly op: string; readonly title: string } {
   if (job.argsBytes > MAX_LISTED_BYTES) return { op: job.op ?? '', title: '' };
   return readNames(job.args ?? core.archive.readArgs(job));
@@ -37,15 +37,16 @@ function readNames(args: string): { op: string; title: string } {
   };
 }
 
-/** Longer results are not searched. A log in them is far shorter. */
+/** The longest result that is searched for an exit code. A program's log in a result is far shorter. */
 const MAX_SEARCHED = 262_144;
-/** Most results have no such member. They are not parsed. */
+/** Matches a non-zero `exitCode`, so that most results need no parsing. */
 const FAILED = /"exitCode":-?[1-9]/;
 const MAX_REASON = 300;
 
 /**
- * Tells why the program of a completed job failed, or null. An op that ran a program is completed whatever its exit code
- * was, and the result says so: `{exitCode, stderrTail}`. docs/reference/local-protocol.md, Registry and inspection.
+ * Returns why the program of a completed job failed, or null. An op that ran a program is completed whatever its exit
+ * code was, and the result says so: `{exitCode, stderrTail}`. docs/reference/local-protocol.md, Registry and
+ * inspection.
  */
 export function programFailure(result: JsonText): string | null {
   if (result.length > MAX_SEARCHED || !FAILED.test(result)) return null;

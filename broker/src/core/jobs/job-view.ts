@@ -1,5 +1,6 @@
 /**
- * The wire format of jobs and their errors. Tay's local executor protocol v1, section 3.2, and docs/reference/local-protocol.md.
+ * Serializes jobs and their errors for the wire. See Tay's local executor protocol v1, section 3.2, and
+ * docs/reference/local-protocol.md.
  */
 
 import { isWithin, quote } from '@reelhost/protocol';
@@ -13,11 +14,11 @@ import type { Core } from '../state.js';
 import { namesOf } from './job-contents.js';
 import { outcomeErrorFor } from './ownership.js';
 
-/** A message may have 33 levels. Left for a text beside `type`: a result, or the arguments of `execute`. */
+/** The JSON nesting levels that remain for a result or the arguments of `execute`, out of a message's 33. */
 export const FIELD_LEVELS = 32;
-/** Left for the arguments inside `job`. */
+/** The JSON nesting levels that remain for the arguments inside `job`. */
 const JOB_ARGS_LEVELS = 31;
-/** Left for the details of a job's error inside the error of a request. */
+/** The JSON nesting levels that remain for the details of a job's error inside the error of a request. */
 const DETAILS_LEVELS = 30;
 const MAX_PLAIN_ENTRIES = 10_000;
 
@@ -27,20 +28,20 @@ export function isLarge(core: Core, units: number): boolean {
 }
 
 /**
- * Whether a valid JSON text that grows by `growth` units can be sent to a plain Tay client. It accepts 1 MiB, and 10,000
- * entries in one container. After a larger message it drops its connection and all its work.
+ * Whether a valid JSON text that grows by `growth` units can be sent to a plain Tay client. That client accepts 1 MiB,
+ * and 10,000 entries in one container. After a larger message it drops its connection and all its work.
  */
 export function fitsPlainClient(core: Core, text: string, maxLevels: number, growth = 0): boolean {
   return !isLarge(core, text.length + growth) && isWithin(text, maxLevels, MAX_PLAIN_ENTRIES);
 }
 
-/** Members of a job, each after a comma. Undefined ones are left out. */
+/** Serializes members of a job view, each after a comma. Undefined members are left out. */
 export function jobMembers(members: { [K in keyof JobView]?: JobView[K] | undefined }): string {
   const text = JSON.stringify(members);
   return text === '{}' ? '' : `,${text.slice(1, -1)}`;
 }
 
-/** A member whose JSON text exists already, and keeps its bytes. */
+/** Serializes a member whose value is JSON text already, and leaves that text unchanged. */
 export function rawJobMember(name: keyof JobView, text: string): string {
   return `,"${name}":${text}`;
 }
@@ -57,8 +58,8 @@ export function jobText(core: Core, peer: Peer, job: Job, full: boolean): string
 }
 
 /**
- * A job for lists: without its arguments, but with the names in them. A person can then tell what ran, how far it is and
- * why it failed. `members` are further ones.
+ * Serializes a job for lists, with its op and title instead of its arguments, so that a person can see what ran, how
+ * far it is and why it failed. `members` is the JSON text of additional members.
  */
 export function jobSummary(core: Core, job: Job, members: string): string {
   const { op, title } = namesOf(core, job);
@@ -98,7 +99,7 @@ function viewText(job: Job, args: string, more: string): string {
   return `${text}}`;
 }
 
-/** Tay shows `{code, version}`. The executor's own error stands beside it. */
+/** Serializes `errors` as Tay's `{code, version}`, with the executor's own type, message and traceback added. */
 function errorsText(error: JobError | null): string {
   if (error === null) return '[]';
   const { code, type, message, traceback } = error;
@@ -113,7 +114,7 @@ export function errorText(error: JobError): string {
   return `${text}}`;
 }
 
-/** Inside the error of a request this error is one level deeper. Details that become too deep are left out. */
+/** Serializes a job's error for use inside a request's error. Details that would be nested too deeply are left out. */
 export function nestedErrorText(error: JobError): string {
   if (error.details === undefined || isWithin(error.details, DETAILS_LEVELS)) return errorText(error);
   return errorText({ ...error, details: undefined });

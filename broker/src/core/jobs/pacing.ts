@@ -1,6 +1,7 @@
 /**
- * Paces orders and outcomes by what their connection has taken. While a peer is behind, its jobs stay in their lanes and
- * its outcomes in the journal, so neither takes memory, and a ping or a cancel waits behind one large message at most.
+ * Applies flow control to execute messages and outcomes. A receipt is the driver's confirmation that a connection has
+ * taken the bytes sent so far. While a peer is behind, its jobs stay queued and its outcomes stay in the journal. So
+ * neither fills a send buffer, and a ping or a cancel waits behind one large message at most.
  */
 import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';
@@ -9,9 +10,12 @@ import { type Core, push } from '../state.js';
 import { settledFields } from './job-view.js';
 
 const MAX_WINDOW_BYTES = 1_048_576;
-/** The rest of `max_unread_bytes` is for the message that crosses the window, and for replies. */
+/**
+ * The send window is only a fraction of `max_unread_bytes`, which leaves space for replies and for the one message that
+ * overshoots the window.
+ */
 const WINDOWS_PER_LIMIT = 32;
-/** Several, so that small messages never wait for a receipt. */
+/** Several receipts are requested per send window, so that small messages never wait for one. */
 const RECEIPTS_PER_WINDOW = 4;
 /** About the size of a `job_settled` without its result or error. */
 const OUTCOME_BYTES = 128;
@@ -24,7 +28,7 @@ export function isBehind(core: Core, peer: Peer): boolean {
   return peer.untakenBytes >= windowBytes(core);
 }
 
-/** Counts an order or an outcome that has just become an effect. */
+/** Counts an execute message or an outcome against the peer's send window, and requests a receipt when one is due. */
 export function countSent(core: Core, peer: Peer, bytes: number): void {
   peer.untakenBytes += bytes;
   peer.bytesSinceReceipt += bytes;
@@ -33,7 +37,7 @@ export function countSent(core: Core, peer: Peer, bytes: number): void {
   peer.bytesSinceReceipt = 0;
 }
 
-/** Handles a receipt, and sends what has waited for it. */
+/** Frees `bytes` of the peer's send window, and sends the pending outcomes that now fit. */
 export function bytesTaken(core: Core, peer: Peer, bytes: number): void {
   core.dispatchWanted ||= peer.mode !== 'client' && isBehind(core, peer);
   peer.untakenBytes -= bytes;
@@ -60,12 +64,15 @@ export function pushOutcome(core: Core, peer: Peer, job: Job): void {
   countSent(core, peer, OUTCOME_BYTES + Math.max(fields.length, job.resultBytes));
 }
 
-/** Call it before a finished job is removed or replaced, so that nobody who waits for its outcome loses it. */
+/** Sends a job's outcome to all peers for which it is pending. Call it before the job is removed or replaced. */
 export function flushOutcome(core: Core, jobId: string): void {
   for (const peer of core.owedOutcomes.get(jobId) ?? []) pushPending(core, peer, jobId);
 }
 
-/** Whether {@link flushOutcome} of all these jobs would get nobody cut off. One window is left for replies. */
+/**
+ * Whether {@link flushOutcome} of all these jobs would keep every peer within `max_unread_bytes`, with one send window
+ * to spare for replies.
+ */
 export function canFlushOutcomes(core: Core, jobs: readonly Job[]): boolean {
   const capacity = core.settings.maxUnreadBytes - windowBytes(core);
   const peers = new Set(jobs.flatMap(({ id }) => [...(core.owedOutcomes.get(id) ?? [])]));
@@ -84,11 +91,12 @@ function pushPending(core: Core, peer: Peer, jobId: string): void {
   forgetPending(core, peer, jobId);
   const job = findJob(core, jobId);
   if (job !== null && job !== 'expired' && isFinal(job.state)) pushOutcome(core, peer, job);
-  // Only memory had the job when it was watched. No push can say that it is gone, but the reply to the next `watch` does.
+  // The job was only in the memory cache when the peer watched it, and is gone now. No push message can report that, so
+  // close the connection. The reply to the peer's next `watch` lists the job as unknown.
   else core.effects.push({ kind: 'closeConnection', to: peer.id });
 }
 
-/** About how much the broker would have sent to a peer that is behind. */
+/** Estimates the bytes that flow control is holding back from a peer. */
 export function withheldBytes(peer: Pick<Peer, 'owedOutcomes' | 'withheldOrderBytes'>): number {
   let bytes = peer.withheldOrderBytes;
   for (const each of peer.owedOutcomes.values()) bytes += each;

@@ -1,8 +1,9 @@
 /**
- * Where secrets go in a job's arguments: every JSON string that is exactly `reelhost-secret:<name>`, never a key.
- * docs/reference/local-protocol.md, Secrets. The text is never parsed: everything else in it stays as it is, byte for byte.
+ * Inserts secrets into a job's arguments. A placeholder is any JSON string, except a key, that is exactly
+ * `reelhost-secret:<name>`. The text is never parsed, so all its other bytes stay unchanged. See
+ * docs/reference/local-protocol.md, Secrets.
  */
-/** SECRET_PREFIX of the protocol, written out: a pattern is never composed. */
+/** Matches a placeholder. The protocol's SECRET_PREFIX is written out, so that no pattern is built from a string. */
 const PLACEHOLDER = /(?<!\\)"reelhost-secret:([^"\\]*)"(?!\s*:)/g;
 
 /** Returns the arguments with the secrets inserted. A name without a secret stays unchanged. */
@@ -12,7 +13,10 @@ export function putSecrets(args: string, secrets: Readonly<Record<string, string
   );
 }
 
-/** Weighs the secrets without inserting them, because one secret may appear in thousands of places. */
+/**
+ * Measures the secrets (`held`) and how much they lengthen the arguments (`growth`). It does not insert them, because
+ * one secret may appear thousands of times.
+ */
 export function measureSecrets(
   args: string,
   secrets: Readonly<Record<string, string>>,

@@ -2,7 +2,7 @@
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import type { Core } from '../state.js';
 
-/** Those that are due come first, then those behind a dependency, then those that wait for a time. */
+/** Lists due jobs first, then jobs that wait for a dependency, then jobs that wait for a time. */
 export function nextJobs(core: Core, limit: number, isWanted: (job: Job) => boolean): Job[] {
   const found: Job[] = [];
   for (const job of core.jobs.values()) {

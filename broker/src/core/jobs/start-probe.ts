@@ -3,10 +3,11 @@
  * `cancel_execution` together, it cancels an async task before its first line, and sends nothing about it.
  *
  * A timer cannot decide that, because a blocked client may still start a synchronous task. So the broker sends a ping,
- * and a second one after the pong. The first pong can overtake a `started`, because the client answers it before it runs
- * its new tasks. It cannot read the second ping without having run them, and it writes its messages in order.
+ * and a second one after the pong. The first pong can overtake a `started`, because the client answers it before it
+ * runs its new tasks. It cannot read the second ping without having run them, and it writes its messages in order.
  *
- * Another executor may omit `started`, or send it late. Once a connection has shown that, only its reports free its slots.
+ * Another executor may omit `started`, or send it late. Once a connection has shown that, only its reports free its
+ * slots.
  */
 import type { Execution } from '../model/execution.js';
 import type { Peer } from '../model/peer.js';
@@ -16,7 +17,7 @@ import { after, type Core, push } from '../state.js';
 const PROBE_AFTER_MS = 1000;
 const PINGS = 2;
 
-/** Call it when a plain executor is asked to stop an execution. */
+/** Schedules the check of whether an execution was dropped. Call it after sending a plain executor a cancel. */
 export function probeStart(core: Core, peer: Peer, executionId: string): void {
   after(core, PROBE_AFTER_MS, () => {
     const execution = findUnstarted(core, peer, executionId);
@@ -24,7 +25,7 @@ export function probeStart(core: Core, peer: Peer, executionId: string): void {
   });
 }
 
-/** Takes a pong. Returns the execution of which it proves that it will never start, or null. */
+/** Handles a pong. Returns the execution if the pong proves that it will never start, and otherwise null. */
 export function takePong(core: Core, peer: Peer, pingId: string): Execution | null {
   peer.owedPongs = Math.max(0, peer.owedPongs - 1);
   const execution = findUnstarted(core, peer, pingId.slice(0, pingId.lastIndexOf('/')));
@@ -37,12 +38,15 @@ export function takePong(core: Core, peer: Peer, pingId: string): Execution | nu
   return execution;
 }
 
-/** Takes a report that is no refusal. Tay's client sends none without a `started` before it. */
+/**
+ * Stops probing a peer that reports an execution without having sent `started`, which Tay's client never does. Do not
+ * call it for a refusal.
+ */
 export function noteReport(peer: Peer, { started }: Execution): void {
   peer.worksUnannounced ||= !started;
 }
 
-/** Takes a message about an execution that is over. Tay's client sends none about one that it has dropped. */
+/** Stops probing a peer that sends a message about an execution that seemed dropped. Tay's client never does that. */
 export function noteLateMessage(peer: Peer, executionId: string): void {
   peer.worksUnannounced ||= executionId === peer.lastDroppedId;
 }

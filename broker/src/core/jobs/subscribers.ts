@@ -1,4 +1,7 @@
-/** The connections that are sent a job's end and progress. docs/reference/local-protocol.md, Outcomes and progress. */
+/**
+ * Tracks which connections watch a job, and sends them its progress and outcome. See docs/reference/local-protocol.md,
+ * Outcomes and progress.
+ */
 import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
@@ -8,7 +11,7 @@ import { forgetPending, sendOutcome } from './pacing.js';
 /** Subscribes a connection to the end and the progress of an unfinished job. */
 export function watchJob(core: Core, peer: Peer, jobId: string): void {
   peer.watches.add(jobId);
-  // This wait may complete a deadlock of steps, which the dispatcher looks for.
+  // A wait from inside a job may cause a deadlock of steps, so let the dispatcher check for one.
   core.dispatchWanted ||= peer.withinJob !== null;
   const subscribers = core.subscribers.get(jobId);
   if (subscribers === undefined) core.subscribers.set(jobId, new Set([peer]));
@@ -25,7 +28,7 @@ export function forgetWatches(core: Core, peer: Peer): void {
   for (const jobId of peer.owedOutcomes.keys()) forgetPending(core, peer, jobId);
 }
 
-/** `watch`: for existing jobs what `enqueue` with `watch: true` does for a new one. */
+/** Handles `watch`, which subscribes to existing jobs as `enqueue` with `watch: true` does to a new one. */
 export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void {
   const found: string[] = [];
   const unknown: string[] = [];
@@ -44,7 +47,7 @@ export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void
   const fields = `,"job_ids":${JSON.stringify(found)},"unknown":${JSON.stringify(unknown)}`;
   reply(core, peer, 'watching', request.request_id, fields);
   for (const job of settled) sendOutcome(core, peer, job);
-  // A suspended job makes no progress, so a new watcher would not learn why nothing happens.
+  // Repeat a suspended job's last progress, because it sends no more and a new watcher would not learn why.
   for (const { id, progress } of suspended) if (progress !== null) pushProgress(core, peer, id, progress.latest);
 }
 

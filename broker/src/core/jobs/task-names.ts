@@ -1,11 +1,12 @@
 /**
  * Records that a name is a task, when one of its jobs has started. The record outlasts the jobs, so that neither
- * `remove` nor retention changes what `reelhost submit -- NAME` means. Another user of a shared socket makes none.
+ * `remove` nor retention changes what `reelhost submit -- NAME` means. Jobs of other users of a shared socket are not
+ * recorded.
  */
 import type { Job } from '../model/job.js';
 import type { Core } from '../state.js';
 
-/** Further names are known only as long as their jobs are kept. */
+/** The maximum number of recorded task names. Further names are known only as long as their jobs are kept. */
 const MAX_TASK_NAMES = 10_000;
 
 export function recordTaskName(core: Core, { startedAt, foreign, definition: { task } }: Job): void {

@@ -1,16 +1,16 @@
-/** The retries that the policy gives to each job of a task, unless the job names its own. They are fixed at its enqueue. */
+/** Applies a task's `retries` from the policy to jobs that set none. The number is fixed when a job is enqueued. */
 import type { EnqueueOptions } from '@reelhost/protocol';
 import type { JobDefinition } from '../model/job.js';
 import type { Core } from '../state.js';
 
-/** The definition of a new job. */
+/** Returns a new job's definition with its task's retries, unless the job sets its own or belongs to a session. */
 export function withTaskRetries(core: Core, definition: JobDefinition, options: EnqueueOptions): JobDefinition {
   const retries = core.policy.tasks.get(definition.task)?.retries;
   if (retries === undefined || definition.sessionId !== null || namesRetries(core, options)) return definition;
   return { ...definition, maxAttempts: Math.min(retries, core.settings.maxRetries) + 1, hasTaskRetries: true };
 }
 
-/** The definition of a repeated request. It means the known job, even if the policy has changed since. */
+/** Gives a repeated request the existing job's task retries, so that the two still match after a policy change. */
 export function withKnownRetries(
   core: Core,
   definition: JobDefinition,

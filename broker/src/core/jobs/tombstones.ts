@@ -1,4 +1,4 @@
-/** Removal of a job's record. The id stays, so that a repeated `enqueue` never runs the job again. */
+/** Replaces a job's record with a tombstone. The id stays, so that a repeated `enqueue` never runs the job again. */
 
 import type { Job } from '../model/job.js';
 import type { Core } from '../state.js';

@@ -1,7 +1,8 @@
 /**
- * Executors that are gone or do not answer. After the end of a connection its executions wait for their executor, are
- * resumed, or are interrupted. An executor that is frozen or busy for ever gets no work, and its jobs end as after a
- * crash. An execution keeps its slot and its session until the executor answers or is gone: it may still be running.
+ * Handles executors that have disconnected or do not answer. After a connection closes, its executions wait for their
+ * executor, are resumed, or are interrupted. An executor that is frozen or busy for ever gets no work, and its jobs end
+ * as after a crash. An execution keeps its slot and its session until the executor answers or is gone, because the work
+ * may still be running.
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
@@ -21,7 +22,7 @@ import { endStandby, registryChanged, withdraw } from '../sharing/registry.js';
 import { reconcileStandby } from '../sharing/standby.js';
 import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
 
-/** How often to check an absent executor's process while its window is open. */
+/** How often to check a disconnected executor's process during its resume window. */
 const DISCONNECTED_POLL_MS = 200;
 /** Delay of the first check. A killed process closes its sockets a moment before it is gone. */
 const FIRST_DISCONNECTED_POLL_MS = 30;
@@ -29,7 +30,10 @@ const FIRST_DISCONNECTED_POLL_MS = 30;
 const EXIT_REPORT_MS = 2000;
 const SILENCE_ADVICE =
   '; if its jobs block it that long, raise max_silence_sec in its [[executor]] block, or the max silence in its SDK';
-/** Our executors for queued commands, `[[task]]` blocks and offers, whose silence the owner cannot configure. */
+/**
+ * Matches the built-in executors for queued commands, `[[task]]` blocks and offers, whose silence limit the owner
+ * cannot configure.
+ */
 const WITHOUT_BLOCK = /^reelhost-executor-(?:command|fleet|offers)\//;
 
 /** Handles the end of a connection. Its capacity is gone at once, but its executions may be resumed. */
@@ -62,7 +66,9 @@ export function peerClosed(core: Core, peer: Peer): void {
   }
 }
 
-/** Jobs that only waited beyond the slots of an executor are not the cause of its end. */
+/**
+ * Exempts prefetched jobs that had not started from the interruption count, since they cannot have caused the failure.
+ */
 function excusePrefetched(core: Core, peer: Peer): void {
   if (peer.inFlight <= peer.maxConcurrency) return;
   const own = [...core.executions.values()].filter(({ connection }) => connection === peer);
@@ -71,7 +77,10 @@ function excusePrefetched(core: Core, peer: Peer): void {
   }
 }
 
-/** Opens the window for an absent executor. It is shorter if the process is gone. */
+/**
+ * Waits for a disconnected executor to resume an execution. Interrupts the execution when the resume window ends, or as
+ * soon as `leastMs` has passed and the work is known to have ended.
+ */
 export function waitForExecutor(core: Core, execution: Execution, leastMs = 0): void {
   execution.awaySince = core.now.mono;
   const earliest = core.now.mono + leastMs;
@@ -91,7 +100,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   core.finishedJobs.delete(name);
   let jobs = core.jobsAtExit.get(name) ?? 0;
   core.jobsAtExit.delete(name);
-  // A stop for standby is not reported, so this executor has failed or is being replaced.
+  // The supervisor does not report a stop for standby, so this executor has failed or is being replaced.
   endStandby(core, name);
   for (const execution of core.executions.values()) {
     if (execution.terms.name !== name || !mayServe(core, supervisor, execution.job)) continue;
@@ -114,7 +123,7 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   if (execution === undefined || reservationOf(entry.execution_id) !== entry.reservation_id) return;
   if (execution.runtimeId !== peer.runtimeId) return;
   if (execution.phase === 'detached' && !isAwaited(execution.terms)) return;
-  // Only its own process may take it from a connection that is still open.
+  // Only the same executor process may take over an execution from a connection that is still open.
   if (execution.connection !== null && execution.terms.identity !== peer.identity) return;
   if (execution.connection !== null) execution.connection.inFlight--;
   if (peer.isForeign && execution.phase !== 'detached') markForeign(core, execution.job, 'served');
@@ -124,23 +133,23 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   execution.pid = peer.pid;
   execution.started = true;
   peer.inFlight++;
-  // Its steps have waited for it.
+  // The job's steps could not start while its executor was disconnected.
   core.dispatchWanted = true;
   renewTerms(core, execution);
-  // An executor whose work is still held says so again.
+  // Let the time limit run. If the work is still paused, the executor reports `held` again.
   if (execution.timeLimit === null) renewTimeLimit(core, execution, false);
   const { runtimeId } = peer;
   log(core, 'info', 'execution.resumed', { ...loggedIds(core, execution.job), runtimeId, state: entry.state });
 }
 
 /**
- * The same process is back but does not list an execution. If it has not reported `started`, it never received the
- * execution. Otherwise it has lost it.
+ * Ends the executions that a reconnected executor did not list in `resume`. If it has not reported `started`, it never
+ * received the execution, so the job is requeued. Otherwise it has lost the execution, which is an interruption.
  */
 export function endForgotten(core: Core, peer: Peer): void {
   for (const execution of core.executions.values()) {
     if (execution.connection !== null || !isExecutorOf(peer, execution)) continue;
-    // Anybody can claim a name and a pid.
+    // Check the peer's user, because any peer can claim an executor's name and pid.
     if (!mayServe(core, peer, execution.job)) continue;
     if (execution.phase === 'running' && !execution.started && isSameProcess(execution.terms.identity, peer.identity)) {
       endExecution(core, execution, { to: 'available' });
@@ -148,7 +157,7 @@ export function endForgotten(core: Core, peer: Peer): void {
   }
 }
 
-/** An executor has not answered a `ping` in time. It was last heard `silentMs` ago. */
+/** Interrupts the jobs of an executor that has not answered a `ping` in time, and was last seen `silentMs` ago. */
 export function executorSilent(core: Core, peer: Peer, silentMs: number): void {
   if (peer.silentSince !== null) return;
   peer.silentSince = core.now.mono - silentMs;

@@ -1,9 +1,8 @@
 /**
- * How a connection begins, and when the broker ends it. Tay v1, section 3.1; docs/reference/local-protocol.md, Negotiation.
+ * Admits connections and handles `hello`. See Tay v1, section 3.1, and docs/reference/local-protocol.md, Negotiation.
  *
- * When all places are taken, the oldest idle connection of the runtime that has the most must leave. So a program that
- * leaks connections makes room itself, and nobody else is locked out. Executors may not take the last places: those are
- * for clients.
+ * At the connection limit, the broker closes the oldest idle connection of the runtime that has the most. So a program
+ * that leaks connections loses its own, and locks nobody else out. Part of the limit is reserved for clients.
  */
 
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';
@@ -32,7 +31,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.mode = request.mode;
   peer.runtimeId = request.runtime_id;
   peer.extension = request.extensions?.includes(EXTENSION) === true;
-  // Never more than the executor can list when it returns. It would lose the rest.
+  // Limit the slots to the executions that fit into `hello.resume`, because a reconnect would lose the rest.
   const most = peer.extension ? resumableExecutions(core.settings) : request.max_concurrency;
   peer.offeredSlots = Math.min(request.max_concurrency, most);
   peer.prefetch = Math.min(request.prefetch ?? 0, most - peer.offeredSlots);
@@ -55,7 +54,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   let fields = `,"mode":"${request.mode}","max_concurrency":${peer.maxConcurrency}`;
   if (peer.extension) fields += extensionFields(core, peer, request.resume ?? []);
   reply(core, peer, 'hello_ok', request.request_id, fields);
-  // The executor was away when it was asked to stop. Ask again.
+  // Repeat the stop requests that the executor may have missed while it was disconnected.
   for (const { execution_id: id } of request.resume ?? []) {
     const execution = core.executions.get(id);
     const hold = core.holds.get(id);
@@ -124,14 +123,14 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
   return `,${JSON.stringify(fields).slice(1, -1)}`;
 }
 
-/** A runtime with more connections than this is asked to make room at once. */
+/** At the connection limit, a runtime with more connections than this loses an idle one without a grace period. */
 const FEW_CONNECTIONS = 8;
-/** One in so many places is kept for clients. */
+/** One in this many allowed connections is reserved for clients. */
 const CLIENT_SHARE = 16;
-/** A connection that nobody uses has this long to begin its work before it may have to leave. */
+/** How long a new, unused connection is protected from being closed in favour of another. */
 const UNUSED_MS = 2000;
 
-/** Makes room for a connection, or ends it. True when it may stay. */
+/** Enforces the limit `most` by closing another connection, or else `incoming`. Returns whether `incoming` stays. */
 function admitConnection(core: Core, incoming: Peer, all: readonly Peer[], most: number): boolean {
   if (all.length <= most) return true;
   const open = all.filter((peer) => !peer.leaving);
@@ -145,8 +144,8 @@ function admitConnection(core: Core, incoming: Peer, all: readonly Peer[], most:
 }
 
 /**
- * The oldest idle connection of the runtime with the most. When every runtime has few, connections that nobody uses
- * leave first, and each has time to begin its work.
+ * Chooses the connection to close: the oldest idle one of the runtime with the most connections. If every runtime has
+ * few, unused connections are chosen first, and a new connection gets time to begin its work.
  */
 function longestIdle(core: Core, incoming: Peer, open: readonly Peer[]): Peer | undefined {
   const counts = new Map<string, number>();
@@ -162,7 +161,7 @@ function longestIdle(core: Core, incoming: Peer, open: readonly Peer[]): Peer | 
     .sort((a, b) => a.id - b.id)[0];
 }
 
-/** Whether a connection serves tasks, or waits for news of jobs or executors. */
+/** Whether a connection serves tasks, or subscribes to updates about jobs or executors. */
 function isUsed(core: Core, peer: Peer): boolean {
   const awaited = peer.watches.size + peer.owedOutcomes.size;
   return peer.tasks.size + awaited > 0 || core.registrySubscribers.has(peer) || core.endWatchers.has(peer);

@@ -1,6 +1,7 @@
 /**
  * Handles the reports of executors. A result is durable before the broker sends `accepted`. A late or repeated report
- * is `accepted` too and changes nothing. After an `error` Tay's client would drop its connection and all its work.
+ * is `accepted` too and changes nothing, because after an `error` Tay's client would drop its connection and all its
+ * work.
  */
 
 import type { Failed, FailureReport } from '@reelhost/protocol';
@@ -31,19 +32,22 @@ export interface ReportIds {
   readonly working?: boolean;
 }
 
-/** A job that is over so soon after its order was quick. Others of its task may wait at the executor. */
+/** If a job ends this soon after its execute message, its executor may prefetch further jobs of that task. */
 const QUICK_MS = 100;
 /** How long an executor that refused for lack of capacity gets no further job. */
 const REFUSAL_PAUSE_MS = 250;
-/** Our SDKs replace such a report after two connections. This is for others. */
+/**
+ * How often an unreadable report may end a connection before its job fails. This limit is for third-party executors,
+ * because our SDKs replace such a report after two connections.
+ */
 const MAX_UNREADABLE = 3;
 
-/** Finds the execution of a report. Returns null for a late report, which then already has its reply. */
+/** Finds the execution of a report. For a late or unknown report, sends the reply and returns null. */
 function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null {
   const execution = core.executions.get(ids.execution_id);
   const isPair = ids.reservation_id === reservationOf(ids.execution_id);
   if (isPair && execution?.connection === peer) return execution;
-  // After a restart nothing else is known of an old execution.
+  // Recognise a late report by the journal's id in its execution id, since a restarted broker knows nothing else of it.
   if (isPair && ids.execution_id.startsWith(`${core.identity.instance}.`)) {
     core.counters.late++;
     noteLateMessage(peer, ids.execution_id);
@@ -54,7 +58,7 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
   return null;
 }
 
-/** The same for a report that ends its execution. Null also if the job no longer waits for it. */
+/** Like {@link findExecution}, for a final report. Also replies and returns null if the job no longer awaits it. */
 function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false): Execution | null {
   const execution = findExecution(core, peer, ids);
   if (ids.working === true) return execution && keepWorking(core, peer, ids, execution);
@@ -70,33 +74,41 @@ function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false
   return null;
 }
 
-/** A report with `working` decides the job's fate, unless that is decided already. It never frees the execution. */
+/**
+ * Handles a report with `working`, which gives the job its outcome unless it has one, but never frees the execution.
+ */
 function keepWorking(core: Core, peer: Peer, ids: ReportIds, execution: Execution): Execution | null {
   if (execution.phase === 'detached') {
     reply(core, peer, 'accepted', ids.request_id, '');
     return null;
   }
   execution.terms = { ...execution.terms, hasOutcome: true };
-  // This is the handler's own outcome, so a timeout that has crossed it does not replace it.
+  // The handler has produced this outcome itself, so it overrides a timeout that fired while the report was in transit.
   execution.phase = 'running';
   peer.quickTasks.delete(execution.job.definition.task);
   return execution;
 }
 
-/** Tay's Python client goes on with its work after a reconnect, and reports it on the new connection. */
+/**
+ * Whether a report releases the hold of an abandoned execution. Any connection may report a plain executor's work,
+ * because Tay's Python client continues after a reconnect and reports on the new connection.
+ */
 function endsLeftover(core: Core, peer: Peer, id: string): boolean {
   const hold = core.holds.get(id);
   return hold?.connection === peer || (hold?.run.extension === false && !core.executions.has(id));
 }
 
-/** Only jobs that may run again may wait at an executor, because the broker cannot know whether it had begun them. */
+/**
+ * Records whether the executor may prefetch jobs of this task. The task must be quick and idempotent, because after a
+ * crash the broker cannot know whether a prefetched job had begun.
+ */
 function learnPace(core: Core, peer: Peer, { job, startedAt }: Execution): void {
   const isQuick = core.now.wall - startedAt <= QUICK_MS && peer.tasks.get(job.definition.task)?.idempotent === true;
   if (isQuick) peer.quickTasks.add(job.definition.task);
   else peer.quickTasks.delete(job.definition.task);
 }
 
-/** `started`. It may repeat. */
+/** Handles `started`, which an executor may send more than once. */
 export function reportStarted(core: Core, peer: Peer, request: RequestOf<'started'>): void {
   const execution = findExecution(core, peer, request);
   if (execution === null) return;
@@ -104,7 +116,7 @@ export function reportStarted(core: Core, peer: Peer, request: RequestOf<'starte
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** `pong`. It may show that a plain executor has dropped an execution, which then gets no report. */
+/** Handles `pong`, which may show that a plain executor has dropped an execution, which then gets no report. */
 export function reportPong(core: Core, peer: Peer, request: RequestOf<'pong'>): void {
   const dropped = takePong(core, peer, request.ping_id);
   if (dropped !== null) {
@@ -114,7 +126,7 @@ export function reportPong(core: Core, peer: Peer, request: RequestOf<'pong'>): 
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** The executor stops in an orderly way before the work is done. It gets no more work on this connection. */
+/** Handles `interrupted`, which an executor sends when it shuts down during a job. The connection gets no more work. */
 export function reportInterrupted(core: Core, peer: Peer, request: RequestOf<'interrupted'>): void {
   peer.refusingUntil = Number.POSITIVE_INFINITY;
   const execution = findEnding(core, peer, request, true);
@@ -140,7 +152,7 @@ export function reportSucceeded(core: Core, peer: Peer, request: RequestOf<'succ
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** A report whose content broke a limit: its job fails, its executor goes on. */
+/** Fails the job of a report whose content exceeds a limit. The executor stays connected. */
 export function reportUnusable(core: Core, peer: Peer, ids: ReportIds, error: JobError): void {
   const execution = findEnding(core, peer, ids);
   if (execution === null) return;
@@ -174,8 +186,8 @@ function isUnknownOp(core: Core, { job, phase }: Execution, peer: Peer, { type }
 }
 
 /**
- * The broker could not read the bytes of an executor, and ends its connection. The oldest report that it owed is the
- * probable reason. If that happens again and again, the job ends, or the executor would send the same report for ever.
+ * Handles a protocol fault that ends an executor's connection. The probable cause is its oldest pending report. After
+ * repeated faults that report's job fails, because otherwise the executor would resend the report for ever.
  */
 export function executorUnreadable(core: Core, peer: Peer, reason: string): void {
   const execution = peer.owed.map((id) => core.executions.get(id)).find((pending) => pending?.connection === peer);
@@ -185,7 +197,7 @@ export function executorUnreadable(core: Core, peer: Peer, reason: string): void
   else endFailed(core, execution, brokerError('result_invalid', text), true);
 }
 
-/** `final`: another attempt would fail the same way. */
+/** Ends an execution as failed. `final` says that another attempt would fail the same way. */
 function endFailed(core: Core, execution: Execution, error: JobError, final: boolean): void {
   // After a timeout the report only confirms the stop.
   if (execution.phase === 'running') repeatFailedSteps(core, execution.job);
@@ -203,16 +215,16 @@ function errorOf(report: FailureReport): JobError {
   };
 }
 
-/** Tay's clients refuse work without a free slot, or for a withdrawn task, with an ordinary failure. */
+/** Whether a `failed` report is really a refusal, which Tay's clients send if they lack a free slot or the task. */
 function isRefusal({ type, message, code }: FailureReport): boolean {
   if (type === 'ServerError') return code === 'over_capacity' || message === 'executor capacity exceeded';
   return type === 'TaskNotRegistered';
 }
 
-/** Nothing ran, so it costs no attempt: the job goes back to the head of its line. */
+/** Returns a refused job to the head of its queue. The refusal costs no attempt, because nothing ran. */
 function takeRefusal(core: Core, execution: Execution, peer: Peer, report: FailureReport): void {
   if (report.type !== 'TaskNotRegistered' && freeSlots(core, peer) < 0) {
-    // The job has waited there beyond the slots, and those before it are slow.
+    // The executor returned a prefetched job because the jobs before it are slow, so stop prefetching this task.
     peer.quickTasks.delete(execution.job.definition.task);
     return endExecution(core, execution, { to: 'available' });
   }
@@ -240,7 +252,7 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   const suspension = setSuspended(job.suspension, saysSuspended(core, execution, request), core.now.wall);
   if (suspension !== job.suspension) {
     core.records.jobs.add(job);
-    // The jobs that it waits for may have been held with it.
+    // Dispatch again, because the jobs that this job waits for may have been held back while it was suspended.
     core.dispatchWanted = true;
   }
   job.suspension = suspension;
@@ -249,8 +261,8 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
 }
 
 /**
- * Executors choose their own stage names, so `paused` alone means nothing. Executors up to 0.5.0 omit `held` for an op
- * that `[guest]` rules suspend.
+ * Whether a progress message says that the job is suspended. Executors choose their own stage names, so the stage
+ * `paused` counts only with `held`. Executors up to 0.5.0 omit `held` for an op that `[guest]` rules suspend.
  */
 function saysSuspended(core: Core, { job }: Execution, { progress }: RequestOf<'progress'>): boolean {
   return (
@@ -258,12 +270,12 @@ function saysSuspended(core: Core, { job }: Execution, { progress }: RequestOf<'
   );
 }
 
-/** Handles `output`. A job that is given secrets, as those of a gateway are, could print them, so none of it is kept. */
+/** Handles `output`. Drops the output of jobs in a session or with secrets, because they could print a secret. */
 export function reportOutput(core: Core, peer: Peer, request: RequestOf<'output'>): void {
   const execution = findExecution(core, peer, request);
   if (execution === null) return;
   const { job, executionId, phase } = execution;
-  // A cancelled job may still print while it stops, but not one that has gone on to its next attempt.
+  // Keep what a cancelled job prints while it stops, but drop an old attempt's output once the job was requeued.
   const isCurrent = phase !== 'detached' || isFinal(job.state);
   if (isCurrent && job.definition.sessionId === null && !job.hasSecrets) {
     const { stream, offset, data } = request;

@@ -1,9 +1,11 @@
 /**
- * Declares, fires and cancels schedules. A firing and the schedule's next time are records of one turn. The id of the
- * job comes from the schedule and the due time. So no firing is lost and none happens twice, not even over a restart.
+ * Declares, fires and cancels schedules. A firing and the schedule's next time are stored in one transaction. The id of
+ * the job comes from the schedule and the due time. So no firing is lost and none happens twice, not even over a
+ * restart.
  *
- * Cron follows the wall clock. `every` fires by the earlier of the two clocks, so it is due after a sleep. The recorded
- * next time never moves back: a wall clock that is behind may be corrected, and the schedule would then fire early.
+ * Cron follows the wall clock. `every` fires when either the wall clock or the monotonic clock says so, so it is due
+ * after a sleep. The recorded next time never moves back, because a wall clock that is behind may be corrected, and the
+ * schedule would then fire early.
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
@@ -30,9 +32,11 @@ import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 /** A firing that cannot be enqueued now is tried again after this. */
 const RETRY_MS = 1000;
 const MINUTE_MS = 60_000;
-/** No wrong time zone, as after a dual boot, puts a clock this far behind. */
+/** The wall clock counts as behind only beyond this margin, which exceeds any time zone error, as after a dual boot. */
 const FAR_BEHIND_MS = 86_400_000;
-/** Unfinished jobs that a schedule with overlap `allow` remembers, in case it is declared again with a stricter one. */
+/**
+ * How many unfinished jobs a schedule with overlap `allow` remembers, in case it is redeclared with a stricter rule.
+ */
 const MAX_EARLIER_JOBS = 100;
 const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
 
@@ -45,7 +49,7 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   const id = request.declaration_id ?? core.entropy.token();
   const known = core.schedules.get(id);
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
-    // It is the owner's as soon as the owner has declared it.
+    // A schedule stops being foreign once the host's owner has declared it too.
     const isForeign = known.definition.isForeign && definition.isForeign;
     const hasOtherOptions = JSON.stringify(known.definition.options) !== JSON.stringify(request.options);
     const hasOtherDeclarer = isForeign !== known.definition.isForeign || submitter !== known.definition.submitter;
@@ -64,7 +68,8 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
     return refuseFull(core, peer, request, 'schedules', `there are ${maxSchedules} schedules`);
   }
   const orderId = scheduleOrderId(definition.args);
-  // Anybody can read the id in the list of schedules, and could run the owner's command at other times.
+  // Require the owner's claim file, because any user can read the order's id in the list of schedules, and could
+  // otherwise run the owner's command at other times.
   if (orderId !== undefined && !core.world.takeClaim(orderId))
     return refuse(core, peer, request, 'invalid_schedule', OWNER_ONLY);
   if (request.keep_times === true && !isNew && sameTimes(known.definition, definition)) {
@@ -120,7 +125,9 @@ function scheduleOf(request: Declared): ScheduleDefinition {
   };
 }
 
-/** `every` fires at once or after its delay; cron counts the minute that has begun. */
+/**
+ * Returns the first firing time. Without a start time or delay, `every` fires at once and cron includes this minute.
+ */
 function firstFiring(core: Core, request: Declared, definition: ScheduleDefinition): number | null {
   const start = request.start_at ?? core.now.wall + (request.delay_ms ?? 0);
   if (definition.kind === 'every') return start;
@@ -153,7 +160,7 @@ export function cancelSchedule(core: Core, peer: Peer, request: RequestOf<'cance
   answer(core, peer, 'schedule_cancelled', request.request_id, schedule);
 }
 
-/** Of the cancelled schedules only the latest are remembered. */
+/** Forgets the oldest cancelled schedules beyond the limit `ended_schedules`. */
 export function forgetEnded(core: Core): void {
   for (const id of core.endedSchedules) {
     if (core.endedSchedules.size <= core.settings.endedSchedules) return;
@@ -187,7 +194,10 @@ function awaitsChosenStart({ lastAt, definition }: Schedule): boolean {
   return lastAt === null && definition.startsAtOnce !== true;
 }
 
-/** The next cron time on a clock that is behind. Without it, a moment in the wrong year would cost a year of firings. */
+/**
+ * Returns the next cron time while the wall clock is behind the recorded `nextAt`, and otherwise null. Without these
+ * firings, a clock that was briefly a year ahead would stop the schedule for a year.
+ */
 function interimSlot(core: Core, schedule: Schedule): number | null {
   if (awaitsChosenStart(schedule) || !isBehind(schedule, core.now.wall)) return null;
   const slot = nextCron(schedule.definition, core.now.wall + 1);
@@ -210,7 +220,7 @@ export function restoreSchedule(core: Core, schedule: Schedule): void {
   planSchedule(core, schedule);
 }
 
-/** The wall clock was set back. No schedule waits until it has caught up. */
+/** Replans the schedules after the wall clock was set back, so that they need not wait for it to catch up. */
 export function clockSetBack(core: Core): void {
   for (const schedule of core.schedules.values()) {
     const { definition, nextAt, cancelledAt, timer } = schedule;
@@ -225,7 +235,7 @@ export function clockSetBack(core: Core): void {
   }
 }
 
-/** Ends a definition that is cancelled or replaced. */
+/** Removes the stored order and the planned firing of a schedule that is cancelled or replaced. */
 function retire(core: Core, schedule: Schedule): void {
   closeOrder(core, schedule);
   cancelFiring(core, schedule);
@@ -247,7 +257,8 @@ function scheduleDue(core: Core, schedule: Schedule): void {
   if (nextAt === null) return;
   // The clock has been corrected, so the recorded time holds again.
   if (interimAt !== null && !isBehind(schedule, core.now.wall)) return planSchedule(core, schedule);
-  // An interval's interim time may have had a job before, and would then get none.
+  // The job's id derives from `dueAt`. An interval uses `nextAt`, because its `interimAt` may have had a job before the
+  // clock was set back, and the firing would then be dropped as a duplicate.
   const dueAt = definition.kind === 'every' ? nextAt : (interimAt ?? nextAt);
   if (!mayFire(core)) return fireIn(core, schedule, RETRY_MS);
   const busy = activeJobIds(core, schedule).at(-1);
@@ -256,7 +267,7 @@ function scheduleDue(core: Core, schedule: Schedule): void {
     return;
   }
   if (busy !== undefined && definition.overlap === 'skip') {
-    // After a power cut the job only seems to run, and must not cost the firing that was missed.
+    // Wait instead of skipping the firing, because after a power cut the earlier job only seems to be running.
     if (isExecutorDisconnected(core, busy)) return fireIn(core, schedule, RETRY_MS);
     log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt });
     return advanceSchedule(core, schedule);
@@ -273,13 +284,13 @@ function isExecutorDisconnected(core: Core, jobId: string): boolean {
   return core.executions.get(executionId ?? '')?.connection === null;
 }
 
-/** Counts a firing, skipped ones too. Schedules in short steps must not take the broker from its peers. */
+/** Counts a firing, even a skipped one, against `max_firings`, so that frequent schedules cannot starve requests. */
 function mayFire(core: Core): boolean {
   if (core.now.mono >= core.firings.since + 1000) core.firings = { since: core.now.mono, count: 0 };
   return ++core.firings.count <= core.settings.maxFirings;
 }
 
-/** The latest past slot, starting from the one that is due. The others were missed. */
+/** Returns the latest firing time from `due` up to `wall`. Earlier ones count as missed. */
 function latestSlot(definition: ScheduleDefinition, due: number, wall: number): number {
   if (definition.kind === 'every')
     return due + Math.max(0, Math.floor((wall - due) / definition.everyMs)) * definition.everyMs;
@@ -306,7 +317,7 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   admit(core, job);
 }
 
-/** The next slot: `all` keeps every one, `latest` goes on in the future. */
+/** Plans the next firing. Catch-up `all` goes through every missed time, and `latest` jumps to a future one. */
 function advanceSchedule(core: Core, schedule: Schedule): void {
   const { definition } = schedule;
   const due = schedule.nextAt ?? core.now.wall;

@@ -1,4 +1,4 @@
-/** Shows schedules: in the replies to their requests, and page by page. */
+/** Serializes schedules for replies, and handles the requests that list them. */
 import { isWithin } from '@reelhost/protocol';
 import type { ScheduleView } from '@reelhost/protocol/internal';
 import { fitsPlainClient, isLarge } from '../jobs/job-view.js';
@@ -7,11 +7,11 @@ import { recentJobIds, type Schedule } from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { type Core, type RequestOf, refuse, reply } from '../state.js';
 
-/** In a page, the arguments lie three levels deep. */
+/** The JSON nesting levels that remain for a schedule's arguments, which lie three levels deep in a page. */
 const ARGS_LEVELS = 30;
-/** A page of `inspect` has up to 500 schedules. */
+/** `inspect` leaves out longer arguments, because a page has up to 500 schedules. */
 const INSPECTED_ARGS_LENGTH = 4096;
-/** Room for the other fields of a schedule. */
+/** The space in a frame that is reserved for a schedule's fields other than its arguments. */
 const FIELDS_LENGTH = 4096;
 
 /** The jobs of a schedule that are unfinished, oldest first. */
@@ -95,7 +95,10 @@ function nextCursor(left: readonly Schedule[], shown: number): string | null {
   return left.length > shown ? (left[shown - 1]?.id ?? null) : null;
 }
 
-/** Tay's order, that of UTF-8. Its Python client rejects cursors in another, and `<` compares UTF-16 units. */
+/**
+ * Compares ids in UTF-8 order, as Tay does. Tay's Python client rejects cursors in any other order, and `<` would
+ * compare UTF-16 units.
+ */
 function byCodePoint(a: string, b: string): number {
   let at = 0;
   while (at < a.length && a[at] === b[at]) at++;

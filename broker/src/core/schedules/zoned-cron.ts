@@ -1,7 +1,7 @@
 /**
- * Cron in an IANA time zone. A schedule with fixed times fires once on the days when the clocks change: a skipped time
- * at the change, a repeated time at its first occurrence. One that fires in every hour, or whose minute or hour begins
- * with a star, follows the clock, as in cron(8).
+ * Evaluates cron expressions in an IANA time zone. A schedule with fixed times fires once on the days when the clocks
+ * change: a skipped time at the change, a repeated time at its first occurrence. A schedule that fires in every hour,
+ * or whose minute or hour begins with a star, follows the clock, as in cron(8).
  */
 import { type Cron, cronAtOrAfter } from './cron.js';
 
@@ -9,7 +9,7 @@ const MINUTE_MS = 60_000;
 /** No zone changes its offset twice within this time. */
 const STEP_MS = 6 * 86_400_000;
 
-/** A formatter is expensive to make. There are only a few hundred zones. */
+/** Caches a formatter per zone, because creating one is expensive. There are only a few hundred zones. */
 const FORMATS = new Map<string, Intl.DateTimeFormat>();
 
 /** Minutes east of UTC. */
@@ -21,7 +21,7 @@ function offsetAt(zone: string, at: number): number {
   return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
 }
 
-/** The first ms in `from..to` for which a condition holds that stays true from then on. */
+/** Finds by bisection the first ms in `from..to` at which `predicate` is true. It must stay true from then on. */
 function firstWhere(from: number, to: number, predicate: (at: number) => boolean): number {
   let [low, high] = [from, to];
   while (low < high) {

@@ -1,9 +1,8 @@
 /**
- * The life of sessions. docs/reference/local-protocol.md, Sessions.
+ * Opens and closes sessions, and detects lost ones. See docs/reference/local-protocol.md, Sessions.
  *
- * At its end a session first loses its job, then its directory; then the requests are answered that wait for this. A
- * pinned session lives in one process. That process may come back on another connection. Another process that uses its
- * runtime id may not.
+ * Closing a session ends its job, then removes its directory, and then answers the waiting requests. A pinned session
+ * belongs to one process, which may reconnect. Another process with the same runtime id cannot take it over.
  */
 
 import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
@@ -18,7 +17,7 @@ import { refuseNewWork } from '../new-work.js';
 import { startForSession } from '../sharing/standby.js';
 import { after, type Core, isDead, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 
-/** `open_session`. Opening an open session again is not an error. Its directory is there before it is durable. */
+/** Handles `open_session`, which may be repeated. The directory is created before the session is committed. */
 export function openSession(core: Core, peer: Peer, request: RequestOf<'open_session'>): void {
   const { session_id: id, task } = request;
   const { maxSessions } = core.settings;
@@ -30,7 +29,7 @@ export function openSession(core: Core, peer: Peer, request: RequestOf<'open_ses
       return refuse(core, peer, request, 'session_conflict', `session ${id} belongs to another owner`);
     }
   } else if (refuseNewWork(core, peer, request, true)) return;
-  // A lost session must not keep a new one out.
+  // At the limit, close the oldest lost session rather than refuse a new one.
   else if (core.sessions.size >= maxSessions && !forgetOldestLost(core)) {
     return refuseFull(core, peer, request, 'sessions', `the broker holds ${maxSessions} sessions`);
   }
@@ -55,7 +54,7 @@ function ownerOf(labels: string): string | undefined {
   return (JSON.parse(labels) as Record<string, string>)['owner'];
 }
 
-/** `close_session`: no further job; a running one is stopped and waited for. */
+/** Handles `close_session`. The session accepts no further job, and the reply waits for a running job to stop. */
 export function closeSession(core: Core, peer: Peer, request: RequestOf<'close_session'>): void {
   const { session_id: id } = request;
   const session = findSession(core, id);
@@ -93,7 +92,7 @@ function beginClosing(core: Core, session: Session, graceMs: number): void {
   core.closing.add(session);
 }
 
-/** Removes the directories of closing sessions without running work. Runs at the end of each turn. */
+/** Removes the directories of closing sessions without running work. Runs at the end of each commit batch. */
 export function continueClosing(core: Core): void {
   for (const session of core.closing) {
     if (isBusy(session) || session.awaitsCopies !== null) continue;
@@ -127,7 +126,7 @@ function isPinnedExecutor(peer: Peer, session: Session): boolean {
   return peer.runtimeId === session.runtimeId && peer.identity === session.runtimeIdentity;
 }
 
-/** A runtime went away: sessions that live in it are lost unless it comes back in time. */
+/** Starts the resume window of each session that is pinned to an executor which has disconnected or gone silent. */
 export function watchPinnedSessions(core: Core, gone: Peer): void {
   for (const session of core.sessions.values()) {
     if (session.state === 'open' && isPinnedExecutor(gone, session)) watchPinned(core, session);
@@ -140,7 +139,7 @@ export function watchPinned(core: Core, session: Session): void {
   session.lossTimer = after(core, FIRST_POLL_MS, () => pollForRuntime(core, session, until));
 }
 
-/** Looks for the absent runtime of a session, which may come back until a monotonic ms. */
+/** Polls for a pinned session's executor. The session is lost if that process dies, or at `until` (monotonic ms). */
 function pollForRuntime(core: Core, session: Session, until: number): void {
   for (const peer of core.peers.values()) {
     if (peer.silentSince === null && isPinnedExecutor(peer, session) && peer.tasks.has(session.task)) return;
