@@ -1,4 +1,4 @@
-/** Free space: measured for the core, and a reserve that is kept for the moment the disk is full. */
+/** Measures the free disk space for the core, and maintains the reserve file that is released when the disk is full. */
 import type { Logger } from '@reelhost/daemon';
 import type { Input } from '../core/index.js';
 import type { SpaceReserve } from '../state/space-reserve.js';
@@ -21,12 +21,14 @@ export function spaceMeter(reserve: SpaceReserve, take: (input: Input) => void, 
   };
 }
 
-/** Refuses new work while the reserve cannot be held. `shrinkWal` frees what the journal does not need. */
+/**
+ * Refuses new work while the reserve file does not fit on the disk. `shrinkWal` frees what the journal does not need.
+ */
 export function diskGuard(reserve: SpaceReserve, degradation: Degradation, shrinkWal: () => void): MaintenanceTask {
   return {
     everyMs: 5000,
     run: () => {
-      // Also when nothing was written yet: another program may have filled the disk.
+      // Check the reserve even if the broker has written nothing, because another program may have filled the disk.
       if (degradation.has('disk')) shrinkWal();
       degradation.report('disk', reserveProblem(reserve));
     },

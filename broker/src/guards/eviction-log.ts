@@ -1,4 +1,7 @@
-/** Logs the jobs that a limit has removed before their time. A busy host does that constantly, so the lines are sums. */
+/**
+ * Logs how many jobs a count or size limit has removed early. A busy host removes jobs constantly, so each line is a
+ * total.
+ */
 import type { Logger } from '@reelhost/daemon';
 import type { MaintenanceTask } from './housekeeping.js';
 

@@ -1,34 +1,35 @@
 /**
- * What the guards share: when the broker looks after which thing, and the report of trouble. None of it delays a job for
+ * Schedules the broker's periodic maintenance tasks, and collects the problems that they find. No task delays a job for
  * long.
  */
 import type { Logger } from '@reelhost/daemon';
 import type { Degraded, Input } from '../core/index.js';
 
 export interface MaintenanceTask {
-  /** How soon it runs again. It may change with each run. */
+  /** The interval until the task's next run. It may change with each run. */
   readonly everyMs: number;
-  /** It has more to do, so its interval holds in an idle broker too. */
+  /** Whether the task has work left, in which case even an idle broker keeps its interval. */
   readonly hasBacklog?: boolean;
-  /** Handles its own errors. */
+  /** Runs the task once. The task must handle its own errors. */
   run(): void;
 }
 
-/** The first round waits until the clients that waited for the broker are served. */
+/** The delay of the first maintenance round, so that clients which waited for the broker's start are served first. */
 const FIRST_ROUND_MS = 200;
-/** Between two rounds of an idle broker. */
+/** The interval between maintenance rounds in an idle broker. */
 const IDLE_ROUND_MS = 5000;
-/** The broker counts as busy for this long after a commit, so that the chores follow up on it. */
+/** The broker counts as busy for this long after a commit, so that maintenance runs promptly after writes. */
 const BUSY_AFTER_WRITE_MS = 2000;
-/** A chore that is due this soon joins the present round. */
+/** A task that is due this soon runs in the current round. */
 const SLACK_MS = 20;
 
 /**
- * Runs all chores from one timer. A busy broker keeps the interval of each. An idle one runs them rarely, and
- * {@link catchUp} runs those that are overdue before the next input. So no decision uses older facts than a busy broker has.
+ * Runs all maintenance tasks from one timer. A busy broker keeps the interval of each. An idle broker runs them rarely,
+ * and {@link catchUp} runs those that are overdue before the next input. So an idle broker decides on measurements that
+ * are as fresh as a busy one's.
  */
 export class Housekeeping {
-  /** Monotonic ms at which each chore is due. */
+  /** Monotonic ms at which each task is due. */
   readonly #due = new Map<MaintenanceTask, number>();
   #timer: NodeJS.Timeout | undefined;
   #busyUntil = 0;
@@ -45,7 +46,7 @@ export class Housekeeping {
     this.#schedule();
   }
 
-  /** Call it before an input. */
+  /** Runs the overdue tasks of an idle broker. Call it before an input. */
   catchUp(): void {
     if (this.#isIdle) this.#runDue();
   }
@@ -84,7 +85,7 @@ export class Housekeeping {
 
 export type Problem = Pick<Degraded, 'code' | 'message'>;
 
-/** New work is refused while the disk or the journal is in trouble. Each guard reports its own trouble, and its end. */
+/** Makes the core refuse new work while any guard reports a problem with the disk or the journal. */
 export class Degradation {
   readonly #problems = new Map<'disk' | 'journal' | 'wal', Problem>();
   #since = 0;
@@ -102,7 +103,7 @@ export class Degradation {
     return this.#problems.has(guard);
   }
 
-  /** A guard has found trouble, or none (null). */
+  /** Records a guard's current problem. Null clears it. */
   report(guard: 'disk' | 'journal' | 'wal', problem: Problem | null): void {
     const wasDegraded = this.#problems.size > 0;
     if (problem !== null) this.#problems.set(guard, problem);

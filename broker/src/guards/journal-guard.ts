@@ -1,5 +1,5 @@
 /**
- * The journal's files: whether they are in their place, how far the log (WAL) has come, and how large both may grow.
+ * Checks that the journal is still at its path, records the position of its log (WAL), and limits the size of both.
  *
  * While another process reads an old state, the log cannot shrink. Above its bound the broker refuses new work; running
  * jobs may still end. New work is taken again as soon as the reader is gone.
@@ -17,10 +17,10 @@ import type { Degradation, MaintenanceTask } from './housekeeping.js';
 export class JournalGuard implements MaintenanceTask {
   readonly everyMs = 250;
   readonly #inode: number | null;
-  /** How often in a row the file was not in its place. */
+  /** How many consecutive checks have found the journal removed or replaced. */
   #movedTimes = 0;
 
-  /** `onLost`: the file is gone or empty, or another broker has it. The process must end. */
+  /** `onLost` is called if the journal is gone, empty or taken over by another broker. The process must then end. */
   constructor(
     private readonly opened: OpenedJournal,
     private readonly degradation: Degradation,
@@ -38,22 +38,22 @@ export class JournalGuard implements MaintenanceTask {
   run(): void {
     const { path } = this.opened;
     if (statOf(path)?.size === 0) {
-      // The next start sets it aside. Every job that is accepted until then would be lost as well.
+      // Stop now, because the next start sets the file aside, and every job accepted until then would be lost too.
       return this.onLost(new DamagedJournalError(`${path} was emptied while it was in use`));
     }
     const { inPlace } = this;
     const message = `${path} was removed or replaced while it was in use; start the broker again`;
     this.degradation.report('journal', inPlace ? null : { code: 'journal_error', message });
-    // Twice, because a folder that is being removed is there for a moment without its files.
+    // Require two checks in a row, because a folder that is being removed exists for a moment without its files.
     this.#movedTimes = inPlace || statOf(dirname(path)) === undefined ? 0 : this.#movedTimes + 1;
-    // The next start makes a journal there.
+    // The folder still exists, so exit and let the next start create a journal in it.
     const isMoved = this.#movedTimes === 2;
     const lost = isMoved ? new Refusal('journal.moved', message) : this.opened.journal.takenOver();
     if (lost !== null) this.onLost(lost);
     else this.noteUse();
   }
 
-  /** Writes down how far the log has come. */
+  /** Records the WAL's current position in the in-use marker. */
   noteUse(): void {
     const { mark, instance, generation } = this.opened;
     try {
@@ -64,7 +64,7 @@ export class JournalGuard implements MaintenanceTask {
   }
 }
 
-/** Undefined when there is nothing, or nothing can be seen. */
+/** Returns undefined if the path is missing or inaccessible. */
 function statOf(path: string): { readonly ino: number; readonly size: number } | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false });
@@ -73,7 +73,7 @@ function statOf(path: string): { readonly ino: number; readonly size: number } |
   }
 }
 
-/** `shrink` moves the log into the journal, as far as that is possible now. */
+/** Refuses new work while the WAL exceeds `maxBytes`. `shrink` checkpoints the WAL as far as is possible now. */
 export function walGuard(
   path: string,
   maxBytes: number,
@@ -91,9 +91,9 @@ export function walGuard(
   };
 }
 
-/** Between two slices when there is more to do. */
+/** The pause between two slices of retention when more work is left. */
 const SLICE_PAUSE_MS = 40;
-/** A session whose orders have megabytes each writes a lot in a second. */
+/** The usual pause of retention. It is short, because a session's jobs can have megabytes of arguments each. */
 const PAUSE_MS = 1000;
 
 export function retention(
@@ -110,7 +110,7 @@ export function retention(
     },
     run: () => {
       task.everyMs = PAUSE_MS;
-      // Forgetting writes as well: not while the WAL must not grow.
+      // Removing jobs also writes to the WAL, so skip retention while the WAL is too large.
       if (degradation.has('wal')) return;
       try {
         if (maintenance.slice(clock.now(), () => performance.now())) task.everyMs = SLICE_PAUSE_MS;

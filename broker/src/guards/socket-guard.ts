@@ -6,7 +6,7 @@ import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import type { SocketServer } from '../socket/server.js';
 import type { MaintenanceTask } from './housekeeping.js';
 
-/** Only the holder of the socket's lock may bind. */
+/** Binds the socket again if its file was removed, but only while this broker holds the socket's lock. */
 export function socketGuard(server: SocketServer, isLocked: () => boolean, log: Logger): MaintenanceTask {
   let isLost = false;
   const restore = async (): Promise<void> => {
@@ -40,13 +40,13 @@ export function socketGuard(server: SocketServer, isLocked: () => boolean, log: 
   };
 }
 
-/** The first lock is the socket's. */
+/** Restores lock files that were removed. The first of `locks` must be the socket's. */
 export function lockGuard(locks: readonly LifeLock[], log: Logger): MaintenanceTask {
   const lost = new Set<LifeLock>();
   const check = (lock: LifeLock, at: number): void => {
     const { path } = lock;
     try {
-      // The socket's folder may be gone as well. It comes back as private as its content.
+      // The socket's folder may have been removed too, so recreate it with private permissions.
       if (at === 0) makePrivateFolder(dirname(path));
       if (lock.restore()) log.warn({ event: 'lock.restored', path });
       lost.delete(lock);

@@ -16,7 +16,7 @@ const JOBS_AFTER_MOVE = 512;
 const UNFINISHED = 'NOT EXISTS (SELECT 1 FROM outcomes WHERE outcomes.seq = jobs.seq)';
 
 export class Frontier {
-  /** The frontier in the file: the first job after it. */
+  /** The committed frontier, as the number of the first job after it. */
   #stored = 0;
   /** The frontier that the current transaction will commit. */
   #pending = 0;

@@ -1,6 +1,6 @@
 /**
- * Counts finished jobs by state. The first question counts them all; later changes adjust the numbers. A new count
- * would walk over the whole history for every status and every clean-up.
+ * Counts finished jobs by state. The first query counts them all; later changes adjust the numbers. A new count would
+ * walk over the whole history for every status and every clean-up.
  *
  * Three events change the numbers after their commit: ended jobs, tombstones, and removals by retention.
  */
@@ -10,21 +10,24 @@ import type { Job } from '../core/index.js';
 import { STATE_NUMBER } from './rows.js';
 import { TOMBSTONE } from './schema.js';
 
-/** A finished job, as far as it is counted. */
+/** The fields by which a finished job is counted. */
 export interface Counted {
   readonly state: number;
   readonly isStep: boolean;
 }
 
-/** SQL for a row of `jobs`. The table `steps` loses a step's row before the step's job is removed. */
+/**
+ * An SQL test for whether a row of `jobs` is a step. It reads `terms`, because the row in `steps` is removed before the
+ * step's job.
+ */
 export const IS_STEP = `iif(json_valid(terms), json_type(terms, '$.step') IS 'object', 0)`;
 
 const COMPLETED = STATE_NUMBER['completed'] as number;
 
 export class JobCounts {
-  /** By state; null until the first question. */
+  /** The number of finished jobs by state, or null until the first query. */
   #numbers: Map<number, number> | null = null;
-  /** The steps among them. */
+  /** The number of finished steps by state, or null until they are first counted. */
   #steps: Map<number, number> | null = null;
 
   constructor(private readonly database: Database) {}
@@ -36,7 +39,7 @@ export class JobCounts {
 
   /** The steps among the jobs of {@link byState}. */
   stepsByState(): Record<string, number> {
-    // The first count reads every job, which a host without scripts is spared.
+    // The first count reads every job, so skip it if the journal has no steps.
     if (this.#steps === null && this.database.prepare('SELECT min(root) FROM steps').pluck().get() === null) return {};
     this.#steps ??= this.#countSteps();
     return named(this.#steps);
@@ -54,7 +57,7 @@ export class JobCounts {
       if (completedAt !== null) this.#add(STATE_NUMBER[state] as number, step !== null, 1);
   }
 
-  /** Counts finished jobs as tombstones. They come with their previous states. */
+  /** Moves finished jobs to the count of tombstones. Each entry has the job's previous state. */
   tombstoned(jobs: readonly Counted[]): void {
     this.removed(jobs);
     for (const { isStep } of jobs) this.#add(TOMBSTONE, isStep, 1);

@@ -24,7 +24,7 @@ export function deleteJob(sql: Sql, seq: number): Counted | undefined {
 }
 
 export class JobWriter {
-  /** Most jobs start at once and need no rare columns. Their rows are a tenth cheaper. */
+  /** Inserts the jobs that need none of the rare columns, as most do. Such a row is a tenth cheaper to write. */
   readonly #plainJobs: RowBatch;
   readonly #jobs: RowBatch;
   readonly #outcomes: RowBatch;

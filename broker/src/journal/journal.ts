@@ -1,7 +1,7 @@
 /**
- * The SQLite journal, the only place where jobs survive. Each turn of the event loop is one transaction. After {@link
- * Journal.commit} the records survive the end of this process. With durability `full` they also survive a power cut,
- * once the log is flushed; see {@link Journal.wal}.
+ * Reads and writes the SQLite journal, the only durable store of jobs. Each commit batch is one transaction. After
+ * {@link Journal.commit} the records survive the end of this process. With durability `full` they also survive a power
+ * cut, once the log is flushed; see {@link Journal.wal}.
  *
  * The journal never decides anything. Every write transaction is IMMEDIATE, never an upgraded read. So SQLite's busy
  * handler works while another process reads or locks the file.
@@ -57,11 +57,11 @@ const CHECKPOINT_PAGES = 2000;
 const GROWN_BYTES = 1_048_576;
 /** Size to which SQLite cuts the WAL file after a checkpoint. */
 const WAL_LIMIT_BYTES = 16_777_216;
-/** Begins the key in `meta` that records an executor's ops. */
+/** The prefix of the keys in `meta` that record an executor's ops. */
 const OPS_KEY = 'ops:';
-/** The same for the hold and the tasks of a resident executor. */
+/** The prefix of the keys in `meta` that record a resident executor's hold and tasks. */
 const RESIDENT_KEY = 'resident:';
-/** Begins the key in `meta` that records a task's name. */
+/** The prefix of the keys in `meta` that record a task's name. */
 const TASK_KEY = 'task:';
 
 export class Journal implements Archive {
@@ -96,7 +96,7 @@ export class Journal implements Archive {
     this.#jobs = new JobWriter(this.#sql, this.#frontier);
   }
 
-  /** Counts this start and returns its number. Earlier starts cannot commit any more. */
+  /** Increments and returns the journal's generation. From then on, a broker that started earlier cannot commit. */
   claim(): number {
     const next = `INSERT INTO meta (key, value) VALUES ('generation', '1')
       ON CONFLICT (key) DO UPDATE SET value = CAST(CAST(value AS INTEGER) + 1 AS TEXT) RETURNING value`;
@@ -122,7 +122,7 @@ export class Journal implements Archive {
   }
 
   /**
-   * Makes the records of one turn durable, all or none.
+   * Makes the records of one commit batch durable, all or none.
    * @throws SqliteError; nothing was written, and the caller may try again
    * @throws Refusal when a later start has claimed the journal; nothing was written
    */
@@ -133,7 +133,7 @@ export class Journal implements Archive {
     try {
       const gone = this.#laterClaim();
       if (gone !== null) throw gone;
-      // Deletions come first, because this turn may have used the same id again.
+      // Deletions come first, because this commit batch may have used the same id again.
       for (const id of records.forgottenSchedules) this.#sql('DELETE FROM schedules WHERE id = ?').run(id);
       for (const id of records.replacedJobs) this.#deleteJob(id, replaced);
       for (const [id, hold] of records.holds) this.#writeHold(id, hold);
@@ -273,7 +273,10 @@ export class Journal implements Archive {
     return new Set(this.#sql(text).pluck().all(JSON.stringify(ids)) as string[]);
   }
 
-  /** JSON null if retention has removed them. @throws DamagedJournalError if an unfinished job has none */
+  /**
+   * Returns a job's arguments, or JSON null if retention has removed them.
+   * @throws DamagedJournalError if an unfinished job has none
+   */
   readArgs(job: StoredPayload): JsonText {
     const text = this.#payload(job.seq * 2);
     if (text !== undefined) return text;
@@ -318,7 +321,7 @@ export class Journal implements Archive {
     return (this.#sql(FAILED_STEPS).all(root, since) as JobRow[]).map(jobOf);
   }
 
-  /** Whether a job is a step of one that may run again, and then needs its output. */
+  /** Whether a job is a step whose root job may run again, and would then need the step's output. */
   mayBeReplayed(id: string): boolean {
     const root = this.#sql('SELECT root FROM steps WHERE job = ?').pluck().get(id) as string | undefined;
     const job = root === undefined ? null : this.findJob(root);

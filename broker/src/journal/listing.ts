@@ -1,4 +1,4 @@
-/** Pages of jobs and sessions for inspection. A cursor is the key of the last row shown. */
+/** Reads pages of jobs and sessions for inspection. A cursor is the key of the last row shown. */
 import { partsQueue } from '@reelhost/protocol';
 import type { Database } from 'better-sqlite3';
 import type { Ended, JobPage, PageRequest, SessionPage } from '../core/index.js';
@@ -6,9 +6,9 @@ import { type JobRow, jobOf, LIST_JOBS, STATE_NUMBER, sessionOf } from './rows.j
 import { TOMBSTONE } from './schema.js';
 
 /**
- * All jobs, or those that ended in one state, or `failed`. The core has the unfinished ones of a state in memory. The
- * jobs of a session, and those whose id begins with `id`, are both found through an index: a beginning of four
- * characters selects at most a small part of the jobs.
+ * Lists all jobs, those that ended in one state, or the `failed` ones. The core itself lists the jobs in an unfinished
+ * state. `id` is a session or an id prefix. Both are found through an index, and a prefix of four characters matches
+ * only a small part of the jobs.
  */
 export function listJobs(database: Database, request: PageRequest): JobPage {
   const { state, limit, cursor, id, tasks } = request;
@@ -30,7 +30,10 @@ export function listSteps(database: Database, { id, limit, cursor }: PageRequest
   return pageOf(database.prepare(text).all(id, Number(cursor ?? 0), limit) as JobRow[], limit);
 }
 
-/** Its parameters are a root and a time. The limit leaves room for the failed steps inside the last one. */
+/**
+ * Selects the steps of a root job that have failed since a time, latest first. The limit is high enough to include the
+ * failed steps nested in the latest one.
+ */
 export const FAILED_STEPS = `${LIST_JOBS} WHERE jobs.id IN (SELECT job FROM steps WHERE root = ?)
   AND +outcomes.failure IS NOT NULL AND +outcomes.completed_at >= ? ORDER BY +outcomes.completed_at DESC, +jobs.seq LIMIT 64`;
 
@@ -38,7 +41,9 @@ function ofLevel(queue: string, request: PageRequest): string {
   return request.top_level === true ? ` AND ${queue} NOT GLOB '${partsQueue('*')}'` : '';
 }
 
-/** A condition with one parameter for each task. It has no index, which every enqueue would pay for. */
+/**
+ * Builds an SQL condition with one parameter per task. The column has no index, because that would slow each enqueue.
+ */
 function ofTasks(column: string, tasks: readonly string[] | undefined): string {
   return tasks === undefined ? '' : ` AND ${column} IN (${tasks.map(() => '?').join()})`;
 }
@@ -47,7 +52,7 @@ function pageOf(rows: readonly JobRow[], limit: number): JobPage {
   return { jobs: rows.map(jobOf), nextCursor: rows.length < limit ? null : (rows.at(-1)?.seq.toString() ?? null) };
 }
 
-/** Sorted by the time of their end, so that an index alone selects the page. Only the jobs of the page are read. */
+/** Lists finished jobs by end time, so that an index alone selects the page and only its jobs are read. */
 function endedJobs(database: Database, state: string, request: PageRequest): JobRow[] {
   const { limit, cursor, tasks } = request;
   const from = Number(cursor ?? Number.MAX_SAFE_INTEGER);
@@ -67,7 +72,7 @@ function endedJobs(database: Database, state: string, request: PageRequest): Job
   return found.map((seq) => find.get(seq) as JobRow);
 }
 
-/** Both are found through the index of their ends. */
+/** Lists the jobs and sessions that have ended since a time. Both queries use an index on the end time. */
 export function listEnded(database: Database, since: number, limit: number): Ended {
   const jobs = database
     .prepare(
@@ -81,7 +86,7 @@ export function listEnded(database: Database, since: number, limit: number): End
   return { jobs: jobs.map(jobOf).reverse(), sessions: sessions.map(sessionOf).reverse() };
 }
 
-/** `id`: only sessions whose id, or one of whose labels, begins with it. Sessions are far fewer than jobs. */
+/** Lists sessions, optionally those whose id or label begins with `id`. A scan suffices, because sessions are few. */
 export function listSessions(database: Database, { state, limit, cursor, id }: PageRequest): SessionPage {
   const rows = database
     .prepare(

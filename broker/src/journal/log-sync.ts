@@ -1,9 +1,10 @@
 /**
- * Flushes the write-ahead log to the disk, so that committed turns survive a power cut.
+ * Flushes the write-ahead log to the disk, so that commits survive a power cut.
  *
- * SQLite itself would flush at each COMMIT and block the whole process. Instead the journal runs with `synchronous =
- * NORMAL`, where SQLite flushes only around checkpoints. The file cannot be damaged by that. The broker flushes each
- * turn here before it sends any message about it. After a checkpoint there is nothing left to flush.
+ * SQLite itself would flush at each COMMIT and block the whole process. Instead the journal runs with
+ * `synchronous = NORMAL`, where SQLite flushes only around checkpoints. The file cannot be damaged by that. The broker
+ * flushes each commit batch here before it sends any message about it. After a checkpoint there is nothing left to
+ * flush.
  */
 import { closeSync, fdatasync, fdatasyncSync, openSync } from 'node:fs';
 import type { Effect } from '../core/index.js';
@@ -15,7 +16,10 @@ export class LogSync {
   readonly #file: number;
   #lastMs = 0;
 
-  /** SQLite keeps this one file from its first transaction until the database closes. @throws ErrnoException */
+  /**
+   * Opens the WAL once, because SQLite keeps the same file from its first transaction until the database closes.
+   * @throws ErrnoException
+   */
   constructor(databasePath: string) {
     this.#file = openSync(`${databasePath}-wal`, 'r');
   }
@@ -46,31 +50,31 @@ export class LogSync {
   }
 }
 
-/** What can make the commits of the journal survive a power cut. */
+/** The flush operations that make the journal's commits survive a power cut. */
 export type Disk = Pick<LogSync, 'isQuick' | 'now' | 'later'>;
 
 interface CommitBatch {
   readonly effects: readonly Effect[];
   isSafe: boolean;
-  /** Since when (monotonic ms) it waits. */
+  /** The monotonic ms at which the batch began to wait for the disk. */
   readonly since: number;
 }
 
 /**
- * The turns that are committed and not yet flushed to the disk, oldest first. The effects of a turn leave when the disk
- * has it and all turns before it, whichever flush ends first. A failed flush ends the broker: nobody knows what the
- * disk has.
+ * Queues the commit batches (`turns`) that are not flushed yet, oldest first. A batch's effects are carried out when it
+ * and all earlier batches are flushed, whichever flush ends first. A failed flush ends the broker, because the content
+ * of the disk is then unknown.
  */
 export class DiskQueue {
   readonly turns: CommitBatch[] = [];
 
-  /** `onSafe` is called once per turn, in order. `onFailure` also gets an error that `onSafe` has thrown. */
+  /** `onSafe` is called once per flushed batch, in order. `onFailure` also gets an error that `onSafe` has thrown. */
   constructor(
     private readonly onSafe: (effects: readonly Effect[]) => void,
     private readonly onFailure: (error: unknown) => void,
   ) {}
 
-  /** Flushes what was committed, beside the event loop. */
+  /** Queues a committed batch, and flushes it in the thread pool. */
   add(disk: Disk, effects: readonly Effect[], since: number): void {
     const batch: CommitBatch = { effects, isSafe: false, since };
     this.turns.push(batch);

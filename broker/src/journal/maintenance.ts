@@ -1,11 +1,11 @@
 /**
- * Keeps the journal small, in slices too short to delay anybody. It removes jobs that are too old, too many or too
+ * Keeps the journal small, in slices too short to delay requests. It removes jobs that are too old, too many or too
  * large, oldest first. It returns free pages to the file system and moves the WAL into the file.
  *
  * It never removes unfinished jobs. Jobs of an open session also stay, because the broker must still answer for their
  * ids. If the journal is too large, finished jobs of open sessions lose their large arguments. A repeated id still gets
- * the result. A dependency stays until the jobs that name it have succeeded or are gone, and a step
- * as long as its outermost job.
+ * the result. A dependency stays until the jobs that name it have succeeded or are gone, and a step as long as its
+ * outermost job.
  */
 
 import type { Database } from 'better-sqlite3';
@@ -20,13 +20,13 @@ export interface Retention {
   readonly maxBytes: number;
 }
 
-/** The running broker around the journal. */
+/** The state and callbacks of the running broker that maintenance uses. */
 export interface MaintenanceHost {
-  /** These jobs stay, because a connection has yet to be sent their outcomes. */
+  /** The jobs that must stay, because their outcome still has to be sent to some connection. */
   readonly owedOutcomes: ReadonlyMap<string, unknown>;
-  /** A limit has removed jobs before their time. */
+  /** Called when a count or size limit has removed jobs before their maximum age. */
   onEvicted(limit: 'retain_jobs' | 'retain_mib', jobs: number): void;
-  /** Free pages were given up. The file shrinks only at the next checkpoint. */
+  /** Called after free pages were released. The file shrinks only at the next checkpoint. */
   onVacuumed(): void;
 }
 
@@ -41,7 +41,7 @@ const VACUUM_PAGES = 128;
 export class Maintenance {
   readonly #sql: Sql;
   readonly #sizeLimit: SizeLimit;
-  /** Set while the jobs before this place are being removed for their size. */
+  /** While the size limit is being enforced, the index position before which jobs are removed. */
   #oversized: EndKey | null = null;
 
   constructor(
@@ -73,7 +73,7 @@ export class Maintenance {
     return this.#sql(`DELETE FROM sessions WHERE id IN (${old})`).run(before, BATCH).changes > 0;
   }
 
-  /** The latest jobs stay, however many older ones cannot be removed. */
+  /** Removes some of the jobs beyond `maxJobs`. The latest jobs stay, even if older ones cannot be removed. */
   #dropSurplus(): boolean {
     const surplus = this.jobCounts.total() - this.retention.maxJobs;
     const dropped = surplus > 0 ? this.#dropBatch(endedBefore(Number.MAX_SAFE_INTEGER), surplus) : 0;
@@ -98,7 +98,7 @@ export class Maintenance {
     return this.#usedBytes > this.retention.maxBytes;
   }
 
-  /** Removes some of the `oldest` finished jobs before a place, and returns their number. */
+  /** Removes some of the `oldest` finished jobs before an index position, and returns their number. */
   #dropBatch(before: EndKey, oldest = Number.MAX_SAFE_INTEGER): number {
     const jobs = this.#finished(before, oldest);
     if (jobs.length === 0) return 0;
@@ -116,7 +116,10 @@ export class Maintenance {
     return jobs.length;
   }
 
-  /** The jobs that ended before a place, without dependencies, steps and those of open sessions. */
+  /**
+   * Selects a batch of jobs before an index position, except dependencies, steps, jobs of open sessions and jobs with
+   * an unsent outcome.
+   */
   #finished(before: EndKey, oldest: number): { seq: number; id: string }[] {
     const text = `SELECT seq, jobs.id
       FROM (SELECT seq FROM outcomes WHERE (completed_at, state, seq) < (?, ?, ?) ORDER BY completed_at LIMIT ?)

@@ -56,7 +56,8 @@ export function openJournal(stateDirectory: string, durability: Durability, stam
 
 /**
  * Detects losses that SQLite would silently accept: an emptied journal, a log without its journal, or something else in
- * its place. A link is refused. Its maker wants the journal elsewhere, so the broker must not rename it.
+ * its place. A symbolic link is refused instead of being set aside, because it shows that the user keeps the journal
+ * elsewhere.
  */
 function checkFiles(stateDirectory: string, path: string): void {
   const [main, wal] = FILES.map((suffix) => {
@@ -98,14 +99,14 @@ function open(path: string, durability: Durability, stamp: string): Omit<OpenedJ
     const found = Number(journal.meta('generation', () => '0'));
     const reason = left === null ? null : marker.missing(left, { instance, generation: found });
     const lost = reason === null ? null : { reason, kept };
-    // Claim before the load. Otherwise another broker could commit after it, and its jobs would be missing here.
+    // Claim the journal before loading it. Otherwise another broker could commit jobs that this one has not loaded.
     const generation = journal.claim();
     const state = journal.load();
     return { journal, path, state, nextSeq: journal.nextSeq(), instance, generation, lost, mark: marker };
   } catch (error) {
     journal?.close();
     marker?.close();
-    // The next start would take an empty file for an emptied journal.
+    // Remove an empty file, which the next start would mistake for a journal that was truncated.
     if (statSync(path).size === 0) rmSync(path);
     throw error;
   }

@@ -37,7 +37,9 @@ export type StoredTerms = Pick<
 
 const PLAIN_JOB: StoredTerms = { priority: 0, after: NO_DEPENDENCIES, needs: null, cwd: null, spent: 0 };
 
-/** A row of `jobs` and its outcome, with the names of the core. An unfinished job has no outcome: it is null. */
+/**
+ * A row of `jobs` and its outcome, with the core's field names. The outcome's fields are null for an unfinished job.
+ */
 export interface JobRow
   extends Omit<JobDefinition, keyof StoredTerms>,
     Pick<Job, 'seq' | 'id' | 'attempt' | 'createdAt' | 'dueAt' | 'interruptions' | 'argsBytes' | 'args'>,
@@ -65,7 +67,10 @@ function fieldOf(column: string): string {
 }
 
 const JOB_FIELDS = JOB_COLUMNS.map(fieldOf);
-/** Its copies only get values: V8 makes a slow dictionary of an object that gets so many fields one by one. */
+/**
+ * A template with every field of a row, because V8 turns an object into a slow dictionary if so many fields are added
+ * one by one.
+ */
 const EMPTY_ROW = {
   ...Object.fromEntries(JOB_FIELDS.map((name) => [name, null])),
   endState: null,
@@ -81,10 +86,10 @@ export const SELECT_JOBS = `SELECT ${JOB_COLUMNS.map((column, at) => `jobs.${col
   outcomes.state AS endState, outcomes.completed_at AS completedAt, outcomes.error AS endError,
   outcomes.result_bytes AS resultBytes, outcomes.result, outcomes.failure FROM jobs LEFT JOIN outcomes USING (seq)`;
 
-/** The same without the results, which are most of a long page. */
+/** {@link SELECT_JOBS} without the results, which are most of a long page. */
 export const LIST_JOBS = SELECT_JOBS.replace('outcomes.result,', 'NULL AS result,');
 
-/** Arrays are read in a third of the time of objects, and a start may read many rows. */
+/** Builds a row from an array of values. Arrays are read three times as fast as objects, and a start may read many. */
 export function unfinishedRow(values: readonly unknown[]): JobRow {
   const row: Record<string, unknown> = { ...EMPTY_ROW };
   for (const [at, name] of JOB_FIELDS.entries()) row[name] = values[at];
@@ -102,7 +107,7 @@ export function termsText(job: Job): string | null {
   if (
     isPlain &&
     spent === 0 &&
-    // A program's plain job is read back as such, and keeps the cheaper row.
+    // Omit `terms` only if the submitter `program` can be inferred when the row is read back.
     origin.submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
     (newPriority ?? job.cancelId ?? job.fromJob ?? foreign ?? suspension ?? step ?? undeliveredStep) === null &&
@@ -136,7 +141,7 @@ export function jobOf(row: JobRow): Job {
   const terms = row.terms === null ? PLAIN_JOB : (JSON.parse(row.terms) as StoredTerms);
   const { spent, newPriority = null, foreign = null, suspension = null, step = null } = terms;
   const { priority, after, needs, cwd, hasTaskRetries, umask, runIf, availabilityKey } = terms;
-  // Definitions are compared by the keys that they have.
+  // Omit an undefined `hasTaskRetries`, because definitions are compared by the keys that they have.
   const definition = {
     task,
     queue,
@@ -177,14 +182,16 @@ export function jobOf(row: JobRow): Job {
   job.failure = row.failure;
   const execution = row.execution === null ? null : executionOf(row.execution);
   job.startedAt = execution?.startedAt ?? null;
-  // That of an ended job stays in its row.
+  // A finished job's row still has its last execution, which must not be restored as running.
   if (endState === null) job.execution = execution;
   job.resultBytes = row.resultBytes ?? 0;
   job.stored = true;
   return job;
 }
 
-/** The first releases wrote an object instead. Those up to 0.2.0 wrote no clock. */
+/**
+ * The stored form of an execution. The first releases wrote an object instead, and those up to 0.2.0 wrote no clock.
+ */
 type ExecutionText = readonly [
   executionId: string,
   runtimeId: string,

@@ -72,7 +72,7 @@ const MIGRATIONS: readonly string[] = [
      root TEXT NOT NULL, path TEXT NOT NULL, job TEXT NOT NULL, asked_in TEXT NOT NULL, asked_as TEXT NOT NULL,
      PRIMARY KEY (root, path)) WITHOUT ROWID;
    CREATE INDEX steps_by_job ON steps (job);`,
-  // The order of the jobs is all that is known of earlier steps.
+  // For steps stored before this migration, only the order of their jobs is known, so `course` is built from `seq`.
   `ALTER TABLE steps ADD COLUMN course TEXT NOT NULL DEFAULT '{"asked":0,"ran":0}';
    UPDATE steps SET course = json_object('asked', seq, 'ran', seq, 'firstEnded', seq) FROM jobs WHERE jobs.id = steps.job;`,
 ];

@@ -1,27 +1,28 @@
 /**
- * Finds the finished jobs that exceed the size limit. It adds up their sizes from the latest end backwards, a page at a
- * time. What unfinished jobs and open sessions keep does not count, because removing other jobs cannot free it.
+ * Finds the finished jobs that exceed the size limit. It adds up their sizes from the most recently finished backwards,
+ * a page at a time. The data that unfinished jobs and open sessions keep does not count, because removing other jobs
+ * cannot free it.
  */
 import type { Sql } from './statements.js';
 
-/** A place in the index of outcomes. */
+/** A position in the index of outcomes. */
 export type EndKey = readonly [completedAt: number, state: number, seq: number];
 
-/** The place after all jobs that ended before this time. */
+/** The index position after all jobs that ended before this time. */
 export function endedBefore(time: number): EndKey {
   return [time, -1, 0];
 }
 
-/** SQL for a row of `jobs`. */
+/** An SQL test that a row of `jobs` belongs to no open session. */
 export const IS_OUTSIDE_OPEN_SESSIONS =
   '(session_id IS NULL OR session_id NOT IN (SELECT id FROM sessions WHERE closed_at IS NULL))';
 
 const PAGE_JOBS = 256;
-/** A job's ids, numbers and index entries. */
+/** The estimated size of a job's ids, numbers and index entries. */
 const ROW_BYTES = 200;
-/** The pause after a count, for each job in it. It keeps the counting of a long history to a few percent of the time. */
+/** The pause between two size counts, per job counted. It limits the counting to a few percent of the broker's time. */
 const PAUSE_MS_PER_JOB = 0.1;
-/** Growth by this share of the limit ends the pause. */
+/** If the journal grows by this share of its limit, the next size count starts without waiting for the pause to end. */
 const URGENT_GROWTH = 1 / 16;
 
 const TEXT_BYTES = ['args', 'terms', 'execution', 'jobs.error', 'outcomes.error', 'result', 'failure']
@@ -40,7 +41,7 @@ const PAGE = `SELECT completed_at, outcomes.state, outcomes.seq, iif(${IS_OUTSID
 
 export class SizeLimit {
   #count: { before: EndKey; bytes: number } | null = null;
-  /** The journal at the start of the last count, and the end of the pause after it. */
+  /** The journal's change count and size when the last count began, and when the pause after it ends (`restsUntil`). */
   #last = { changes: -1, usedBytes: 0, restsUntil: 0 };
 
   constructor(
@@ -48,7 +49,10 @@ export class SizeLimit {
     private readonly maxBytes: number,
   ) {}
 
-  /** Counts one page. Returns the place before which jobs must go, or null if none must. `now` is monotonic ms. */
+  /**
+   * Counts one page. Returns the index position before which jobs must be removed, or null if none must. `now` is
+   * monotonic ms.
+   */
   advance(usedBytes: number, now: number): EndKey | 'counting' | null {
     const count = usedBytes > this.maxBytes ? (this.#count ?? this.#begin(usedBytes, now)) : null;
     this.#count = null;

@@ -1,4 +1,4 @@
-/** The statements of one database. Each text is compiled at its first use. Small rows are inserted several at once. */
+/** Caches prepared SQL statements, and inserts small rows several at a time. */
 import type { Database, Statement } from 'better-sqlite3';
 
 export type Sql = (text: string) => Statement;

@@ -1,7 +1,7 @@
 /**
- * Maintains a mark beside a journal in use (`broker.sqlite.in-use`). The mark names the journal and the start, and
- * records how far the log had come a moment ago. An orderly end removes it. If the mark is there at start, the last run
- * crashed, and the mark shows what the log must contain.
+ * Maintains a marker file beside a journal in use (`broker.sqlite.in-use`). The marker names the journal and its
+ * generation, and records a recent position of the log (WAL). An orderly end removes it. If the marker is there at
+ * start, the last run crashed, and the marker shows what the log must contain.
  *
  * SQLite silently opens a journal whose log was deleted, emptied or cut, although accepted jobs are missing. It would
  * even write the log of another journal into it.
@@ -25,7 +25,10 @@ import { endianness } from 'node:os';
 import { dirname } from 'node:path';
 import { flushFolderSync } from '@reelhost/daemon/platform';
 
-/** The first salt grows by one at each restart of the log. `frames` counts the committed frames. */
+/**
+ * A position in the WAL. `salt` is its first salt, which grows by one at each restart. `frames` counts committed
+ * frames.
+ */
 interface LogPosition {
   readonly salt: number;
   readonly frames: number;
@@ -44,10 +47,10 @@ export interface LostLog {
   readonly kept: string | null;
 }
 
-/** Length of the mark. Each update overwrites it in place with one write. */
+/** Length of the marker file. Each update overwrites it in place with one write. */
 const MARKER_BYTES = 160;
 const HEADER_BYTES = 32;
-/** Upper bound for restarts of the log between two updates of the mark. */
+/** Upper bound for restarts of the log between two updates of the marker. */
 const MAX_RESTARTS = 1024;
 
 export class InUseMarker {
@@ -60,14 +63,16 @@ export class InUseMarker {
     this.#index = openSync(`${path}-shm`, 'r');
   }
 
-  /** What is missing since the last run, or null. `found` is the journal's record from before this start. */
+  /**
+   * Describes the data lost since the last run, or returns null. `found` is what the journal held before this start.
+   */
   missing(marker: Marker, found: { readonly instance: string; readonly generation: number }): string | null {
     // The journal was never used, or is an older copy from before the last run.
     if (found.generation === 0 || (found.instance === marker.instance && found.generation < marker.generation)) {
       return 'the log of the last run is gone, and all that it accepted with it';
     }
     if (found.instance !== marker.instance) return 'another journal is in the place of the one that was in use';
-    // An older release, which writes no mark, has used the journal since.
+    // An older release, which writes no marker, has used the journal since.
     if (found.generation > marker.generation) return null;
     const position = this.#position();
     if (marker.frames === 0 || isAfter(position.salt, marker.salt)) return null;
@@ -81,7 +86,8 @@ export class InUseMarker {
     if (text === this.#written) return;
     this.#file ??= openSync(markerPath(this.path), 'w', 0o600);
     writeSync(this.#file, text.padEnd(MARKER_BYTES), 0);
-    // The mark of an earlier run must not come back after a power cut: this run's log would seem foreign.
+    // Flush the first write. If a power cut brought back an earlier marker, this run's log would seem to be another
+    // journal's.
     if (this.#written === '') {
       fdatasyncSync(this.#file);
       flushFolderSync(dirname(this.path));
@@ -89,7 +95,7 @@ export class InUseMarker {
     this.#written = text;
   }
 
-  /** Removes the mark. Call this just before an orderly close. */
+  /** Removes the marker. Call this just before an orderly close. */
   remove(): void {
     rmSync(markerPath(this.path), { force: true });
   }
@@ -118,7 +124,10 @@ export function readMarker(path: string): Marker | null {
   }
 }
 
-/** Sets aside a log that does not continue the marked one, before SQLite reads it. Returns its new path, or null. */
+/**
+ * Sets aside a log that does not continue from the marker's position, before SQLite reads it. Returns its new path, or
+ * null.
+ */
 export function setForeignLogAside(path: string, marker: Marker, stamp: string): string | null {
   const wal = `${path}-wal`;
   const size = statSync(wal, { throwIfNoEntry: false })?.size ?? 0;
