@@ -1,7 +1,7 @@
 /**
- * Composes the broker out of its parts and serves. Order of a start: journal, restored state, sweep of orphaned session
- * directories, socket. The socket opens last, so no client meets a half-started broker. Order of an end: no more
- * connections, last turn, journal.
+ * Wires the broker's components together and runs them. A start opens the journal, restores the state, removes orphaned
+ * session directories and opens the socket. The socket opens last, so no client meets a half-started broker. A stop
+ * closes the listening sockets, commits the last batch and closes the journal.
  */
 
 import { statSync } from 'node:fs';
@@ -38,7 +38,7 @@ import { OutputStore } from './state/output-store.js';
 import { SessionDirectories } from './state/session-directories.js';
 import { SpaceReserve } from './state/space-reserve.js';
 
-/** What must be free beside the reserve before new work is taken again. */
+/** The disk space that must be free in addition to the reserve file before the broker accepts new work again. */
 const RESERVE_MARGIN_BYTES = 1_048_576;
 const REPORTS_POLL_MS = 50;
 const SPACE_RETRY_MS = 3000;
@@ -95,7 +95,7 @@ export async function serveLocked(
     broken = resolve;
   });
   const onBroken = (error: unknown): void => {
-    // The journal is no longer this broker's.
+    // A `Refusal` means that the journal was moved, or that another broker has taken it over.
     if (error instanceof Refusal) {
       log.fatal({ event: error.code, path: opened.path, reason: error.message });
       return broken(error.code === 'journal.moved' ? ExitCode.tryAgain : ExitCode.alreadyRunning);
@@ -149,7 +149,7 @@ export async function serveLocked(
         else lookups.identify(socket, foreignTest, serve);
       },
       () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
-      // An executor's wrapper may add `.me` to its path, whatever the mode is.
+      // Listen on the owner's socket even in private mode, because an executor's wrapper may append `.me` to its path.
       privacy !== undefined || options.socketMode !== PRIVATE_MODE,
     );
   const server = serverAt(socketLocation.path);
@@ -194,7 +194,7 @@ export async function serveLocked(
     ...(loginSockets ? [loginSockets] : []),
     executorSockets,
     orders,
-    // A borrowed journal comes without the host's limits.
+    // A temporary broker does not know the host's limits, so it must not trim job output.
     ...(options.borrow ? [] : [output]),
   ];
   const address = new AddressNote(stateDirectory, log);
@@ -204,13 +204,14 @@ export async function serveLocked(
     spaceWatch.run();
     if (!options.borrow) address.draft(socketLocation.path, loginSocket);
     journalGuard.noteUse();
-    // The sweep takes longer with each stored command, so it precedes the restore. The core is still empty.
+    // Sweep before the restore starts the executors' resume window, because the sweep takes longer with each stored
+    // command. Pass the stored state, because the core is still empty.
     orders.sweep(opened.state);
     try {
-      // The executors' time to return begins here, so the rest of the start must not wait for a flush.
+      // The executors' resume window begins here, so the rest of the start must not wait for a flush.
       engine.restore(opened.state, options.borrow, now());
     } catch (error) {
-      // What was read was no journal: the next start sets it aside.
+      // The stored state is unusable. If the journal is damaged, the next start sets it aside.
       onBroken(error);
       return await fatalExit;
     }
@@ -244,7 +245,7 @@ export async function serveLocked(
       ...{ unfinishedJobs: opened.state.jobs.length, sessions: opened.state.sessions.length },
     });
     const orphaned = parentGone.then(async () => {
-      // The executors of the dead supervisor are stopping too, and a job that ends in their grace must be recorded.
+      // The dead supervisor's executors are stopping too, and a job that ends in their grace period must be recorded.
       if (!options.borrow) await awaitExecutorReports(engine, take, log);
       return 'parent_gone';
     });
@@ -273,7 +274,7 @@ export async function serveLocked(
   }
 }
 
-/** Starts no more jobs, and resolves when no executor that the policy names owes a report. */
+/** Starts no more jobs, and resolves when the executors named in the policy have reported all their running jobs. */
 async function awaitExecutorReports({ view }: Engine, take: (input: Input) => void, log: Logger): Promise<void> {
   const pendingReports = (): number =>
     [...view.executions.values()].filter(({ phase, terms }) => phase !== 'detached' && terms.name !== null).length;
@@ -309,7 +310,7 @@ function stampOf(date: Date): string {
   return date.toISOString().replace(/[-:]|\.\d+/g, '');
 }
 
-/** Whether an error may pass by itself: no space, a locked file, a failing disk. A retry cures no other error. */
+/** Whether an error may be temporary, so that a retry can help: no space, a locked file or a failing disk. */
 function isDiskError(error: unknown): boolean {
   return /^SQLITE_(FULL|IOERR|BUSY|LOCKED|READONLY|NOMEM|CANTOPEN)/.test((error as NodeJS.ErrnoException).code ?? '');
 }
@@ -319,7 +320,7 @@ function isOutOfSpace(error: unknown): boolean {
   return /^(SQLITE_FULL|SQLITE_IOERR_(SHMSIZE|WRITE))$/.test((error as NodeJS.ErrnoException).code ?? '');
 }
 
-/** The core with its view of this host. */
+/** Creates the core, with its access to the journal and the host. */
 export function createEngine(
   settings: Settings,
   opened: Omit<OpenedJournal, 'mark'>,

@@ -1,4 +1,4 @@
-/** What the parts of the driver share: the open connections, and the way to the core. */
+/** Defines the dependencies that the driver's components share, such as the open connections and the core. */
 import type { Logger } from '@reelhost/daemon';
 import type { Engine, Input, Settings } from './core/index.js';
 import type { Connection } from './socket/connection.js';
@@ -8,8 +8,8 @@ export interface Connections {
   readonly settings: Settings;
   readonly log: Logger;
   readonly open: ReadonlyMap<number, Connection>;
-  /** Those with requests that are left for a later turn. The driver does not read from them. */
+  /** The connections whose remaining requests wait for a later commit batch. The driver does not read from them. */
   readonly held: ReadonlySet<Connection>;
-  /** Hands an input to the core at the present moment. A turn follows. */
+  /** Passes an input to the core with the current time, and schedules a commit batch. */
   readonly take: (input: Input) => void;
 }

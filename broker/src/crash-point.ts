@@ -1,8 +1,9 @@
 /**
- * Named places at which a broker under test kills itself with SIGKILL, as a power cut would. REELHOST_BROKER_CRASH_AT =
- * `<phase>:<step>` chooses one. Outside tests it is not set and costs one comparison per turn.
+ * Defines the points at which a broker under test kills itself with SIGKILL, as a power cut would.
+ * REELHOST_BROKER_CRASH_AT = `<phase>:<step>` chooses one. Outside tests it is not set and costs one comparison per
+ * commit batch.
  *
- * Phases of a turn: `received` (decided, nothing durable), `committed` (durable, nothing sent), `sent`. Steps:
+ * Phases of a batch: `received` (decided, nothing durable), `committed` (durable, nothing sent), `sent`. Steps:
  * `enqueue` (a new job), `start` (a job went to an executor), `settle` (a job ended).
  */
 import type { Records } from './core/index.js';
@@ -10,10 +11,10 @@ import type { Records } from './core/index.js';
 export class CrashPoint {
   #hit = false;
 
-  /** `place`: `<phase>:<step>` */
+  /** `place` is the crash point, as `<phase>:<step>`. */
   constructor(private readonly place: string) {}
 
-  /** Looks at what this turn is about, before its records are forgotten. */
+  /** Notes whether this commit batch contains the chosen step. Call it before the core clears the records. */
   observe(records: Records): void {
     this.#hit = [...records.jobs].some((job) => {
       if (this.place.endsWith(':enqueue')) return !job.stored;

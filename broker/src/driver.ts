@@ -1,17 +1,17 @@
 /**
- * The driver: turns bytes into inputs of the core, and its effects into bytes.
+ * Runs the core: turns received bytes into its inputs, commits its records and carries out its effects.
  *
- * One turn: everything that has arrived becomes inputs → (setImmediate) the core starts jobs → all records are
+ * One commit batch: everything that has arrived becomes inputs → (setImmediate) the core starts jobs → all records are
  * committed in one transaction → the journal's log is flushed to the disk → all effects are carried out in order → one
- * write per connection. While the disk is at work, inputs are taken in. They are the next turn, which goes to the disk
- * as well when it is worth a commit. At most two turns wait for the disk. Their effects leave in order.
+ * write per connection. Inputs that arrive during a flush form the next batch, which is committed without waiting if it
+ * is large enough. At most two batches wait for a flush, and their effects are carried out in order.
  *
- * The next turn is in one of these modes:
+ * The next batch is in one of these modes:
  *
  *   mode        meaning                                             left by
  *   idle        nothing has happened since the last commit          an input: planned, or flushing
  *   planned     runs at the end of this round of the event loop     its end: committing
- *   flushing    waits until the disk has an earlier turn            the disk: committing; many records: planned
+ *   flushing    waits until an earlier batch is flushed             that flush: committing; many records: planned
  *   committing  its records are being written                       success: idle; failure: blocked
  *   blocked     its records cannot be written: no request is read   a timer: committing
  *   stopped     the connections are closed                          nothing
@@ -48,20 +48,22 @@ const NEXT_MODES: Readonly<Record<Mode, readonly Mode[]>> = {
   stopped: [],
 };
 
-/** A timer this late means that the process was stopped. The broker then reads before it judges deadlines. */
+/**
+ * A timer this late means that the process was suspended. The broker then reads its sockets before it checks deadlines.
+ */
 const STALL_MS = 500;
 const STALL_GRACE_MS = 50;
-/** When a commit that cannot succeed now is tried again. */
+/** The delay before a failed commit is retried. */
 const COMMIT_RETRY_MS = 250;
-/** A turn of so few jobs waits for a quick disk: not much could be done meanwhile. */
+/** On a fast disk, a batch of at most this many jobs is flushed synchronously, as little could be done meanwhile. */
 const FEW_JOBS = 2;
-/** A turn of this share of the largest possible one goes to the disk while the last one is still there. */
+/** A batch that reaches this share of its maximum size is committed even while the previous one is being flushed. */
 const NEARLY_FULL = 0.75;
 /** How long a stop waits for a last commit that does not succeed. */
 const STOP_LIMIT_MS = 3000;
-/** How often the driver looks for replies that wait too long for the disk, and for silent connections. */
+/** How often the driver checks for replies that wait too long for the disk, and for silent connections. */
 const POLL_MS = 1000;
-/** The longest sleep, so that a step of the wall clock is noticed. */
+/** The longest sleep, so that a jump of the wall clock is noticed. */
 const MAX_SLEEP_MS = 5000;
 
 const CRASH_AT = process.env['REELHOST_BROKER_CRASH_AT'];
@@ -75,7 +77,7 @@ export interface DriverParts {
   readonly output?: OutputStore;
   readonly housekeeping?: Pick<Housekeeping, 'catchUp' | 'noteWrite'>;
   readonly log: Logger;
-  /** Called when a turn could not be committed; true when another attempt makes sense at once. */
+  /** Called when a commit has failed. Returns true if the driver should retry at once. */
   readonly onCommitFailed: (error: unknown) => boolean;
   /** Called with errors that no part of the broker expects, e.g. damage in the journal. The process must end. */
   readonly onBroken: (error: unknown) => void;
@@ -84,7 +86,7 @@ export interface DriverParts {
 export class Driver {
   readonly #engine: Engine;
   readonly #connections = new Map<number, Connection>();
-  /** Connections with requests that are left for a later turn. */
+  /** Connections with requests that are left for a later commit batch. */
   readonly #held = new Set<Connection>();
   readonly #intake: Intake;
   readonly #effects: Effects;
@@ -97,13 +99,13 @@ export class Driver {
   readonly #pollTimer: NodeJS.Timeout;
   #mode: Mode = 'idle';
   #nextConnection = 1;
-  /** Since when (monotonic ms) the next turn is flushing or blocked, or null. */
+  /** Since when (monotonic ms) the next commit batch has been flushing or blocked, or null. */
   #waitingSince: number | null = null;
-  /** Turns so far, to know which requests of a connection belong to the present one. */
+  /** The number of commit batches so far, by which the intake resets its per-batch limits. */
   #batchCount = 0;
   #timer: NodeJS.Timeout | undefined;
   #wakeAt = Number.POSITIVE_INFINITY;
-  /** Called when everything that was decided has left. */
+  /** Called when all records are durable, and all effects and pending outcomes have been sent. */
   #onSettled = (): void => undefined;
 
   constructor(private readonly parts: DriverParts) {
@@ -157,7 +159,7 @@ export class Driver {
     });
   }
 
-  /** Hands an input to the core at the present moment. A turn follows. */
+  /** Passes an input to the core with the current time, and schedules a commit batch. */
   take(input: Input): void {
     this.#guard(() => this.#engine.take(input, now()));
     this.plan();
@@ -179,7 +181,7 @@ export class Driver {
     this.#unread.received(chunk.length);
   }
 
-  /** Handles the frames of a connection, as many as fit into one turn. */
+  /** Handles the frames of a connection, as many as fit into one commit batch. */
   #read(connection: Connection): void {
     if (!connection.reading) return;
     if (this.#mode === 'blocked') return this.#hold(connection);
@@ -192,7 +194,7 @@ export class Driver {
     this.#held.add(connection);
   }
 
-  /** Goes on with connections whose requests had to wait, unless their replies have not left yet. */
+  /** Resumes reading from paused connections, except those that are still behind with reading their replies. */
   #release(): void {
     for (const connection of [...this.#held]) {
       if (connection.congested) continue;
@@ -208,7 +210,7 @@ export class Driver {
     if (mode === 'flushing' || mode === 'blocked') this.#waitingSince ??= now().mono;
   }
 
-  /** Asks for a turn at the end of this round of the event loop, or when the disk has an earlier one. */
+  /** Schedules a commit batch for the end of this event loop iteration, or for when an earlier batch is flushed. */
   plan(): void {
     if (this.#mode !== 'idle' && this.#mode !== 'flushing') return;
     if (!this.#mustWait) {
@@ -243,7 +245,7 @@ export class Driver {
     if (written && this.#disk !== null) {
       if (records.jobs.size > FEW_JOBS || !this.#disk.isQuick) {
         this.#diskQueue.add(this.#disk, effects, since ?? now().mono);
-        // After what has arrived from other connections.
+        // Defer the paused connections, so that input from the other connections is read first.
         if (this.#held.size > 0) setImmediate(() => this.#guard(() => this.#release()));
         return;
       }
@@ -263,7 +265,7 @@ export class Driver {
     }
   }
 
-  /** The disk has the oldest turn that was there. */
+  /** Carries out the effects of the oldest batch once it is flushed, and runs the next batch if that was waiting. */
   #flushed(effects: readonly Effect[]): void {
     if (this.#mode === 'stopped') return;
     this.#perform(effects);
@@ -280,7 +282,10 @@ export class Driver {
       this.#onSettled();
   }
 
-  /** Answers requests that wait too long for the disk. Closes plain producers whose requests are not even read. */
+  /**
+   * Sends errors for requests that have waited too long for the disk, and closes plain Tay clients with unread
+   * requests.
+   */
   #answerLate(): void {
     const since = this.#diskQueue.turns[0]?.since ?? this.#waitingSince;
     const waited = since === null ? 0 : now().mono - since;
@@ -313,7 +318,9 @@ export class Driver {
     this.#sleep(STALL_GRACE_MS);
   }
 
-  /** Takes no more work. Resolves when all decisions have left, or after a while, because the disk may be full. */
+  /**
+   * Stops accepting work. Resolves when all effects are carried out, or after a timeout, because the disk may be full.
+   */
   async stop(): Promise<void> {
     const settled = new Promise<void>((resolve) => {
       this.#onSettled = resolve;

@@ -1,5 +1,5 @@
 /**
- * Carries out what the core has decided, once it is durable. Each connection gets everything that a turn sends it in
+ * Carries out the core's effects once their records are durable. Each connection gets all messages of a commit batch in
  * one write.
  */
 import { fullDiskCode } from '@reelhost/daemon/internal';
@@ -18,19 +18,19 @@ export interface EffectParts extends Connections {
   readonly output: Pick<OutputStore, 'write' | 'changed' | 'remove'> | undefined;
   readonly orders: CommandOrders | undefined;
   readonly lateReplies: LateReplies;
-  /** A peer is behind with reading. */
+  /** Called when much unread data has piled up for a peer. */
   readonly onCongested: () => void;
 }
 
 export class Effects {
-  /** Connections that get a message in this turn. */
+  /** Connections that get a message in this commit batch. */
   readonly #dirty = new Set<Connection>();
-  /** Those of them that get an order. */
+  /** Connections that get an execute message in this commit batch. */
   readonly #withExecuteMessage = new Set<Connection>();
 
   constructor(private readonly parts: EffectParts) {}
 
-  /** Carries out the effects of a turn, in order. Executors that get an order are written to first. */
+  /** Carries out the effects of a commit batch, in order. Connections with an execute message are written to first. */
   perform(effects: readonly Effect[]): void {
     for (const effect of effects) this.#perform(effect);
     for (const connection of this.#withExecuteMessage) this.#write(connection);
@@ -40,7 +40,8 @@ export class Effects {
   }
 
   #write(connection: Connection): void {
-    // Tay's client reads nothing until it has written its pong, which may wait behind its large requests.
+    // Keep reading from a peer whose pong is pending. Tay's client reads nothing until it has written that pong, which
+    // may be queued behind its large requests.
     const hasPendingPong = (this.parts.engine.view.peers.get(connection.id)?.owedPongs ?? 0) > 0;
     if (!connection.flush(!hasPendingPong)) {
       this.parts.log.warn({ event: 'peer.cut_off', connection: connection.id, reason: 'slow_consumer' });
@@ -48,7 +49,7 @@ export class Effects {
     this.giveReceipt(connection);
   }
 
-  /** Tells the core what a connection has taken, if the core has asked and the socket has room. */
+  /** Gives the core the `taken` input that it has requested for flow control, unless the send buffer is still full. */
   giveReceipt(connection: Connection): void {
     const { id, receiptBytes: bytes } = connection;
     if (bytes === 0 || connection.isFull || !connection.isWritable) return;
@@ -76,7 +77,7 @@ export class Effects {
         return undefined;
       }
       case 'closeConnection':
-        // Ends after its last message. To the core it is closed at once, so that it gets no more work.
+        // The socket closes after its last message. Notify the core at once, so that the peer gets no more work.
         this.parts.open.get(effect.to)?.end();
         return this.parts.take({ kind: 'closed', from: effect.to });
       case 'writeOutput':
@@ -96,7 +97,7 @@ export class Effects {
     }
   }
 
-  /** Queues a message for the end of the turn. Returns the connection, if it is still there. */
+  /** Queues a message for the end of the commit batch. Returns the connection, if it is still there. */
   #send(to: number, text: string, isPaced: boolean): Connection | undefined {
     const connection = this.parts.open.get(to);
     if (connection?.queue(text, isPaced) === true) this.#dirty.add(connection);

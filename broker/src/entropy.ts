@@ -1,10 +1,10 @@
-/** Time, random ids and numbers. */
+/** Provides the core with the current time, random ids and random numbers. */
 
 import { randomBytes, randomInt } from 'node:crypto';
 import { awakeClock } from '@reelhost/protocol/internal';
 import type { Entropy, Moment } from './core/index.js';
 
-/** Random bytes are drawn in blocks: one call of the system per some hundred ids. */
+/** Random bytes are drawn in blocks of this size, so that one call serves hundreds of ids. */
 const BLOCK_BYTES = 7168;
 
 function randomText(encoding: 'hex' | 'base64url'): (length: number) => string {
@@ -38,7 +38,7 @@ export class SystemEntropy implements Entropy {
       this.#ms = now;
       this.#time = now.toString(16).padStart(12, '0');
     }
-    // The added digit makes the counter six long, and is cut off.
+    // Pad the counter to six hex digits by adding a leading digit and slicing it off.
     return this.#time + (0x1000000 + this.#count).toString(16).slice(1) + this.#digits(14);
   }
 

@@ -1,6 +1,6 @@
 /**
- * The clock on which the journal counts timeouts. It outlasts the broker, and stands still while the host sleeps. On
- * macOS the system's clock does not, so the sum of all sleep is kept for the next broker.
+ * Provides the clock on which the journal counts timeouts. It outlasts the broker, and stands still while the host
+ * sleeps. On macOS the system's clock keeps running during sleep, so the sum of all sleep is kept for the next broker.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

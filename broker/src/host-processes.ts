@@ -1,7 +1,7 @@
 /**
- * What the core may know about the processes of executors. A pid in `hello` is that of the executor's own PID namespace,
- * so it is translated here first. In doubt a process is not found: a wrong one would free a resource too early, or hold
- * it for hours. Nothing here sends a signal.
+ * Finds the processes of executors for the core, and checks whether they still run. A pid in `hello` is that of the
+ * executor's own PID namespace, so it is translated here first. An uncertain match counts as not found, because the
+ * wrong process would free a resource too early, or hold it for hours. Nothing here sends a signal.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { bootId, processesWithVariable } from '@reelhost/daemon/internal';
@@ -9,7 +9,7 @@ import { hasProcessEnded } from '@reelhost/daemon/processes';
 import type { HostProcess, Processes } from './core/index.js';
 import { durableFingerprint } from './process-fingerprint.js';
 
-/** How long an answer is reused. An executor that ends with a thousand jobs is asked about a thousand times. */
+/** How long a process check is cached, because the exit of an executor causes one check for each of its jobs. */
 const FRESH_MS = 20;
 const PF_KTHREAD = 0x0020_0000;
 
@@ -23,7 +23,7 @@ export function hostProcesses(): Processes {
     if (process.platform !== 'linux') return namespace === null && pid > 1 ? pid : null;
     if (!isProcOurs) return null;
     if (namespace === namespaceOf('self')) return pid;
-    // The executor is connected, so it is among these unless its namespace is out of sight.
+    // The executor is connected, so it is one of these processes, unless its PID namespace is not visible from here.
     const named = allPids().filter((each) => ownPidOf(each) === pid);
     if (namespace !== null) return named.find((each) => namespaceOf(each) === namespace) ?? null;
     const isCertain = named.length === 1 && named[0] === pid && pid > 1;
@@ -57,7 +57,7 @@ function ownPidOf(pid: number): number | null {
   return Number(/^NSpid:(.*)$/m.exec(status)?.[1]?.split('\t').at(-1) ?? pid);
 }
 
-/** An empty command line is no proof: a program has none either until its `exec` has finished. */
+/** Reads the kernel's flag, because an empty command line also occurs in a program that has not finished its `exec`. */
 function isKernelThread(pid: number): boolean {
   const stat = read(`/proc/${pid}/stat`);
   const flags = Number(stat.slice(stat.lastIndexOf(')')).split(' ')[7]);

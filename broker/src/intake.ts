@@ -1,9 +1,9 @@
 /**
- * From bytes to inputs of the core: frames, envelopes, requests.
+ * Parses received bytes into frames and requests, and passes them to the core.
  *
- * Each turn takes a limited number of frames from a connection. The rest waits for the next turn, while the disk has
- * this one. A peer that asks faster than it reads delays only itself. Half of the jobs stay in the broker while the
- * other half is at the disk or with executors.
+ * Each commit batch takes a limited number of frames from a connection. The rest is read into the next batch while this
+ * one is flushed. So a peer that sends faster than it reads delays only itself, and the broker handles half of the jobs
+ * while the other half waits for the disk or for executors.
  */
 import type { Logger } from '@reelhost/daemon';
 import { type Envelope, type ErrorCode, parseRequest, readEnvelope, reportIds } from '@reelhost/protocol';
@@ -11,14 +11,16 @@ import { readWorking } from '@reelhost/protocol/internal';
 import { type Engine, type Moment, type PeerView, readingContexts, type Settings } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
-/** Frames of one connection in one turn: as many as jobs are with executors, within these bounds. */
+/**
+ * The bounds for the frames that one commit batch takes from a connection. Between them, it takes one per execution.
+ */
 const FEWEST_FRAMES = 32;
 const MOST_FRAMES = 512;
-/** Characters of replies to the frames of one connection in one turn, after which no more of its requests are taken. */
+/** A commit batch takes no more requests from a connection once its replies exceed this many characters. */
 const REPLIES_PER_BATCH = 1_048_576;
-/** The same of all connections together. */
+/** A commit batch takes no more requests at all once the replies to all connections exceed this many characters. */
 const ALL_REPLIES_PER_BATCH = 16_777_216;
-/** Time that the requests of one connection may take at a stretch, in ms; the one that exceeds it is the last. */
+/** How long the broker handles one connection's requests at a stretch. A request that has begun is always finished. */
 const TIME_SLICE_MS = 25;
 
 export class Intake {
@@ -36,7 +38,7 @@ export class Intake {
     return Math.min(Math.max(this.engine.view.executions.size, FEWEST_FRAMES), MOST_FRAMES);
   }
 
-  /** Handles the frames that a connection has in turn number `batch`. True when some are left for the next turn. */
+  /** Handles a connection's frames within commit batch number `batch`. Returns true if a limit has stopped it early. */
   take(connection: Connection, batch: number, now: Moment): boolean {
     const engine = this.engine;
     const peer = engine.view.peers.get(connection.id);
@@ -60,7 +62,7 @@ export class Intake {
       if (result.ok) this.#handle(connection, peer, result.envelope, now);
       else this.fault(connection, result.fault.code, result.fault.reason, now);
       connection.repliedChars += engine.view.repliedChars - before;
-      // It records nothing, so it does not fill a turn.
+      // `started` writes no record, so it does not count towards the batch's frame limit.
       if (result.ok && result.envelope.type === 'started') connection.framesTaken--;
     }
     if (reader.fault !== undefined && connection.reading) {
@@ -95,7 +97,7 @@ export class Intake {
     }
   }
 
-  /** The connection has broken the protocol. It gets one error without a request id, and ends. */
+  /** Sends an error without a request id to a connection that has broken the protocol, and closes it. */
   fault(connection: Connection, code: ErrorCode, message: string, now: Moment): void {
     this.log.info({ event: 'peer.fault', connection: connection.id, code, reason: message });
     this.engine.take({ kind: 'fault', from: connection.id, code, message }, now);
@@ -103,7 +105,9 @@ export class Intake {
   }
 }
 
-/** Bytes of a text in UTF-8, exactly only where the difference could matter. */
+/**
+ * Returns a text's size in UTF-8. For a short text, where the difference hardly matters, returns its length instead.
+ */
 function utf8Bytes(text: string): number {
   return text.length < 2048 ? text.length : Buffer.byteLength(text);
 }

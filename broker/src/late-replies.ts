@@ -1,10 +1,10 @@
 /**
- * Requests whose reply waits for a disk that does not answer.
+ * Sends errors for requests whose replies are held up by a hanging disk.
  *
  * Tay's client waits 30 s for a reply. It treats a later one as a protocol error and disconnects, which interrupts
  * everything that runs on the connection. So each waiting request of a plain connection gets an error before that, and
- * its real reply is dropped. Reports, orders, pushes and connections of the extension, whose client can wait, are never
- * touched.
+ * its real reply is dropped. Reports, execute messages, pushes and connections of the extension, whose client can wait,
+ * are never touched.
  */
 import { encodeError } from '@reelhost/protocol';
 import type { Connections } from './connections.js';
@@ -22,7 +22,7 @@ export class LateReplies {
 
   constructor(private readonly connections: Connections) {}
 
-  /** Whether a reply must be dropped, because its request was answered with an error. Asked once for each reply. */
+  /** Whether a reply must be dropped, because its request was answered with an error. Call it once for each reply. */
   drops(reply: Effect): boolean {
     return this.#replaced.size > 0 && this.#replaced.delete(reply);
   }

@@ -1,5 +1,6 @@
 /**
- * The broker's process: arguments, locks, exit codes. Runs until SIGTERM, SIGINT or SIGHUP.
+ * Starts the broker's process: reads its arguments, takes its locks and chooses its exit code. The broker runs until
+ * SIGTERM, SIGINT or SIGHUP.
  *
  * Exit codes: 0 stopped, 1 unexpected, 2 usage, 5 already running, 75 try again (no space, no permission), 78 bad
  * configuration.
@@ -48,7 +49,7 @@ export async function run(argv: string[], parentGone = new Promise<void>(() => u
   }
 }
 
-/** What the system says about files, whether trying again may help, and what to do. */
+/** Maps file error codes to an exit code, which says whether a retry may help, and to advice for the user. */
 const FILE_ERRORS: readonly (readonly [codes: readonly string[], exit: number, advice: string])[] = [
   [['ENOTDIR', 'EEXIST'], ExitCode.badConfig, 'the path is a file, not a folder; choose another'],
   [['ENOENT'], ExitCode.badConfig, 'choose another path (--state-dir, --socket)'],
@@ -97,7 +98,7 @@ async function serve(options: BrokerOptions, log: Logger, parentGone: Promise<vo
   }
 }
 
-/** Applies the rules of a start without making anything. */
+/** Validates the state directory and the socket's folder as a start would, without creating anything. */
 function checkPaths({ stateDir, socket }: BrokerOptions): number {
   checkStateFolder(stateDir);
   const folder = dirname(resolveSocket(socket, process.env).path);
@@ -106,7 +107,7 @@ function checkPaths({ stateDir, socket }: BrokerOptions): number {
   return ExitCode.done;
 }
 
-/** The socket must lie outside the durable directory: whoever removes one must not remove the other. */
+/** Refuses a socket inside the state directory, so that removing one of the two folders does not remove the other. */
 function refuseSocketInState(socketLocation: SocketPlace, stateDirectory: string): void {
   const directory = realpathSync(dirname(socketLocation.path));
   if (directory === stateDirectory || directory.startsWith(stateDirectory + sep)) {
@@ -115,7 +116,10 @@ function refuseSocketInState(socketLocation: SocketPlace, stateDirectory: string
   }
 }
 
-/** The state comes first: a broker that is refused there must leave the running host its borrowed socket. */
+/**
+ * Locks the state directory before it reclaims the socket path. A running host may be listening there without a lock,
+ * and must keep that socket if this broker is refused.
+ */
 function takeLocks(stateDirectory: string, socketPath: string): LifeLock[] {
   const stateLock = takeLock(join(stateDirectory, 'broker.lock'));
   try {

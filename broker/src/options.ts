@@ -1,4 +1,4 @@
-/** The command line of the broker. `--limit NAME=VALUE` takes units, and `--limits` prints a table. */
+/** Parses the command line of the broker. `--limit NAME=VALUE` takes units, and `--limits` prints a table. */
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
 import { usageOutput } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
@@ -24,7 +24,10 @@ export interface BrokerOptions {
   readonly logLevel: LogLevel;
   /** Only say whether a broker could start with these options. */
   readonly check: boolean;
-  /** Serves one command while no host runs: takes no work, applies no limit, and yields to a host. See state/borrowers.ts. */
+  /**
+   * Runs a temporary broker, which serves one command while no host runs. It accepts no work, applies none of the
+   * host's limits, and is killed when a host starts. See state/borrowers.ts.
+   */
   readonly borrow?: boolean;
   readonly settings: Settings;
 }
@@ -49,7 +52,7 @@ const FLAGS: readonly (readonly [flag: string, key: LimitKey])[] = [
   ['--retain-mib <n>', 'retainMib'],
 ];
 
-/** Reads the arguments after node and script. Help and mistakes are printed; then the exit code is answered instead. */
+/** Parses the arguments after node and script. After printing help or a usage error, returns an exit code instead. */
 export function parseOptions(argv: readonly string[]): BrokerOptions | number {
   if (argv.includes('--limits')) {
     process.stdout.write(limitsTable());
@@ -103,7 +106,7 @@ export function parseOptions(argv: readonly string[]): BrokerOptions | number {
 
 type NamedLimits = Partial<Record<LimitKey, number>>;
 
-/** A borrower does not know the host's limits, so it keeps all that a host could be set to keep. */
+/** The limits of a temporary broker. It does not know the host's limits, so it uses the maximum retention. */
 const FORGETS_NOTHING: NamedLimits = {
   retainHours: LIMITS.retainHours.max,
   retainJobs: LIMITS.retainJobs.max,

@@ -1,4 +1,7 @@
-/** The policy file, and the sockets that it names. A socket tells which executor connects, whatever that one speaks. */
+/**
+ * Reads the policy file, and listens on the executors' sockets that it names. The socket identifies a connecting
+ * executor, whichever protocol version that executor speaks.
+ */
 import { lstatSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
@@ -8,7 +11,7 @@ import type { MaintenanceTask } from './guards/housekeeping.js';
 import { socketGuard } from './guards/socket-guard.js';
 import type { SocketServer } from './socket/server.js';
 
-/** Reads and checks the file. Returns a sentence if it is wrong. */
+/** Reads and validates the policy file. Returns an error message if it is invalid. */
 export function readPolicyFile(path: string | undefined, mainSocket: string): HostPolicy | string {
   if (path === undefined) return {};
   try {
@@ -18,7 +21,7 @@ export function readPolicyFile(path: string | undefined, mainSocket: string): Ho
     const policy = readPolicy(JSON.parse(readFileSync(path, 'utf8')));
     if (typeof policy === 'string') return `${path}: ${policy}`;
     for (const socket of socketsOf(policy).keys()) {
-      // Only that folder has been checked against other users.
+      // Only the main socket's folder has been checked to be safe from other users.
       if (socket === mainSocket || dirname(socket) !== dirname(mainSocket))
         return `${path}: ${socket} must be in the same folder as ${mainSocket}`;
       if (lstatSync(socket, { throwIfNoEntry: false })?.isSocket() === false)
@@ -30,7 +33,7 @@ export function readPolicyFile(path: string | undefined, mainSocket: string): Ho
   }
 }
 
-/** The policy of a start. @throws Refusal */
+/** Reads the policy at the broker's start. @throws Refusal */
 export function firstPolicy(path: string | undefined, mainSocket: string): HostPolicy {
   const policy = readPolicyFile(path, mainSocket);
   if (typeof policy === 'string') throw new Refusal('invalid_policy', policy);
@@ -48,7 +51,7 @@ function socketsOf({ executors = {} }: HostPolicy): Map<string, Privacy> {
   return sockets;
 }
 
-/** As a chore it binds the sockets again whose files were removed. */
+/** Listens on the executors' own sockets. As a maintenance task, it rebinds those whose files were removed. */
 export class ExecutorSockets implements MaintenanceTask {
   readonly everyMs = 5000;
   readonly #open = new Map<

@@ -1,7 +1,11 @@
+/** Fingerprints a process, so that the journal can distinguish it from a later one with the same pid. */
 import { bootId } from '@reelhost/daemon/internal';
 import { processMark } from '@reelhost/daemon/processes';
 
-/** A process mark for the journal. Linux counts start times from the boot, so a service can get the same one again. */
+/**
+ * Returns a process's start time with a prefix of the boot id. Linux counts start times from the boot, so a service can
+ * get the same start time again after a reboot.
+ */
 export function durableFingerprint(pid: number): string | null {
   const fingerprint = processMark(pid);
   const boot = bootId();

@@ -1,8 +1,10 @@
 /**
- * Looks after connections from which nothing comes. One that left a frame unfinished for too long ends. An executor is
- * asked whether it still answers, if it speaks the extension: a plain Tay client need not know `ping`. All this is
- * written at once, not with a turn: a slow disk must not make an executor look silent. A peer that has stopped
- * reading is cut off when too much waits for it. None of these limits counts the time in which an executor waits for a disk.
+ * Detects silent connections. It closes a connection that leaves a frame unfinished for too long, and cuts off a peer
+ * that has stopped reading while too much data waits for it. It pings only executors that use the extension, because a
+ * plain Tay client need not know `ping`.
+ *
+ * These messages are written at once, outside commit batches, so that a slow disk cannot make an executor look silent.
+ * None of the limits counts the time in which an executor waits for a disk.
  */
 
 import { isInDiskSleep } from '@reelhost/daemon/internal';
@@ -23,14 +25,14 @@ export class SilenceWatch {
     const { engine, settings, open, held, take } = this.connections;
     const now = awakeClock.now();
     const passedMs = now - this.#checkedAt;
-    // This process was stopped. All peers get their time again.
+    // A long gap between checks means that the broker itself was suspended, so all peers' timeouts restart.
     const wasStopped = passedMs > settings.pongTimeoutMs / 2;
     this.#checkedAt = now;
     for (const connection of open.values()) {
       const peer = engine.view.peers.get(connection.id);
       if (peer !== undefined && !wasStopped) discountDiskWait(connection, peer, passedMs);
       if (now - connection.unfinishedSince >= settings.frameTimeoutMs) {
-        // A peer cannot complete a frame that the driver does not read. Its time begins again then.
+        // Restart the frame timeout while the driver is not reading, because the peer cannot complete its frame then.
         if (wasStopped || held.has(connection) || connection.congested) connection.unfinishedSince = now;
         else this.#endUnfinished(connection);
       }
@@ -42,7 +44,7 @@ export class SilenceWatch {
         if (peer.silentSince !== null) take({ kind: 'heard', from: connection.id });
         if (now - lastSeenAt < settings.pingIntervalMs) continue;
       } else if (!wasStopped && (!held.has(connection) || connection.congested)) {
-        // Counted from the ping, which follows the start of the silence and is sent anew after the host has slept.
+        // Count the timeout from the ping, which is sent after the silence begins and again after the host has slept.
         const declaredMs = peer.inFlight > 0 ? allowedSilenceMs(peer) : 0;
         const isLate = now - pingedAt - connection.diskWaitMs >= Math.max(settings.pongTimeoutMs, declaredMs);
         if (isLate && peer.silentSince === null) {
@@ -78,8 +80,8 @@ export class SilenceWatch {
 }
 
 /**
- * Samples the state of an executor that has left a ping unanswered since an earlier look. A single sample at the end of
- * the limit would not do, because it could fall between two flushes.
+ * Extends the timeouts of an executor that has an unanswered ping and is waiting for a disk. Each check samples the
+ * process, because a single sample at the deadline could fall between two flushes.
  */
 function discountDiskWait(connection: Connection, { pid, silentSince }: PeerView, passedMs: number): void {
   if (connection.lastSeenAt > connection.pingedAt || silentSince !== null || pid === null || !isInDiskSleep(pid))

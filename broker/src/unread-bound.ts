@@ -1,11 +1,10 @@
 /**
- * The bound over everything that connections leave in the broker's memory: unfinished frames, and answers that are not
- * read.
+ * Limits the memory that all connections together take with unfinished frames and unread replies.
  *
- * Each connection has limits of its own, but a hundred of them could still take everything. When the bound is exceeded,
- * the broker ends connections until it holds again. It closes the oldest unfinished frame among connections that hold
- * at least the average. So stuck frames go one by one; a newcomer, a connection that holds little and a large frame
- * that is just arriving stay. A peer that does not read its answers is cut off without an error.
+ * Each connection has its own limits, but a hundred of them could still exhaust the memory. Above the total limit, the
+ * broker closes connections until the rest fits. Among those that hold at least the average, it chooses the one with
+ * the oldest unfinished frame. That removes stuck frames one by one, and spares new connections, those that hold
+ * little, and a large frame that is just arriving. A peer that does not read its replies is cut off without an error.
  */
 import type { ErrorCode } from '@reelhost/protocol';
 import type { Connections } from './connections.js';
@@ -20,13 +19,13 @@ export class UnreadBound {
     private readonly fault: (connection: Connection, code: ErrorCode, message: string) => void,
   ) {}
 
-  /** Bytes were received, and the whole frames among them taken. Counts the connections only when it could matter. */
+  /** Notes received bytes after their complete frames were handled. Recounts only if the limit may be exceeded. */
   received(bytes: number): void {
     this.#atMost += bytes;
     if (this.#atMost > this.connections.settings.maxUnreadTotalBytes) this.check();
   }
 
-  /** Counts what all connections hold, and ends as many as must go. A turn has to follow. */
+  /** Closes connections until their buffers fit the limit. The caller must then schedule a commit batch. */
   check(): void {
     const { open, settings } = this.connections;
     for (;;) {

@@ -1,7 +1,7 @@
 /**
- * One connection: bytes in, messages out. All messages of a turn leave in one write. When a peer does not read its
- * replies, the broker first stops reading from it. When more than a bound waits for it, the broker cuts it off. Other
- * connections are not affected. The core paces orders and outcomes by this connection's receipts.
+ * Buffers the input and output of one connection. All messages of a commit batch are sent in one write. If a peer does
+ * not read its replies, the broker first stops reading from it, and cuts it off above `max_unread_bytes`. Other
+ * connections are not affected. The core paces execute messages and outcomes itself; see core/jobs/pacing.ts.
  */
 
 import type { Socket } from 'node:net';
@@ -9,10 +9,13 @@ import { encodeFrames, FrameReader } from '@reelhost/protocol';
 import { awakeClock } from '@reelhost/protocol/internal';
 import type { Settings } from '../core/index.js';
 
-/** Bytes waiting to be read by the peer above which its own requests wait. */
+/** The broker stops reading a peer's requests when the peer has left more than this many bytes unread. */
 const PAUSE_BYTES = 1_048_576;
 
-/** They wait only if this much of it is not paced, so that a stream of results does not hold up a cancel. */
+/**
+ * Reading pauses only if this much of the unread data is outside the core's flow control, so that a stream of results
+ * does not delay a cancel.
+ */
 const UNPACED_CHARS = 65_536;
 
 /** How long an ended connection may take to read its last message. */
@@ -20,29 +23,29 @@ const LINGER_MS = 1000;
 
 export class Connection {
   reader: FrameReader;
-  /** The turn in which its frames were last taken, and how many of them. */
+  /** The commit batch in which this connection's frames were last handled. `framesTaken` counts those frames. */
   turn = -1;
   framesTaken = 0;
-  /** When bytes last came from it, and when it was last sent a `ping` (monotonic ms). */
+  /** When the peer last sent bytes, and when it was last sent a `ping` (monotonic ms). */
   lastSeenAt = awakeClock.now();
   pingedAt = Number.NEGATIVE_INFINITY;
-  /** How long its process has waited for a disk since that `ping`. */
+  /** How long the peer's process has waited for a disk since the last `ping`. */
   diskWaitMs = 0;
-  /** When the present unfinished frame was begun (monotonic ms). Without one: later than all others. */
+  /** When the current unfinished frame began (monotonic ms), or `Number.MAX_VALUE` if there is none. */
   unfinishedSince = Number.MAX_VALUE;
-  /** Characters of the replies to them. */
+  /** The characters of the replies to this connection's frames in the commit batch numbered `turn`. */
   repliedChars = 0;
   #texts: string[] = [];
-  /** Whether more is read from it; not when it has broken the protocol or is being closed. */
+  /** False once the connection has broken the protocol or is being closed. */
   reading = true;
-  /** Whether so much waits for the peer that its own requests have to wait. */
+  /** Whether reading is paused because the peer has left too much data unread. */
   congested = false;
   #ending = false;
-  /** Since when the socket has been full (monotonic ms). Otherwise later than any time. */
+  /** When the send buffer became full (monotonic ms), or `Number.MAX_VALUE` if it is not full. */
   fullSince = Number.MAX_VALUE;
-  /** Bytes for which the core awaits a receipt. */
+  /** The byte count to confirm to the core with a `taken` input, once the send buffer is not full. */
   receiptBytes = 0;
-  /** Characters of messages that the core does not pace, since the socket last had room. */
+  /** The characters sent outside the core's flow control since the send buffer last had free space. */
   #unpacedChars = 0;
 
   /** `onDrained` is called when the peer has emptied a full socket. */
@@ -71,7 +74,7 @@ export class Connection {
     return this.socket.writableNeedDrain;
   }
 
-  /** Whether enough waits for the peer to matter for the bound over all connections. */
+  /** Whether the peer has left enough data unread to matter for `max_unread_total_bytes`. */
   get holdsMuch(): boolean {
     return this.waitingBytes > PAUSE_BYTES;
   }
@@ -81,12 +84,11 @@ export class Connection {
     return this.socket.writable;
   }
 
-  /** Bytes that it keeps in memory: received and not taken, and waiting to be read by the peer. */
+  /** The bytes that this connection keeps in memory: unhandled input, and output that the peer has not read. */
   get heldBytes(): number {
     return this.reader.pendingBytes + this.waitingBytes;
   }
 
-  /** Takes nothing from the socket for now. */
   pause(): void {
     this.socket.pause();
   }
@@ -103,15 +105,15 @@ export class Connection {
     this.reader = new FrameReader(this.reader.maxFrameBytes);
   }
 
-  /** Puts a message into this turn's write. True when it is the first one. */
+  /** Queues a message for the next {@link flush}. Returns true if it is the first one. */
   queue(text: string, isPaced = false): boolean {
     if (!isPaced) this.#unpacedChars += text.length;
     return this.#texts.push(text) === 1;
   }
 
   /**
-   * Writes what was queued. False when the peer is so far behind that it was cut off.
-   * `mayPause`: whether its own requests may be made to wait until it has read more.
+   * Writes the queued messages. Returns false if the peer was so far behind that it was cut off. `mayPause` allows the
+   * broker to stop reading the peer's requests until it has caught up.
    */
   flush(mayPause = true): boolean {
     if (this.#texts.length === 0 || !this.socket.writable) return true;

@@ -1,7 +1,8 @@
 /**
- * The places where Tay's discovery looks for a broker whose main socket is a lasting one. That is the socket in
- * `XDG_RUNTIME_DIR` while its owner is logged in, and from the first logout also `tay.sock` beside the main socket.
- * Neither is ever taken from another broker. During a login, each executor's socket has a second path there too.
+ * Listens on the paths that Tay's discovery tries, for a broker whose main socket is elsewhere so that it survives a
+ * logout (ADR 0028). These are the socket in `XDG_RUNTIME_DIR` while the owner is logged in, and from the first logout
+ * also `tay.sock` beside the main socket. Neither is ever taken from another broker. During a login, each executor's
+ * socket has a second path in `XDG_RUNTIME_DIR` too.
  */
 import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -15,7 +16,9 @@ import { ExecutorSockets, type Privacy } from '../policy-file.js';
 import { takeLock } from '../state/locks.js';
 import { prepareSocketDirectory, type SocketServer } from './server.js';
 
-/** logind makes the folder and then mounts it, which causes no second event. */
+/**
+ * The runtime directory is checked several times, because logind creates it and then mounts it without a second event.
+ */
 const CHECKS_AFTER_CHANGE_MS = [0, 50, 250, 1000];
 
 export class LoginSockets implements MaintenanceTask {
@@ -57,13 +60,13 @@ export class LoginSockets implements MaintenanceTask {
     }
     await this.#check();
     try {
-      // A program that ssh starts connects right after the login, and cannot wait for the next round.
+      // Watch for logins, because a program that ssh starts connects at once and cannot wait for the periodic check.
       this.#watcher = watch(dirname(this.#runtimeDir), { persistent: false }, (_event, name) => {
         if (name !== basename(this.#runtimeDir)) return;
         for (const ms of CHECKS_AFTER_CHANGE_MS) setTimeout(() => this.run(), ms).unref();
       }).on('error', () => undefined);
     } catch {
-      // The regular rounds notice a login too.
+      // Without a watcher, the periodic check still notices a login.
     }
   }
 
@@ -84,7 +87,7 @@ export class LoginSockets implements MaintenanceTask {
     this.#afterLogout.close();
   }
 
-  /** Root can make it again, but no other user. */
+  /** Whether the runtime directory exists or could be created. After a logout, only root can recreate it. */
   #hasRuntimeDir(): boolean {
     try {
       makePrivateFolder(this.#runtimeDir, { flush: false });
@@ -105,15 +108,15 @@ export class LoginSockets implements MaintenanceTask {
     await this.#executors
       .follow(this.#inLogin.inPlace ? this.#policy : {})
       .catch((error: Error) => this.log.warn({ event: 'socket.not_bound', reason: error.message }));
-    // It stays after the next login, because a Tay client looks its path up only once.
+    // Keep this socket after the next login too, because a Tay client looks its path up only once.
     if (this.#hasLoggedOut) await this.#afterLogout.keep();
     if (this.#isClosed) this.close();
   }
 }
 
 /**
- * A socket without which the broker can work. Open connections outlast its file. A borrowed path gets no lock, so a lock
- * file there means that it is another broker's, even while that one is stopped.
+ * An optional listening socket, whose open connections outlast its file. The broker takes no lock on a `borrowed` path,
+ * so a lock file there means that the path belongs to another broker, even a stopped one.
  */
 class ExtraSocket {
   #lock: LifeLock | undefined;
@@ -147,7 +150,7 @@ class ExtraSocket {
     if (this.claim === 'borrowed') markSocketBorrowed(path);
   }
 
-  /** Binds unless it is in place. Logs each problem once. */
+  /** Binds the socket unless it is still bound at its path. Logs each problem once. */
   async keep(): Promise<void> {
     if (this.#isGivenUp) return;
     try {
@@ -158,7 +161,8 @@ class ExtraSocket {
       this.log.info({ event: 'socket.bound', path: this.path });
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      // A Tay server has no lock file, and needs its path again after a restart.
+      // Give the path up for good. The listener may be a Tay server, which has no lock file and needs it after a
+      // restart.
       this.#isGivenUp = this.claim === 'borrowed' && code === 'socket_path_in_use';
       if (message !== this.#problem) this.log.warn({ event: 'socket.not_bound', path: this.path, reason: message });
       this.#problem = message;

@@ -1,7 +1,7 @@
 /**
  * Decides whether a connection to a shared socket is the owner's. Each lookup is a process, so few run at once, and the
- * other connections wait in order. A connection that gets no turn is closed:
- * it can try again, whereas the mark on another user's job is permanent.
+ * other connections wait in order. A connection that waits too long is closed rather than treated as another user's,
+ * because it can reconnect, whereas a job stays marked as foreign.
  */
 import type { Socket } from 'node:net';
 import type { Logger } from '@reelhost/daemon';
@@ -18,7 +18,10 @@ interface Waiter {
   readonly onKnown: (isForeign: boolean) => void;
 }
 
-/** The answer holds until the broker ends, so a slow start of the host gets more time than one lookup. */
+/**
+ * Tests whether the user of a peer can be looked up. The result holds until the broker ends, so the test gets a longer
+ * timeout than a normal lookup, in case the host starts slowly.
+ */
 export async function canLookUpPeers({ helloTimeoutMs }: Limits, log: Logger): Promise<boolean> {
   const problem = await peerLookupProblem(helloTimeoutMs);
   if (problem === undefined) return true;

@@ -1,10 +1,12 @@
 /**
- * The listening socket and its folder. The folder is made private, or refused when other users could replace the socket.
+ * Creates the listening socket and its folder. The folder is made private, or refused when other users could replace
+ * the socket.
  *
- * Only the holder of the lock beside the socket binds it, at its final name and with its final mode. It replaces nothing
- * except a socket without a listener. When its file is removed, it is bound again; open connections stay.
+ * Only the holder of the lock beside the socket binds it, at its final name and with its final mode. It replaces
+ * nothing except a socket without a listener. When its file is removed, it is bound again; open connections stay.
  *
- * A shared socket has a private twin, which only the owner can open. Connections there need no lookup of their user.
+ * A shared socket has a second, private socket beside it, the owner's socket, which only the owner can open.
+ * Connections there need no lookup of their user.
  */
 import { chmodSync, lstatSync, readFileSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -39,10 +41,10 @@ export class SocketServer {
     if (hasOwnerSocket) this.#ownerSocket = this.#newOwnerSocket();
   }
 
-  /** Binds. @throws Refusal when something else is at the path. */
+  /** Binds the socket. @throws Refusal when something else is at the path. */
   async listen(): Promise<void> {
     await clearPath(this.path);
-    // First, so that a client which finds the shared socket finds this one too.
+    // Bind the owner's socket first, so that a client which finds the shared socket finds both.
     await this.#ownerSocket?.listen();
     await this.#bind();
   }
@@ -62,7 +64,7 @@ export class SocketServer {
     return true;
   }
 
-  /** Notices a `chmod`, and gives a twin to a socket that it has shared. @throws Refusal when that path is taken */
+  /** Adds the owner's socket if a `chmod` has shared this one. @throws Refusal when that path is taken */
   async followMode(): Promise<void> {
     this.#sharing?.check();
     if (this.#ownerSocket !== undefined) this.#ownerSocket.#sharing?.check();
@@ -73,9 +75,9 @@ export class SocketServer {
     else this.#ownerSocket = ownerSocket;
   }
 
-  /** Takes no more connections and removes the socket file, if it is still its own. */
+  /** Stops accepting connections, and removes the socket file unless another file has replaced it. */
   close(): void {
-    // Closing removes whatever is at the path.
+    // `close` unlinks whatever is at the path, so skip it if another file has replaced the socket.
     if ((inodeOf(this.path) ?? this.#inode) === this.#inode) this.#server?.close();
     else this.#server?.unref();
     this.#server = null;
@@ -92,7 +94,7 @@ export class SocketServer {
     const server = createServer({ allowHalfOpen: false, pauseOnConnect: true });
     server.maxConnections = this.maxConnections;
     server.on('drop', this.onRefused);
-    // The mode is right from the first moment: a chmod after bind would come too late.
+    // Set the mode through the umask, because other users could connect between the bind and a chmod.
     const before = process.umask(0o777 & ~mode);
     try {
       await new Promise<void>((resolve, reject) => {
@@ -156,7 +158,7 @@ function inodeOf(path: string): number | null {
 /** Descriptors kept for the journal, locks, logs and the event loop. */
 const OWN_DESCRIPTORS = 48;
 
-/** The configured number, or less when the system allows less. */
+/** Returns the configured connection limit, lowered to fit the process's limit of open files. */
 export function connectionLimit(configured: number): number {
   try {
     const line = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'));

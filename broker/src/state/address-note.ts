@@ -1,6 +1,7 @@
 /**
- * Writes `broker.address.json` in two steps. The content is flushed before the executors' time to return begins, and it gets
- * its name only once the broker listens. Errors are only logged, because the broker also serves with a full disk.
+ * Writes `broker.address.json` in two steps. The content is flushed before the executors' resume window begins, and the
+ * file gets its final name only once the broker listens. Errors are only logged, because the broker also serves with a
+ * full disk.
  */
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +12,7 @@ import { processMark } from '@reelhost/daemon/processes';
 
 export class AddressNote {
   readonly #file: string;
-  /** The broker's lock keeps other writers away from this name. */
+  /** The draft's path. A fixed name is safe, because the broker's lock excludes other writers. */
   readonly #draft: string;
   #isDrafted = false;
 
@@ -23,7 +24,7 @@ export class AddressNote {
     this.#draft = `${this.#file}.next`;
   }
 
-  /** Blocks until the disk has the content. */
+  /** Writes the draft, and blocks until it is flushed. */
   draft(socket: string, loginSocket: string | undefined): void {
     const { pid } = process;
     const address: BrokerAddressFile = {
@@ -37,7 +38,7 @@ export class AddressNote {
     });
   }
 
-  /** Replaces the last broker's address with the draft, if there is one. The name is flushed beside the event loop. */
+  /** Replaces the last broker's address with the draft, if there is one. The folder is flushed asynchronously. */
   publish(): void {
     if (!this.#isDrafted) return;
     this.#attempt(() => renameSync(this.#draft, this.#file));

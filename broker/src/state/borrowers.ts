@@ -1,8 +1,9 @@
 /**
- * While no host runs, a command such as `reelhost jobs` borrows the journal with a broker of its own. A host's broker
- * never waits for such a borrower: it kills it, which the journal survives, and the command asks again.
+ * Lets a host take the journal from a borrower, which is the temporary broker that a command such as `reelhost jobs`
+ * starts while no host runs. A host's broker kills a borrower instead of waiting for it. The journal survives that, and
+ * the command repeats its request.
  *
- * A borrower registers before it takes the lock, so a lock that no registered process can hold is a host's.
+ * A borrower registers before it takes the lock. So if the lock is held and no borrower is registered, a host has it.
  */
 
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +15,7 @@ import { processMark } from '@reelhost/daemon/processes';
 
 const PREFIX = 'broker.borrower.';
 const RETRY_MS = 20;
-/** A borrower that has just ended may hold the lock a little longer than it is listed. */
+/** How long to retry the lock, because an exiting temporary broker holds it a little longer than it is registered. */
 const RELEASE_MS = 100;
 const RELEASE_AFTER_KILL_MS = 5_000;
 
@@ -25,7 +26,7 @@ export function registerBorrower(stateDirectory: string): void {
   process.once('exit', () => rmSync(note, { force: true }));
 }
 
-/** Calls `lock` until no borrower is in its way. @throws LockedError when another host has the lock */
+/** Kills temporary brokers and retries `lock` until it succeeds. @throws LockedError when another host has the lock */
 export async function lockOverBorrowers<T>(stateDirectory: string, lock: () => T): Promise<T> {
   for (let tries = RELEASE_MS / RETRY_MS; ; tries -= 1) {
     if (evictBorrowers(stateDirectory)) tries = RELEASE_AFTER_KILL_MS / RETRY_MS;
@@ -38,23 +39,23 @@ export async function lockOverBorrowers<T>(stateDirectory: string, lock: () => T
   }
 }
 
-/** @returns whether there were any */
+/** Kills all registered temporary brokers, and returns whether there were any. */
 function evictBorrowers(stateDirectory: string): boolean {
   const notes = readdirSync(stateDirectory).filter((name) => name.startsWith(PREFIX));
   for (const note of notes) {
     const pid = Number.parseInt(note.slice(PREFIX.length), 10);
     try {
-      // SIGKILL also ends one that Ctrl-Z has suspended.
+      // SIGKILL also ends a process that Ctrl-Z has suspended.
       if (processMark(pid) !== null && note === fingerprintOf(pid)) process.kill(pid, 'SIGKILL');
     } catch {
-      // It has just ended.
+      // The process has just exited.
     }
     rmSync(join(stateDirectory, note), { force: true });
   }
   return notes.length > 0;
 }
 
-/** Start time and boot tell the borrower from a later process with its pid. */
+/** Returns the registration file's name. Its start time and boot id rule out a later process with the same pid. */
 function fingerprintOf(pid: number): string {
   return `${PREFIX}${pid}.${encodeURIComponent(processMark(pid) ?? '')}.${bootId() ?? ''}`;
 }

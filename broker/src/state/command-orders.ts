@@ -1,7 +1,8 @@
 /**
- * Removes command orders. The environment and standard input go when the job has succeeded, and all files before
- * retention forgets it: otherwise anybody could enqueue its id again and run the command. What a crash has left goes at
- * the next start, before the socket opens. A schedule's order is copied for each of its jobs, and goes with the schedule.
+ * Copies and removes orders, the files that store a queued command. The environment and standard input are removed when
+ * the job has succeeded. All files are removed before retention forgets the job, because otherwise anybody could
+ * enqueue its id again and run the command. Files left by a crash are removed at the next start, before the socket
+ * opens. A schedule's order is copied for each of its jobs, and is removed with the schedule.
  */
 import { close, closeSync, copyFileSync, fsyncSync, linkSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -35,11 +36,13 @@ export class CommandOrders implements MaintenanceTask {
     private readonly stateDir: string,
     private readonly journal: Pick<Journal, 'missingAmong' | 'succeededAmong'>,
     private readonly log: Logger,
-    /** It is ahead of the journal. */
+    /** Returns the core's state, which includes jobs and schedules that are not in the journal yet. */
     private readonly view: () => Pick<Engine['view'], 'jobs' | 'schedules'>,
   ) {}
 
-  /** Whether a process of the owner asks for this retry. Its claim counts once. */
+  /**
+   * Consumes the claim file that a running process of the owner has made for this id. Returns whether there was one.
+   */
   takeClaim(jobId: string): boolean {
     let isClaimed = false;
     this.#attempt(() => {
@@ -50,7 +53,9 @@ export class CommandOrders implements MaintenanceTask {
     return isClaimed;
   }
 
-  /** Runs before the job is committed, so a crash leaves no job without its order. */
+  /**
+   * Copies a schedule's order for a job. This precedes the job's commit, so a crash leaves no job without its order.
+   */
   copy(orderId: string, jobId: string): void {
     this.#attempt(() => {
       for (const kind of ['command', 'env'] as const)
@@ -59,7 +64,7 @@ export class CommandOrders implements MaintenanceTask {
     }, 'orders.not_copied');
   }
 
-  /** After a job has succeeded, or a schedule was removed or replaced. */
+  /** Removes the environment and input of a job that has succeeded, or all files of a removed or replaced schedule. */
   close(id: string): void {
     this.#attempt(() => this.#remove(id, id.startsWith(SCHEDULE_ORDER_PREFIX) ? ORDER_FILES : PRIVATE_FILES));
   }
@@ -69,16 +74,20 @@ export class CommandOrders implements MaintenanceTask {
     if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
   }
 
-  /** After `remove`. The tombstone keeps the id from running again, so the next sweep may repair a failure. */
+  /**
+   * Removes the order of a job that `remove` has dropped. A failure is only logged and left to the next sweep, because
+   * the tombstone keeps the id from running again.
+   */
   remove(jobId: string): void {
     this.#attempt(() => this.forget(jobId));
   }
 
-  /** Compares all files with the journal. Before the core is restored, the caller must pass the stored state. */
+  /** Removes the order files that nothing needs. Before the core is restored, the caller must pass the stored state. */
   sweep(stored?: Pick<StoredState, 'jobs' | 'schedules'>): void {
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {
-      // Listed first: a file is written after its claim, and a claim is released after its job is in the journal.
+      // List the files before the claims, so that no new order looks unused. A file is written after its claim, and the
+      // claim is released only after its job is in the journal.
       const names = readdirSync(ordersFolder(this.stateDir));
       const claimed = new Set(readClaims(this.stateDir).flatMap((claim) => (claim.isAlive() ? claim.jobId : [])));
       // Unfinished jobs are not looked up, because a damaged index could report them as missing.
@@ -146,7 +155,7 @@ function linkOrCopy(from: string, to: string): void {
   }
 }
 
-/** Freeing the blocks of a large file takes long. That happens at its last close, which is left to another thread. */
+/** Removes a file. Freeing a large file's blocks is slow and happens at its last close, so another thread closes it. */
 function removeFile(path: string): void {
   const isLarge = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > LARGE_BYTES;
   const held = isLarge ? openSync(path, 'r') : undefined;

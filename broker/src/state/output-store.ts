@@ -1,6 +1,6 @@
 /**
- * The output of jobs: writes what executors send, removes that of forgotten jobs, and keeps all within its limit. The
- * oldest goes first, and that of running jobs last. Output that a dependent may still read stays.
+ * Stores the output that executors send, removes the output of forgotten jobs, and keeps the total within its limit.
+ * The oldest output is removed first, and that of running jobs last. Output that a dependent may still read stays.
  *
  * The command executor writes its files itself, so sizes come from the disk. The directory is listed only when it has
  * changed, and a job is measured only while it runs and once after that. A job that prints nothing costs nothing here.
@@ -27,11 +27,11 @@ export interface KnownJobs {
   /** The job id of each execution, by execution id. */
   running(): ReadonlyMap<string, string>;
   isKept(jobId: string): boolean;
-  /** Whether only its id is kept. */
+  /** Whether only the job's id is kept, as a tombstone. */
   isRemoved?(jobId: string): boolean;
-  /** Whether a job that names it in `after`, or whose step it is, has not succeeded. */
+  /** Whether the job's output is still needed, because a dependent or the root job of this step has not succeeded. */
   isNeeded(jobId: string): boolean;
-  /** Whether it is a step whose parent runs, and so may still be reading its output. */
+  /** Whether the job is a step whose parent still runs, and so may be reading the step's output. */
   mayBeRead?(jobId: string): boolean;
 }
 
@@ -40,31 +40,34 @@ interface Entry {
   writtenAt: number;
 }
 
-/** What a folder or file takes at least. Counting it also bounds their number. */
+/** The minimum disk space of a folder or file. Counting it also limits the number of files. */
 const BLOCK_BYTES = 4_096;
-/** The unused ends of the blocks of one job's files. */
+/** An allowance for the partly filled disk blocks of one job's files. */
 const OVERHEAD_BYTES = 16 * BLOCK_BYTES;
 const SLICE_MS = 5;
 /** The pause after a listing is this many times as long as the listing. */
 const LISTING_PAUSE = 50;
 /** Some file systems have coarse times, so a directory counts as changed for this long. */
 const COARSE_MS = 2_000;
-/** Removing a little more than necessary spares the next rounds their sort. */
+/** Eviction continues down to this share of the limit, so that the next scans need not sort and evict again. */
 const LOW_WATER = 0.95;
-/** Needed output counts against this share of the limit at most, so that it cannot take all from other jobs. */
+/** Output that other jobs still need counts for at most this share of the limit, so it cannot displace all the rest. */
 const NEEDED_SHARE = 0.5;
 
 export class OutputStore implements MaintenanceTask {
   readonly everyMs = 500;
-  /** By job id. */
+  /** The size and last write time of each job's output, by job id. */
   readonly #entries = new Map<string, Entry>();
   /** Jobs to measure, or to remove if the journal has forgotten them. */
   readonly #changed = new Set<string>();
-  /** By execution id. */
+  /** The open writers, by execution id. */
   readonly #writers = new Map<string, OutputWriter>();
   /** Jobs whose needed output keeps the total above its limit. */
   #needed: string[] = [];
-  /** Ended steps whose output cannot be replayed. Their reader frees it, unless it is killed. */
+  /**
+   * Finished steps whose output cannot be replayed. Their reader frees the output, or this store if the reader is
+   * killed.
+   */
   readonly #unreplayable = new Set<string>();
   #bytes = 0;
   #listedAt = 0;
@@ -99,12 +102,12 @@ export class OutputStore implements MaintenanceTask {
       this.log.warn({ event: 'job.log', jobId: source.jobId, msg: `output is not kept: ${writer.problem}` });
   }
 
-  /** A job starts again, or retention has forgotten it. */
+  /** Makes the next scan recheck a job's output. Call it when the job starts again or retention has forgotten it. */
   changed(jobId: string): void {
     if (this.#entries.has(jobId)) this.#changed.add(jobId);
   }
 
-  /** Removes the output of a job. The mark that it leaves tells a reader that its copy is incomplete. */
+  /** Removes a job's output, and leaves a marker file by which a reader learns that what it has read is incomplete. */
   remove(jobId: string): void {
     try {
       if (existsSync(join(this.directory, jobId))) this.#evict(jobId);
@@ -122,7 +125,7 @@ export class OutputStore implements MaintenanceTask {
     return this.#round;
   }
 
-  /** Ends a round that is under way, before the journal closes. */
+  /** Stops a scan that is in progress. Call it before the journal closes. */
   close(): void {
     this.#isClosed = true;
   }
@@ -145,7 +148,7 @@ export class OutputStore implements MaintenanceTask {
     });
     const { maxOutputTotalBytes } = this.limits;
     if (this.#bytes <= maxOutputTotalBytes) return;
-    // Only a step's output gets this large. It goes first, or it would push out that of every earlier job.
+    // Only a step's output gets this large. Evict it first, or it would displace the output of every earlier job.
     const isOversized = ({ bytes }: Entry): boolean => bytes > 2 * (this.limits.maxOutputBytes + OVERHEAD_BYTES);
     const oldestFirst = [...this.#entries]
       .filter(([, { bytes }]) => bytes > 0)

@@ -1,6 +1,7 @@
 /**
- * The directories of sessions: `<state>/sessions/<id>`, mode 0700. Made when a session is opened, removed when it is
- * closed, orphans swept at start. An executor may add a folder of pins beside one, which goes with it.
+ * Manages the session directories `<state>/sessions/<id>`, with mode 0700. Each is created when its session opens and
+ * removed when it closes, and orphans are removed at start. An executor may add a folder of pins beside a directory,
+ * which is removed with it.
  */
 import { chmodSync, constants, existsSync, readdirSync, realpathSync, renameSync } from 'node:fs';
 import { copyFile, rename, stat } from 'node:fs/promises';
@@ -18,7 +19,7 @@ import {
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 
 export class SessionDirectories {
-  /** Absolute path of the folder they are all in. */
+  /** The absolute path of the folder that contains all session directories. */
   readonly root: string;
   readonly #trash: string;
   readonly #cache: SourceCacheFolder;
@@ -38,10 +39,10 @@ export class SessionDirectories {
     return join(this.root, sessionId);
   }
 
-  /** Makes a directory; one that is there already is kept. @throws the error of the file system. */
+  /** Creates a session's directory unless it exists. @throws the error of the file system. */
   make(sessionId: string): void {
     const path = this.pathOf(sessionId);
-    // A flush would block the broker. The executor that writes there flushes the name.
+    // Do not flush, because that would block the broker. The executor that writes there flushes the directory entry.
     makePrivateFolder(path, { flush: false });
     chmodSync(path, 0o700);
   }
@@ -51,12 +52,13 @@ export class SessionDirectories {
   }
 
   /**
-   * Replaces each link to a pin by a copy. No job of the session may run. A crash leaves every name whole.
+   * Replaces each link to a pin by a copy. No job of the session may run meanwhile. After a crash, each file is either
+   * the link or a complete copy.
    * @throws the error of the file system; ENOSPC also if a copy would take the host's reserve
    */
   async unpin(sessionId: string): Promise<void> {
     const path = this.pathOf(sessionId);
-    // Among the pins, whatever a crash leaves is removed like an unused pin.
+    // Write the copy in the pin folder, so that after a crash it is cleaned up like an unused pin.
     const copy = join(pinFolderOf(path), 'copy');
     for (const [name, pin] of await listPins(path, Number.POSITIVE_INFINITY)) {
       await removeTree(copy);
@@ -68,19 +70,19 @@ export class SessionDirectories {
       await flushFile(copy);
       await rename(copy, join(path, name));
       await flushFolder(dirname(join(path, name)));
-      // The cache can now evict the entry, to make room for the next copy.
+      // Remove the pin now, so that the cache can evict its entry to free space for the next copy.
       await removeTree(pin);
     }
     await removeTree(pinFolderOf(path));
   }
 
-  /** Removes a directory with all that is in it. What cannot be removed stays for the next sweep. */
+  /** Removes a session's directory and its pins. Files that cannot be removed stay for the next sweep. */
   remove(sessionId: string): Promise<void> {
     const path = this.pathOf(sessionId);
     return removeTree(pinFolderOf(path)).finally(() => removeTree(path));
   }
 
-  /** Moves the directories of dead sessions out of the way at once. `done`: they are removed, which may take long. */
+  /** Moves orphaned session directories to a trash folder at once. `done` resolves after their slower deletion. */
   sweep(
     isAlive: (sessionId: string) => boolean,
     stamp: string,
@@ -88,7 +90,7 @@ export class SessionDirectories {
     const orphans = readdirSync(this.root).filter((name) => !isAlive(basename(name, PIN_FOLDER_SUFFIX)));
     if (orphans.length > 0) makePrivateFolder(join(this.#trash, stamp), { flush: false });
     for (const name of orphans) {
-      // A program may have closed its session's directory, and a closed one cannot be moved.
+      // Restore the permissions, because a program may have removed them, and the directory could then not be moved.
       chmodSync(join(this.root, name), 0o700);
       renameSync(join(this.root, name), join(this.#trash, stamp, name));
     }

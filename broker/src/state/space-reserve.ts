@@ -1,6 +1,7 @@
 /**
- * A file that only takes space. On a full disk the broker deletes it, so that it can write the results of running jobs
- * and clean up. When space returns, the broker creates the file again. Only then it accepts new work.
+ * Maintains a file that only reserves disk space. On a full disk the broker deletes it, so that it can write the
+ * results of running jobs and clean up. When space returns, the broker creates the file again. Only then does it accept
+ * new work.
  */
 import { closeSync, fsyncSync, openSync, renameSync, statSync, unlinkSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,8 +11,9 @@ const BLOCK_BYTES = 1_048_576;
 
 export class SpaceReserve {
   /**
-   * `marginBytes`: free space beyond the reserve below which new work would only fill the disk again.
-   * `reclaim` runs before each measurement, and returns the bytes that it has freed but that do not show yet.
+   * `marginBytes` must be free beyond the reserve, because with less, new work would only fill the disk again.
+   * `reclaim` runs before each measurement, and returns the bytes that it has freed but the file system does not report
+   * yet.
    */
   constructor(
     private readonly path: string,
@@ -28,7 +30,7 @@ export class SpaceReserve {
     return statSync(this.path, { throwIfNoEntry: false })?.size === this.bytes;
   }
 
-  /** Gives the space up. True when there was some. */
+  /** Deletes the reserve file. Returns true if that freed any space. */
   release(): boolean {
     const held = (statSync(this.path, { throwIfNoEntry: false })?.size ?? 0) > 0;
     remove(this.path);
@@ -41,15 +43,15 @@ export class SpaceReserve {
     return diskSpaceSync(this.directory).freeBytes + laggingBytes;
   }
 
-  /** Bytes missing until the reserve can be held with its margin; 0 when it can, or is. */
+  /** Returns how many more free bytes the reserve file and its margin need, or 0 if there are enough. */
   missingBytes(): number {
     const wanted = this.marginBytes + (this.held ? 0 : this.bytes);
     return Math.max(0, wanted - this.freeBytes());
   }
 
   /**
-   * Makes the reserve if there is room for it and the margin. True when it is held afterwards.
-   * @throws ErrnoException when something else than space is missing
+   * Creates the reserve file if the disk has space for it and the margin. Returns whether the file exists afterwards.
+   * @throws ErrnoException for any error other than a full disk
    */
   take(): boolean {
     if (this.held) return true;
@@ -78,6 +80,6 @@ function remove(path: string): void {
   try {
     unlinkSync(path);
   } catch {
-    // It was not there.
+    // The file did not exist.
   }
 }
