@@ -238,8 +238,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   inheritForeign(core, job);
   job.attempt++;
   job.isClaiming = false;
-  // Stop prefetching. A crash in a prefetched job could lose this job's report, and count as another interruption of
-  // it.
+  // Stop prefetching behind a job that was interrupted before. A crash in a prefetched job could lose this job's
+  // report, which would count as another interruption.
   if (job.interruptions > 0) peer.quickTasks.clear();
   job.dueAt = null;
   core.counters.executed++;

@@ -48,8 +48,8 @@ export function sessionUnpinned(core: Core, sessionId: string, jobId: string, er
 }
 
 /**
- * Whether an executor may pin sources in this session. The session must leave its sources unchanged, because a local
- * client, in any queue, could otherwise write to a staged file and change the cached source through the pin.
+ * Whether an executor may pin sources in this session. Only a gateway's session qualifies, because a local client, in
+ * any queue, could write to a staged file and so change the cached source through the pin.
  */
 export function mayPin(session: Session, peer: Peer): boolean {
   return leavesSourcesUnchanged(JSON.parse(session.labels)) && knowsPins(peer, session.task);

@@ -119,8 +119,8 @@ function ruleBlocker(
 
 /**
  * Returns whether a drain or a pause blocks a job. Both let running jobs finish, so they do not block a job that a
- * running one waits for, whether as its step or not. The exceptions are a passive wait (see sharing/nested-waits.ts),
- * and a pause that has suspended the waiting job.
+ * running one waits for, whether as its step or not. The exceptions are a passive wait (see sharing/nested-waits.ts), a
+ * pause that has suspended the waiting job, and an executor that may stop at any moment (see `awaitsSuccessor`).
  */
 export function drainOrPauseBlocker(
   core: Core,
@@ -131,7 +131,8 @@ export function drainOrPauseBlocker(
   const isStopping = peer !== null && isDraining(core, peer);
   const isPaused = isPausedFor(core, job, peer);
   if (!isStopping && !isPaused) return null;
-  // Passive waiters count too if only this executor drains, because its restart interrupts no job.
+  // If only this executor drains, a passive wait also starts its job, because the restart of one executor waits for
+  // running jobs instead of interrupting them.
   const find = isPaused || core.policy.draining ? activeWaitersOf : waitersOf;
   const waiters = ancestors.length > 0 ? ancestors : find(core, job);
   if (isStopping && (waiters.length === 0 || awaitsSuccessor(core, peer))) return 'stopping';

@@ -370,8 +370,8 @@ export function interruptedTransition(core: Core, execution: Execution): Transit
 
 /**
  * Whether an execution has exceeded its time limit while no timer ran. That happens after a restart of the broker, if
- * the executor is too blocked to reconnect. An executor that has died with its host does not count: the broker either
- * finds it dead within the resume window, or cannot see its process.
+ * the executor is too blocked to reconnect. False if the executor may instead have died with its host, which is assumed
+ * if it is found dead within the resume window, or if neither its pid nor the cause of its loss is known.
  */
 function hasHungUntimed(core: Core, execution: Execution): boolean {
   const { awaySince, pid, cause } = execution;

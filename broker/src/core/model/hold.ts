@@ -35,8 +35,8 @@ export function isAhead(job: Position, { priority, order }: Position): boolean {
 
 export class Hold {
   /**
-   * Whether the job has ended or was requeued while its work may still run. Only such a leftover hold needs a row of
-   * its own in the journal.
+   * Whether the work may still run although its job has ended or was requeued, or its client has disconnected. An
+   * execution's hold needs a row of its own in the journal only from then on.
    */
   isLeftover = false;
   /** Monotonic ms at which `isLeftover` was set; not durable. */

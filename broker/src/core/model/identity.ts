@@ -1,7 +1,7 @@
 /**
- * Tells executors apart. A name and a pid cannot: every container may have a `worker-1` with pid 1. Two connections are
- * the same executor only if their runtime ids and their identities are equal. The first of these that an executor has
- * is its identity:
+ * Computes the identities that distinguish executors. A name and a pid are not enough, because every container may have
+ * a `worker-1` with pid 1. Two connections are the same executor only if their runtime ids and their identities are
+ * equal. The first of these that an executor has is its identity:
  *
  *   i:INSTANCE_ID   the random id that its process sends
  *   p:PID:MARK      its process on this host, if the broker has found it without doubt
@@ -30,7 +30,7 @@ export interface Claims {
 /** At least 64 bits in hex, or a UUID. */
 const RANDOM_PART = /[0-9a-f]{16}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}/i;
 
-/** `nonce` must never be used again with this journal. */
+/** Computes an executor's identity. `nonce` must never be used again with this journal. */
 export function identityOf(
   { runtimeId, pid, instanceId, extension }: Claims,
   found: HostProcess | null,

@@ -54,7 +54,8 @@ export interface ExecutionTerms {
   /** How long the executor may be silent; 0 for the broker's default. */
   readonly silenceMs: number;
   /**
-   * Whether the executor is draining, as in an orderly stop, so that an interruption does not count against the job.
+   * Whether an interruption does not count against the job. That applies while the executor drains, as in an orderly
+   * stop, and to a prefetched job that had not started when its executor was lost.
    */
   readonly excused: boolean;
   readonly needs: Needs | null;
@@ -74,7 +75,7 @@ export interface ExecutionTerms {
   readonly parent?: string | undefined;
   /** Set once the execution has released its resources to wait for other jobs. See sharing/coordinators.ts. */
   readonly hasCoordinated?: true | undefined;
-  /** Its executor has reported the outcome with `working`, and will report again when the work has ended. */
+  /** Set if the executor has reported the outcome early, with `working`. It reports again when the work has ended. */
   readonly hasOutcome?: true | undefined;
 }
 
@@ -197,7 +198,10 @@ export class Job {
   resultBytes = 0;
   /** The current execution. It is durable before the broker sends `execute`. */
   execution: StoredExecution | null = null;
-  /** Kept in memory only. `missing`: a restart lost them, and the job waits for them. Null: it has none. */
+  /**
+   * The job's secrets, if any, which are never stored. `missing` means that a restart has lost them, and the job waits
+   * for a client to resend them.
+   */
   secrets: Secrets | 'missing' | null = null;
   /** Whether the job was submitted with secrets. Unlike `secrets`, this is not cleared when the job ends. */
   hasSecrets = false;
@@ -205,7 +209,7 @@ export class Job {
   stored = false;
   /** Rank by the moment at which the job became available. See {@link runsBefore}. */
   order = 0;
-  /** The priority from `set_priority`, which overrides that of the definition. */
+  /** Overrides the definition's priority. It comes from `set_priority`, or from the parent of a step or part. */
   newPriority: number | null = null;
   /** The `cancel_id` of the request that last cancelled the job. A retry keeps the id. */
   cancelId: string | null = null;

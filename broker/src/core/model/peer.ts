@@ -137,7 +137,7 @@ export class Peer {
   /**
    * - `connectedAt`: monotonic ms
    * - `socket`: the executor's own socket, or null for the main socket
-   * - `isForeign`: the peer came through a socket that other users can open
+   * - `isForeign`: the peer came through a shared socket, and was not identified as the host's owner
    */
   constructor(
     readonly id: ConnectionId,

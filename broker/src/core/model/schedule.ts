@@ -33,8 +33,8 @@ export class Schedule {
   /** UTC ms of the next firing, or null if there will be no more. */
   nextAt: number | null = null;
   /**
-   * An extra firing time before `nextAt`, which applies while the wall clock is set back. For an `every` schedule it
-   * survives a restart.
+   * The next firing, in UTC ms, while the wall clock is set so far back that waiting for `nextAt` would skip firings.
+   * Otherwise null. An `every` schedule keeps it across a restart, and a cron schedule recomputes it.
    */
   interimAt: number | null = null;
   lastAt: number | null = null;

@@ -95,9 +95,9 @@ const BUCKET_MS = 10;
 const FEW_BUCKETS = 4096;
 
 /**
- * The deadlines of one clock, in its milliseconds. They are grouped in buckets, so that 20,000 jobs a second with a 30
- * s timeout need only a few thousand. Deadlines are rounded up to the next bucket, so none fires early. The bucket
- * numbers are in a heap, so that 100,000 jobs that are due next week do not slow down those of today.
+ * The deadlines of one clock, in its milliseconds. They are grouped in buckets, so that 20,000 jobs a second with a
+ * timeout of 30 s need only a few thousand buckets. Deadlines are rounded up to the next bucket, so none fires early.
+ * The bucket numbers are in a heap, so that 100,000 jobs that are due next week do not slow down those of today.
  */
 export class Deadlines<Item> {
   /** An empty bucket stays until it is the earliest, or until more than half of the buckets are empty. */

@@ -25,7 +25,8 @@ export function blockingResidents(
   return among.filter((resident) => {
     const { name, load } = resident;
     if (load === null || name === needs.shared?.executor) return false;
-    // A busy executor does not block a whole-host step, because such a step may run beside jobs that wait for steps.
+    // Whole-host work evicts every idle executor. A busy one blocks it only through its resources, because a whole-host
+    // step may run beside jobs that wait for steps.
     if (needs.exclusive && !isBusy(core, resident)) return true;
     return scarce.some((each) => countOf(load.uses, each) > 0) || sharedUnits(units, load.units).length > 0;
   });

@@ -30,8 +30,8 @@ export function recordRegistration(core: Core, peer: Peer): void {
 }
 
 /**
- * Watches a peer that has withdrawn its last task. If it is still connected a resume window after its last job, it is
- * not stopping, so its ops are released.
+ * Watches a peer that has withdrawn its last task. If it stays connected and idle for `resumeWindowMs` without
+ * draining, it is not stopping, so its ops are released.
  */
 export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   peer.withdrawalTimer?.cancel();

@@ -139,7 +139,8 @@ export function residentRegistered(core: Core, peer: Peer): void {
   const resident = core.residents.get(peer.name ?? '');
   if (resident === undefined || peer.rules.resident_id === undefined || peer.tasks.size === 0) return;
   const { load, registration } = resident.record;
-  // Reject a process without an active load, and another user on the main socket, who could claim any name.
+  // A process gets no jobs if it has no active load, or is another user's on the main socket, where it could claim any
+  // name.
   peer.isRetired ||= !resident.isActive || (peer.isForeign && peer.socket === null);
   if (peer.isRetired || load === null) return;
   const isFirst = load.state === 'loading';

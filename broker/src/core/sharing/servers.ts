@@ -30,8 +30,8 @@ export function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<P
   if (servers === undefined) return [];
   const { owners, others } = servers;
   if (op !== null) {
-    // The pin does not apply to an executor that lists its ops, because it keeps a session's state only in the
-    // session's directory.
+    // An executor that lists its ops may serve a session that is pinned to another process, because it keeps a
+    // session's state only in the session's directory.
     const listing = [...owners].filter(
       (peer) => peer.tasks.get(task)?.ops?.includes(op) === true && mayServe(core, peer, job),
     );

@@ -40,9 +40,9 @@ export function residentOf(core: Core, needs: Needs | null): Resident | undefine
 }
 
 /**
- * Returns the comparator for one round of dispatching. A job comes first once a resident executor is loading for it. If
- * urgent work could still overtake the job, that work would wait for one load after another, and the job would never
- * run.
+ * Returns the comparator for one round of dispatching. A job comes first once a resident executor is loading for it.
+ * Otherwise urgent jobs could evict that executor after every load. They would wait for each load, and the job would
+ * never run.
  */
 export function orderOfRound(core: Core): (a: Job, b: Job) => boolean {
   const begun = new Set<Job>();

@@ -26,7 +26,7 @@ function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefin
   return core.residents.get(needs?.shared?.executor ?? '')?.load?.units;
 }
 
-/** The resources in which a waiting client wants a unit that the resident executor of `needs` holds. */
+/** Names each resource for which a waiting client wants the same unit that the job's resident executor holds. */
 export function awaitedOfResident(core: Core, { units }: HoldWaiter, needs: Needs | null): string[] {
   return sharedUnits(units, residentUnits(core, needs));
 }

@@ -147,9 +147,9 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
 }
 
 /**
- * Whether a drain treats a job as new work, and so aborts a wait for it. That affects only another user's client. A
- * passive wait is not aborted, because its script could ignore the failure and succeed; the stop interrupts that script
- * instead.
+ * Whether a drain aborts a wait for this job, because the job is in no session, is no step, and has no waiter. That
+ * affects only another user's client, whose wait `waitersOf` ignores. A passive wait is not aborted, because its script
+ * could ignore the failure and succeed; the stop interrupts that script instead.
  */
 function isNewWork(core: Core, job: Job): boolean {
   return job.definition.sessionId === null && ancestorsOf(core, job).length + waitersOf(core, job).length === 0;

@@ -36,7 +36,7 @@ export function ancestorsOf(core: Core, job: Job): Ancestors {
   return job.step !== null || (found.length > 1 && job.foreign !== 'submitted') ? found : NONE;
 }
 
-/** The ancestors that can lend resources. A job on a resident executor neither lends nor borrows. */
+/** The ancestors that hold resources to lend. A job on a resident executor neither lends nor borrows. */
 export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): Ancestors {
   if (needs?.shared !== undefined) return NONE;
   return ancestors.filter(
@@ -46,8 +46,8 @@ export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): 
 
 /**
  * The job whose queue position `job` inherits, if any. A part inherits from the job that it belongs to. A step inherits
- * from its parent only if it borrows resources, or waits for a slot of an executor on which an ancestor runs, because
- * the jobs ahead then wait for that ancestor.
+ * from its parent if it borrows resources. It also does so if an ancestor's executor serves it, and either that
+ * executor is full or the step needs only a slot. In these cases the jobs ahead wait for that ancestor.
  */
 export function positionSource(core: Core, job: Job): Job | undefined {
   const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');

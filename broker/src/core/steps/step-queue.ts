@@ -46,8 +46,8 @@ function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
       if (blocked.lack(client.needs) !== null) blocked.take(client.needs);
       else if (overtakes(core, { job: step, needs: wanted }, { request: client, needs: client.needs })) continue;
       else if (awaitedOfResident(core, client, wanted).length === 0) ahead.push(awaitedNeeds(core, client));
-      // The client wants the unit of the step's executor, which must be evicted. No other unit helps the step, so claim
-      // all.
+      // The client wants a unit that the step's resident executor holds, so that executor must be evicted. Count all
+      // resources as taken, because the step must wait even if other units are free.
       else ahead.push({ uses: core.policy.resources, exclusive: false });
     }
   };

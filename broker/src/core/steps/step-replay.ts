@@ -37,8 +37,8 @@ export function recordRefusal(core: Core, record: StepRecord, refused: StepCours
 }
 
 /**
- * Finds the step that makes a replay stale. Of the steps that had ended before this one ran and have run again since,
- * it returns the one that ended last.
+ * Finds the step that may make a replay stale. Of the steps that had ended before this one ran and have run again
+ * since, it returns the one whose first end was the latest.
  */
 function lastRepeatedBefore({ records }: StepLedger, { path, course: { ran } }: StepRecord): StepRecord | undefined {
   let found: StepRecord | undefined;
@@ -115,8 +115,8 @@ function passFailures(core: Core, { records }: StepLedger, success: StepRecord):
 }
 
 /**
- * Makes all failed steps of a job run again in its next attempt. Call it when the job itself has failed, because a
- * step's failure that it ignored may be the cause.
+ * Makes all failed steps of a job run again in its next attempt, because an ignored failure of a step may have made the
+ * job fail. Call it when the job's own code has failed, but not after a crash, a stop, a timeout or a cancel.
  */
 export function repeatFailedSteps(core: Core, { id, step }: Job): void {
   for (const record of ledgerOf(core, step?.root ?? id).records.values()) {
