@@ -1,26 +1,27 @@
-/** Decides what follows when the job of a film did not succeed. */
+/** Decides what a watch does next when a file's job did not succeed. */
 import { fieldsOf } from '../client/json-fields.js';
 
 /** How the job has ended. */
 export interface Failure {
-  /** The code of its error. */
+  /** The error code of the job. */
   readonly type: string;
   readonly retryable: boolean;
   readonly details?: unknown;
   readonly isCancelled: boolean;
   /** A folder of the watch was missing during the job. */
   readonly lostFolder?: boolean;
-  /** How many disk errors count against the file, this one included. */
+  /** How many disk errors count against the file, including this failure. */
   readonly diskErrors?: number | undefined;
-  /** The same for shortages of memory. */
+  /** How many memory shortages count against the file, including this failure. */
   readonly shortages?: number | undefined;
 }
 
 /**
- * - `failed`: the film is left alone until it changes.
- * - `look`: the film has changed or gone, and the next look knows.
- * - `hold`: the cause is not the film, so all films wait for a moment.
- * - `rest`: the same, and this film waits for longer. One that is too large for the disk must not stop the others.
+ * What the watch does after a failure:
+ * - `failed`: it ignores the file until the file changes.
+ * - `look`: it leaves the file to the next scan, because the file has changed or disappeared.
+ * - `hold`: it briefly delays all files, because this file did not cause the failure.
+ * - `rest`: it delays only this file, for longer, so that a file that is too large for the disk blocks no others.
  */
 export type NextStep = 'failed' | 'look' | 'hold' | 'rest';
 
@@ -28,28 +29,31 @@ export const DISK_UNAVAILABLE = 'disk_unavailable';
 
 /** A disk error may be a share that reconnects, or a bad sector, which must not hold up all other files for ever. */
 const MAX_DISK_ERRORS = 3;
-/** Likewise, memory may be short for a moment, or always too short for this file. */
+/** Retries are limited, because a file may always need more memory than the host has. */
 const MAX_SHORTAGES = 3;
-/** After so many causes of another kind a film rests. */
+/** After this many failures with other external causes, the file gets a cooldown (`rest`). */
 const MAX_ATTEMPTS = 3;
-/** Errors that say nothing about the film, besides all retryable ones. */
+/** Error codes whose cause is not the watched file. All retryable errors are treated likewise. */
 const UNRELATED_TO_FILE = new Set(['disk_full', 'output_folder', 'ffmpeg_unavailable', 'not_local', 'client_closed']);
-/** The same for a task that is sent to a fleet. */
+/** Error codes whose cause is not the watched file, for a task that is sent to a fleet. */
 const UNRELATED_TO_SENT_FILE = new Set(['disk_full', 'gateway_away', 'store_failed']);
-/** Only a person can correct these, and a watch that must end does not wait for one. */
+/** Only a person can correct a token error, so a watch with `--once` does not retry it. */
 const BAD_TOKEN = new Set(['refused', 'token_missing']);
 const INPUT_CHANGED_OR_MISSING = new Set(['input_changed', 'input_missing']);
 
 /**
- * Whether an encode in one piece was killed although it kept within its own bound of memory. The failure of a chunked one
- * is retryable, and an executor before 0.13.0 gives no reason.
+ * Whether an unchunked encode was killed although it stayed within its own memory limit. False for a chunked encode,
+ * whose failure is retryable, and for an executor before 0.13.0, which gives no reason.
  */
 export function isShortage({ type, retryable, details }: Failure): boolean {
   const { reason } = fieldsOf(details);
   return type === 'memory_limit' && !retryable && (reason === 'killed' || reason === 'shared_bound');
 }
 
-/** @param attempt how often it was tried before @param mustEnd the watch ends when all films are done */
+/**
+ * @param attempt how often the file was tried before
+ * @param mustEnd whether the watch exits when all files are done (`--once`)
+ */
 export function afterFailure(failure: Failure, attempt: number, mustEnd: boolean): NextStep {
   const { type, retryable, isCancelled, lostFolder = false, diskErrors = 0, shortages = 0 } = failure;
   if (isCancelled) return 'failed';
@@ -62,7 +66,10 @@ export function afterFailure(failure: Failure, attempt: number, mustEnd: boolean
   return isLast ? 'rest' : 'hold';
 }
 
-/** The same for a task. It may have side effects, so only one that is sent to a fleet, and thus idempotent, runs again. */
+/**
+ * Like `afterFailure`, for a task. A task may have side effects, so it is retried only if it is sent to a fleet, which
+ * requires it to be idempotent.
+ */
 export function afterTaskFailure(
   failure: Failure & { readonly isSent: boolean },
   attempt: number,
@@ -71,6 +78,6 @@ export function afterTaskFailure(
   const mayPass = UNRELATED_TO_SENT_FILE.has(failure.type) || (BAD_TOKEN.has(failure.type) && !mustEnd);
   if (!failure.isSent || !mayPass) return 'failed';
   const next = afterFailure({ ...failure, retryable: true }, attempt, mustEnd);
-  // No other file would fare better meanwhile.
+  // Delay all files, because none can succeed while the gateway is unreachable.
   return next === 'rest' && failure.type === 'gateway_away' ? 'hold' : next;
 }

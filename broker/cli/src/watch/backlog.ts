@@ -1,4 +1,4 @@
-/** Knows which files of a watched folder are due, and records how their jobs have ended. */
+/** Tracks which files of a watched folder are due, and records how their jobs have ended. */
 import { join } from 'node:path';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/awaited-jobs.js';
@@ -36,17 +36,20 @@ export type Attempt = Omit<Memo, 'state'>;
 export interface Work {
   /** The files to begin, oldest first. */
   readonly ready: readonly WatchedFile[];
-  /** How many more are complete, and wait for their turn. */
+  /** How many more files are completely written, and wait for a free slot. */
   readonly waiting: number;
-  /** How many are not complete yet. */
+  /** How many files may still be being written. */
   readonly growing: number;
 }
 
 /** Node's timers count whole milliseconds, so a pause until the next scan can end this much too early. */
 const TIMER_SLACK_MS = 2;
-/** The next try of a file that has failed repeatedly for outside causes. */
+/** The delay before retrying a file that has failed repeatedly for external causes. */
 const COOLDOWN_MS = 3_600_000;
-/** A task is taken to edit a file that changes during so many successive jobs. One with `{out}` has another place to write. */
+/**
+ * If a file changes during this many successive jobs, the watch assumes that the task edits it. The limit is higher
+ * with `{out}`, because such a task has another path to write to.
+ */
 const SUSPICIOUS_CHANGES = { withOut: 10, withoutOut: 2 } as const;
 const OWN_EDIT =
   'it changed during its job and gets no further one, as the task seems to edit its files; if you saved it meanwhile, save it again';
@@ -65,9 +68,9 @@ export class Backlog {
   readonly #cooldowns = new Map<string, number>();
   /** The complete files of the last listing that have no outcome yet, by name and oldest first. */
   #due = new Map<string, WatchedFile>();
-  /** The names of the files that were not complete. Only another listing makes them due. */
+  /** The names of the files that were not completely written. Only a new listing can make them due. */
   #growing = new Set<string>();
-  /** Undefined while there is no listing to rely on. */
+  /** Checks whether the last listing is outdated. Undefined while there is no usable listing. */
   #isOutdated: (() => boolean) | undefined;
   readonly #pace = new ScanPace();
 
@@ -90,12 +93,12 @@ export class Backlog {
     this.oldResults.noteStart();
   }
 
-  /** How long a scan would still exceed its share of the time. */
+  /** How long the next scan must wait, so that scanning stays within its share of the time (scan-pace.ts). */
   get msUntilScan(): number {
     return this.#pace.msUntilScan;
   }
 
-  /** Call it instead of `next` while the folder or that of the results is away. */
+  /** Call this instead of `next` while the watched folder or the output folder is missing. */
   noteMissingFolder(running: readonly Attempt[]): void {
     this.#isOutdated = undefined;
     this.#encodes.noteMissingFolder(running);
@@ -103,7 +106,7 @@ export class Backlog {
     this.oldResults.noteListing([], names);
   }
 
-  /** Chooses up to `slots` files besides those that are `running`. It lists the folder only if that may find news. */
+  /** Chooses up to `slots` files that are not `running`. Lists the folder only if its files may have changed. */
   async next(running: ReadonlySet<string>, slots: number): Promise<Work> {
     if (this.#isOutdated === undefined || this.msUntilScan <= TIMER_SLACK_MS) {
       const startedAt = performance.now();
@@ -133,7 +136,10 @@ export class Backlog {
     return this.#choose(running, slots);
   }
 
-  /** Gives the file the outcome of its last job, if it is as that job left it and the task edits its files. */
+  /**
+   * If the file's only change counts as the task's own edit, records the last job's outcome for the changed file, so
+   * that it gets no new job. Returns whether it did so.
+   */
   #acceptOwnEdit(file: WatchedFile): boolean {
     const memo = this.#memory.of(file.name);
     if (memo?.edit === undefined || memo.state === 'again') return false;
@@ -146,7 +152,10 @@ export class Backlog {
     return true;
   }
 
-  /** A change may be a person's. If the job for each change keeps bringing another, the task is taken to make them. */
+  /**
+   * Describes the file's change during the job, if any. A person may have made a single change, so changes are
+   * attributed to the task only once they have recurred in successive jobs.
+   */
   #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
     const file = statFile(this.setup.folder, name);
     const identity = file && this.#identities.of(file);
@@ -163,7 +172,7 @@ export class Backlog {
     this.#growing.add(name);
   }
 
-  /** @returns the part of its time that was no work, see {@link cpuWait} */
+  /** @returns the milliseconds that the listing spent waiting for a CPU, see {@link cpuWait} */
   async #list(running: ReadonlySet<string>, slots: number): Promise<number> {
     const { folder, out, options, reporter } = this.setup;
     const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
@@ -171,7 +180,7 @@ export class Backlog {
     const listedAt = Date.now();
     const found = scanFolder(folder, out, options.subfolders === true, extensions);
     const { files, links, unnamed, skipped } = found;
-    // The folder may be a mount point, whose disk comes and goes.
+    // Check the file system at each listing, because a disk may be mounted on the folder or removed at any time.
     const isShare = isRemote(folder);
     this.#identities.noteListing(files, !isShare && !isFat(folder));
     this.oldResults.noteListing(files, running);
@@ -187,7 +196,7 @@ export class Backlog {
     this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
     const open = files.filter((file) => !this.#isSettled(file));
     const still = this.#settleTracker.sift(open, Date.now(), isShare);
-    // Before the wait, during which a job may end.
+    // Store the listing before the `await` below, because a job may end meanwhile and update `#due`.
     this.#due = new Map(still.map((file) => [file.name, file]));
     this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
     this.#isOutdated = outdatedCheck(found, listedAt);
@@ -219,12 +228,12 @@ export class Backlog {
     return { name, identity, birth, inode, mark, begunAt: Date.now(), ...history, ...fingerprints };
   }
 
-  /** An earlier job of the file runs again. The next watch must take its outcome, and not retry it once more. */
+  /** Records that an earlier job runs again, so that a restarted watch takes its outcome instead of retrying it. */
   returnTo(memo: Attempt): void {
     this.#memory.add({ ...memo, state: 'again' });
   }
 
-  /** The file's job cannot be continued, so the next look submits a new one. */
+  /** Records that the file's job cannot be continued, so that the next poll submits a new job. */
   startAfresh(memo: Attempt, job: string): void {
     this.#memory.add({ ...memo, state: 'again', attempt: memo.attempt + 1 });
     setAwaited(this.#stateDir, job, false);
@@ -232,7 +241,7 @@ export class Backlog {
 
   /** @param mayEdit the job was able to change its file */
   record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
-    // A restored version must not inherit the delay after one of its earlier jobs.
+    // If this version of the file is restored later, it must not inherit the cooldown of an earlier job.
     this.#cooldowns.delete(memo.identity);
     this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo) : undefined }, job, outcome);
     setAwaited(this.#stateDir, job, false);
@@ -242,7 +251,7 @@ export class Backlog {
   #dropIfSettled(name: string): void {
     const file = this.#due.get(name);
     if (file !== undefined && this.#isSettled(file)) this.#due.delete(name);
-    // Only a new listing can tell that nothing is left.
+    // Force a new listing, because only that can show that no file is left to process.
     if (this.#due.size === 0) this.#isOutdated = undefined;
   }
 
@@ -286,7 +295,7 @@ export class Backlog {
     this.setup.reporter.report({ event: 'failed', file: memo.name, job, reason });
   }
 
-  /** Call it before the outcome is reported, because its reader may bring another file of this name at once. */
+  /** Call this before reporting the outcome, because a script that reads the report may replace the file at once. */
   #store(outcome: Memo): void {
     this.#memory.add(outcome);
     this.oldResults.noteOutcome(outcome.name);

@@ -1,12 +1,12 @@
 /**
  * Gives each file name one current job, so that its results come from the file's present version.
  *
- * Order of events: the job of the earlier version has ended → the marks of its results are taken → the new job is
- * recorded → it is submitted. So the record leads to a job that has outlived its watch, or that `reelhost retry` has
- * queued again, even if the file has changed since.
+ * Order of events: the job of the earlier version has ended → the fingerprints of its results are taken → the new job
+ * is recorded → it is submitted. So the record identifies a job that has outlived its watch, or that `reelhost retry`
+ * has queued again, even if the file has changed since.
  *
- * A task without `{out}` has no results that the watch knows, so only its unchanged file leads to its job. The same
- * holds for a job that a release before 0.12.0 has left without a record.
+ * The watch does not know the results of a task without `{out}`, so it finds that task's job again only while the file
+ * is unchanged. The same holds for a job that a release before 0.12.0 has left without a record.
  */
 import { fileErrorMessage, readOutputMarks } from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
@@ -42,7 +42,8 @@ export class CurrentJobs {
   ) {}
 
   /**
-   * It stores nothing, so after any interruption the next call finds the same jobs.
+   * Prepares an attempt to succeed the earlier jobs of its file name. It stores nothing, so a call after an
+   * interruption finds the same jobs.
    * @returns the attempt to begin, or the job of the file's earlier version, which must end first
    * @throws UnrecordedJobError
    */
@@ -51,7 +52,8 @@ export class CurrentJobs {
     if (!knowsResults(this.setup) || known === undefined) return next;
     const last = this.#withRetries(known);
     const { inherited } = last;
-    // The executor's note outlasts `reelhost clean`, which may have removed a job that succeeded unseen.
+    // Read the fingerprints that the executor has stored, because `reelhost clean` may have removed a successful job
+    // before any watch saw its outcome.
     const unseen = last.state === 'done' ? [] : jobsOf(last);
     const results = new Set([...last.results, ...unseen.flatMap((id) => readOutputMarks(this.stateDir, id) ?? [])]);
     if (last.identity === next.identity) return { ...next, results: [...results], inherited };
@@ -64,7 +66,7 @@ export class CurrentJobs {
       if (last.state !== 'done')
         for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
     }
-    // A card that returns unchanged keeps its old job.
+    // A file that returns unchanged, as on a reinserted memory card, keeps its old job.
     const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
     const isBackupPending = last.displaces === true && last.state !== 'done';
     const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
@@ -72,7 +74,7 @@ export class CurrentJobs {
     return { ...next, results: [...results], inherited, supersededUpTo, attempt, firstAttempt: attempt, displaces };
   }
 
-  /** Call it before the job is submitted. @throws UnrecordedJobError */
+  /** Records the job as the file's current one. Call this before submitting the job. @throws UnrecordedJobError */
   async expect(client: BrokerClient, next: Attempt, job: string): Promise<void> {
     if (knowsResults(this.setup)) this.#record(next, await findJob(client, job));
     setAwaited(this.stateDir, job, true);
@@ -84,7 +86,7 @@ export class CurrentJobs {
     try {
       // Without the last edit, a task that works in place would never be recognised, and would run for ever.
       const kept = { edit: last?.edit, ...(isSame && last.lostFolder === true && { lostFolder: true }) };
-      // A faster watch of the folder may have recorded the success, which this line would take back.
+      // Do not record a completed job as unfinished, because another watch may already have recorded its success.
       if (typeof job === 'string' || job.state !== 'completed') this.memory.add({ ...next, ...kept, state: 'again' });
     } catch (cause) {
       throw this.#stateError('write', cause);
@@ -109,24 +111,28 @@ export class CurrentJobs {
     return new UnrecordedJobError(ExitCode.unhealthy, `${problem}; check that disk`, { cause });
   }
 
-  /** An executor before 0.12.0 notes no marks, so they come from the job's result. */
+  /** Takes the fingerprints from a completed encode's result, because an executor before 0.12.0 stores none. */
   async #missedFingerprints(client: BrokerClient, id: string, job: KeptJob | undefined): Promise<readonly string[]> {
     if (this.setup.options.task !== undefined || job?.state !== 'completed') return [];
     return resultFingerprints(this.stateDir, id, (await client.result(id)).result, []);
   }
 
-  /** A restored version has had jobs before, whose results were replaced since. A newer job is another watch's. */
+  /**
+   * Chooses the first attempt number for this version of the file. The old jobs of a restored version are skipped,
+   * because their results were replaced since. A job newer than `supersededUpTo` is another watch's, and is shared.
+   */
   async #firstAttempt(client: BrokerClient, { name, identity }: Attempt, supersededUpTo: number): Promise<number> {
     for (let attempt = 0; ; attempt += 1) {
       const id = jobIdOf(identity, attempt);
       const job = await findJob(client, id);
       if (job === 'not_found' || (job !== 'job_expired' && job.createdAt > supersededUpTo)) return attempt;
-      // A removed job has no age, and the clock may have been set back, so another watch's record decides.
+      // Prefer another watch's record, because a removed job has no creation time, and the clock may have been set
+      // back.
       const stored = this.memory.readStored(name);
       const isRemoved = job === 'job_expired';
       if (stored?.identity === identity && (isRemoved || (stored.supersededUpTo ?? 0) >= supersededUpTo))
         return stored.firstAttempt ?? 0;
-      // An earlier release has left no record.
+      // An earlier release wrote no record, so only the `awaited` marker shows that the removed job is current.
       if (isRemoved && isAwaited(this.stateDir, id)) return attempt;
     }
   }
@@ -138,8 +144,9 @@ function isSameFile(last: Attempt, next: Attempt): boolean {
 }
 
 /**
- * A new copy of the last version can get the inode number of an earlier copy, and then looks like a file that was moved
- * back. Such a file would be older than the last version's job. `begunAt` dates that job once the broker has removed it.
+ * Whether `next` is a new copy of the last version. Such a copy can reuse the inode number of an earlier copy, and then
+ * looks like a file that was moved back, but a moved file would be older than the last version's job. `begunAt` gives
+ * that job's time if the broker has removed the job.
  */
 function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): boolean {
   const hasCreationTime = next.birth !== next.inode;

@@ -1,7 +1,7 @@
 /**
- * Counts the encodes of a file that have failed with a disk error, and those that met a shortage of memory. A disk error
- * does not count if a folder was missing during the job. That fact is stored like the counts, because `--once` exits
- * before such a job ends, and only the next run sees its failure.
+ * Counts the encodes of a file that have failed with a disk error, and those that met a shortage of memory. A disk
+ * error does not count if a folder was missing during the job. That fact is stored like the counts, because `--once`
+ * exits before such a job ends, and only the next run sees its failure.
  */
 import { afterFailure, DISK_UNAVAILABLE, type Failure, isShortage, type NextStep } from './after-failure.js';
 import { statFile } from './folder.js';
@@ -24,11 +24,11 @@ export class EncodeAttempts {
     }
   }
 
-  /** @returns what follows, and the counts to store. A file that is given up starts from zero after `--retry` */
+  /** @returns the next step, and the counts to store. A final failure resets them, so `--retry` starts from zero */
   afterFailure(attempt: Attempt, failure: Failure): { next: NextStep; counts: Counts } {
     const { folder, options } = this.setup;
     const isDiskError = failure.type === DISK_UNAVAILABLE;
-    // A watched folder that is itself the mount point stays, and only its files go.
+    // Check the file too, because a watched folder that is a mount point still exists after an unmount.
     const lostFolder = this.#lostFolder(attempt) || (isDiskError && statFile(folder, attempt.name) === undefined);
     const diskErrors = isDiskError && !lostFolder ? (attempt.diskErrors ?? 0) + 1 : attempt.diskErrors;
     const shortages = isShortage(failure) ? (attempt.shortages ?? 0) + 1 : attempt.shortages;

@@ -1,4 +1,4 @@
-/** What a watch makes of a file: an ffmpeg job, or a job of any task. */
+/** Builds and submits the job for a watched file: an ffmpeg job, or a job of any task. */
 
 import { basename, dirname, join } from 'node:path';
 import { fileErrorMessage, makeFolder, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
@@ -27,19 +27,19 @@ export interface FeedFlags extends PresetFlags, JobFlags, HostChoice, Distributi
   readonly args?: string;
 }
 
-/** A complete file. */
+/** A completely written file, with the values that its job needs. */
 export interface Arrival {
   readonly id: string;
   readonly file: WatchedFile;
   /** The folder of the results; empty for a task without `--out`. */
   readonly out: string;
-  /** `{out}`, relative to that folder. */
+  /** `{out}`, relative to the output folder. */
   readonly outName: string;
-  /** Marks of its older results. */
+  /** The fingerprints of the earlier results for this file name. */
   readonly results: readonly string[];
-  /** They are those of another file that had its name. */
+  /** Whether the earlier results may belong to another file that had this name, and so need a backup. */
   readonly needsBackup: boolean;
-  /** Those of the marks for which that holds in any case. */
+  /** The fingerprints in `results` whose files need a backup even if `needsBackup` is false. */
   readonly inherited?: readonly string[] | undefined;
 }
 
@@ -47,7 +47,7 @@ export interface Feed {
   readonly title: string;
   /** Part of the stored identity of the watch. */
   readonly key: string | readonly string[];
-  /** Its jobs would replace the result of another file with the same `{out}`. */
+  /** Whether a job would overwrite the result of another file with the same `{out}`. */
   readonly overwrites: boolean;
   /** Connects to a host that can do the work. @throws CommandError */
   open(signal: AbortSignal): Promise<BrokerClient>;
@@ -100,7 +100,7 @@ function templateOf(words: readonly string[], preset: string | undefined): reado
   throw usage(`give either --preset NAME (see: reelhost presets), --task NAME, or a command: ${example}`);
 }
 
-/** The most that a command appends to `{out}` within one file name. */
+/** The longest suffix that the command appends to `{out}` within one file name. */
 function longestEnding(template: readonly string[]): string {
   const endings = template.flatMap((word) => word.split('{out}').slice(1)).map((rest) => rest.split('/')[0] ?? '');
   // A pattern such as `%d` grows when it is filled in.
@@ -118,7 +118,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
   let isFirst = true;
   return {
     title: `task ${task}`,
-    // Other spacing must not make every file new.
+    // Normalise the JSON, because different spacing in `--args` would otherwise process every file again.
     key: ['--task', task, JSON.stringify(args.value())],
     overwrites: hasOut,
     mayEdit: (client) => mayEdit(client, task, fieldsOf(args.value())['out']),

@@ -1,6 +1,7 @@
 /**
- * Chooses between a file's two identities, with and without its inode number. The file system decides for a new file.
- * A known file keeps the stored one, because earlier releases counted the inode on FAT and on a share that came late.
+ * Chooses between a file's two identities, with and without its inode number. For a new file, the type of the file
+ * system decides. A known file keeps its stored identity, because earlier releases included the inode on FAT and on a
+ * share that was mounted late.
  */
 import type { WatchedFile } from './folder.js';
 import { identityOf } from './identity.js';
@@ -25,7 +26,7 @@ export class FileIdentities {
   noteListing(files: readonly WatchedFile[], keepsInodes: boolean): void {
     this.#keepsInodes = keepsInodes;
     if (keepsInodes) return;
-    // A record that counts the inode would hold only until that mount.
+    // Migrate the records whose identity includes the inode number, because they would not match after the next mount.
     const migrated = files.flatMap((file) => {
       const memo = this.memory.of(file.name);
       if (memo?.state !== 'done' || memo.identity !== identityOf(this.command, file, false)) return [];

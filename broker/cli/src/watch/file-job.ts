@@ -34,7 +34,7 @@ export async function continueSteps(
   timeout: number | undefined,
 ): Promise<{ readonly memo: Attempt; readonly skipped: SkippedSteps } | undefined> {
   const { firstAttempt = 0 } = memo;
-  // An earlier broker does not record a changed step, at which every retry would fail.
+  // A broker before 0.6 does not record that a step's arguments have changed, so every retry could fail at that step.
   if (memo.attempt === firstAttempt || isOlderThan(client.terms.brokerVersion, '0.6')) return undefined;
   for (let attempt = memo.attempt; attempt >= firstAttempt; attempt -= 1) {
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
@@ -56,7 +56,7 @@ export async function continueSteps(
 export async function hasChangedStep(client: BrokerClient, id: string): Promise<boolean> {
   const steps = await readStepViews(client, id);
   if (steps.some(({ changed }) => changed !== undefined)) return steps.some(({ changed }) => changed);
-  // A running broker of 0.6.0 to 0.8.0 lacks that field, and states the fact only in its log.
+  // A running broker of 0.6.0 to 0.8.0 lacks the field `changed`, and states the fact only in its log.
   return (await readJobLog(requireStateDir(client), id, ['step.changed'])).length > 0;
 }
 
@@ -72,7 +72,7 @@ export async function submitOnce(client: BrokerClient, feed: Feed, arrival: Arri
     return await feed.submit(client, arrival);
   } catch (error) {
     if (!(error instanceof BrokerError && error.code === 'invalid_enqueue')) throw error;
-    // An earlier watch may have submitted it with other options, such as another priority.
+    // An earlier watch may have submitted the job with other options, such as another priority.
     await client.status(arrival.id).catch(() => Promise.reject(error));
     return client.attach(arrival.id);
   }

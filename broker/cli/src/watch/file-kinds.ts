@@ -39,7 +39,7 @@ export function isHousekeeping(name: string, isFolder: boolean): boolean {
   return isBackup(name) || HOUSEKEEPING.has(name.toLowerCase()) || /^found\.\d{3}$/i.test(name);
 }
 
-/** `mediaStems`: {@link stemOf} each media file in the same folder. */
+/** @param mediaStems the {@link stemOf} of each media file in the same folder */
 export function isSidecar(name: string, mediaStems: ReadonlySet<string>): boolean {
   const [stem, extension] = [stemOf(name), extensionOf(name)];
   return SIDECARS.has(extension) || (IMAGES.has(extension) && (mediaStems.has(stem) || ARTWORK.test(stem)));
@@ -59,7 +59,7 @@ export function isDerived(name: string, names: ReadonlySet<string>, mediaStems: 
   return (stem !== name && names.has(stem)) || (!isMedia(name) && mediaStems.has(stemOf(name)));
 }
 
-/** Why a file of this name is not encoded; undefined if it is. Without `extensions`, video and audio are. */
+/** Why a file of this name is skipped, or undefined if it is encoded. `extensions` defaults to video and audio. */
 export function whyNotEncoded(name: string, extensions?: readonly string[]): string | undefined {
   if (name.startsWith('.')) return 'it is hidden';
   if (UNFINISHED.has(extensionOf(name))) return 'it is an unfinished download or copy';

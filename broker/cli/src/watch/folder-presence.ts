@@ -1,4 +1,4 @@
-/** Decides whether the two folders of a watch are there, and creates that of the results where this is safe. */
+/** Checks that the watched folder and the output folder exist, and creates the output folder where that is safe. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isDiskError, makeFolder } from '@reelhost/daemon/internal';
@@ -28,19 +28,23 @@ export class FolderPresence {
     this.#namedOut = options.out && expandHome(options.out);
   }
 
-  /** @param create the output folder as the user has named it, if it may be created @throws the error of creating it */
+  /**
+   * @param create the output folder as the user has named it, if it may be created
+   * @throws the file system's error if the folder cannot be created
+   */
   findMissing({ folder, out }: WatchPaths, create?: string): MissingFolder | undefined {
     const missingOut = out === '' ? undefined : this.#checkOut(out, create);
-    // Both may lie on the share, and advice to create the watched folder would fill the mount point.
+    // Keep the advice to mount the output folder's share. The watched folder may be on that share too, and creating it
+    // would write into the empty mount point.
     return isReachable(folder) ? missingOut : { ...missingOut, which: 'folder' };
   }
 
   #checkOut(out: string, create: string | undefined): MissingFolder | undefined {
-    // First, because an automounter mounts at this access.
+    // Access the folder before reading the mount table, because the access may trigger an automounter.
     const wasThere = isReachable(out);
     const mount = new OutMount(this.#stateFolder, out, this.#namedOut ?? out);
     const unmounted = mount.unmounted();
-    // The owner has followed the advice below.
+    // If the mount point is no longer empty, the owner has followed the advice below and retired the disk.
     const isRetired = this.#waitsForMount && unmounted !== undefined;
     this.#waitsForMount = unmounted?.isEmpty === true;
     if (unmounted?.isEmpty === true) {
@@ -58,7 +62,7 @@ export class FolderPresence {
   }
 }
 
-/** The folders above it may belong to a disk that is not there. */
+/** Creates only the path's last folder, because missing parents may be on a disk that is not mounted. */
 function makeLastFolder(path: string): void {
   if (!existsSync(path) && isFolder(dirname(path))) makeFolder(path);
 }

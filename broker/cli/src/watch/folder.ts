@@ -1,6 +1,6 @@
 /**
- * Finds the films of a watched folder, and decides when one is complete: its size and time stand still, and no process
- * has it open for writing. Links are never followed. file-kinds.ts decides which names count.
+ * Lists the files of a watched folder, and decides when a file is complete, which means that its size and mtime have
+ * stopped changing and no process has it open for writing. Links are never followed. file-kinds.ts filters the names.
  */
 
 import {
@@ -20,28 +20,29 @@ import { markOf } from '@reelhost/daemon/local-run';
 import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
-/** A film as it lies there now. */
+/** A snapshot of a file in the watched folder. */
 export interface WatchedFile {
   /** Relative to the folder. */
   readonly name: string;
   readonly path: string;
+  /** The file's fingerprint, which consists of its size and mtime. */
   readonly mark: string;
   readonly inode: string;
   readonly device: string;
-  /** Its time of creation, or else its inode number, which a new file may reuse. A save in place keeps both. */
+  /** The file's creation time, or else its inode number, which a new file may reuse. A save in place keeps both. */
   readonly birth: string;
-  /** Unix milliseconds. */
+  /** The later of the file's mtime and ctime, in Unix milliseconds. */
   readonly changedAt: number;
 }
 
-/** What one look has found. */
+/** The result of listing the watched folder once. */
 export interface Scan {
   readonly files: readonly WatchedFile[];
-  /** Links: whoever put them there may mean any file of this person. */
+  /** Symbolic links. They are skipped, because anyone who can write to the folder could link to a private file. */
   readonly links: readonly string[];
   /** Files whose names are not UTF-8, so that no program of ours can open them. */
   readonly unnamed: readonly string[];
-  /** Everything else, except sidecar files and housekeeping. */
+  /** All other entries, except sidecar files and system files (`isHousekeeping`). */
   readonly skipped: readonly Skipped[];
   /** By path: the folders that were listed, and the files that are skipped only because they are empty. */
   readonly sources: ReadonlyMap<string, BigIntStats>;
@@ -55,7 +56,7 @@ export interface Skipped {
 
 const MAX_DEPTH = 32;
 const SETTLE_MS = 5_000;
-/** Another host may write with pauses, and nobody here sees it. */
+/** The settle time is longer on a share, because another host's writer may pause and cannot be detected here. */
 const SETTLE_REMOTE_MS = 60_000;
 /** Keeps the command line of lsof within the limit of macOS. */
 const LSOF_BATCH = 200;
@@ -66,18 +67,18 @@ const REMOTE = new Set([
 
 const FAT = new Set([0x4d44, 0x2011bab0]);
 
-/** Whether other computers may write there, and inode numbers may change. */
+/** Whether the folder is on a share, where other computers may write and inode numbers may change. */
 export function isRemote(folder: string): boolean {
   if (process.platform === 'darwin') return folder.startsWith('/Volumes/');
   return REMOTE.has(statfsSync(folder).type >>> 0);
 }
 
-/** Whether it is on FAT or exFAT. They store no inode numbers, so Linux makes up new ones at each mount. */
+/** Whether the folder is on FAT or exFAT, which store no inode numbers, so Linux assigns new ones at each mount. */
 export function isFat(folder: string): boolean {
   return process.platform === 'linux' && FAT.has(statfsSync(folder).type);
 }
 
-/** Looks once. `except` is the folder of the results, which may lie inside. */
+/** Lists the watched folder. `except` is the output folder, which is left out if it lies inside. */
 export function scanFolder(
   folder: string,
   except: string,
@@ -134,7 +135,7 @@ export function scanFolder(
           : take(entry, file, depth);
         if (reason !== undefined) skipped.push({ file, reason });
       } catch (error) {
-        // A subfolder may vanish during a look, or belong to somebody else.
+        // A subfolder may disappear during the scan, or belong to another user.
         const { code } = error as NodeJS.ErrnoException;
         if (code !== 'ENOENT') skipped.push({ file, reason: `it cannot be read (${code})` });
       }
@@ -170,7 +171,9 @@ export function statFile(folder: string, name: string): WatchedFile | undefined 
   }
 }
 
-/** Those of `names` that are gone. It reads their folders first, because on a share each look costs a round trip. */
+/**
+ * Returns the `names` that no longer exist. Lists their folders first, because each `stat` on a share is a round trip.
+ */
 export function missingFiles(folder: string, names: readonly string[]): string[] {
   const namesIn = (within: string): string[] => entries(join(folder, within)).map((name) => join(within, name));
   const listed = new Set([...new Set(names.map(dirname))].flatMap(namesIn));
@@ -183,14 +186,14 @@ function factsOf(seen: BigIntStats): Omit<WatchedFile, 'name' | 'path'> {
   return { mark: markOf(seen), inode: String(seen.ino), device: String(seen.dev), birth, changedAt };
 }
 
-/** Remembers how long each film has looked the same. */
+/** Tracks how long each file's size and mtime have been unchanged. */
 export class SettleTracker {
   #since = new Map<string, { readonly mark: string; readonly at: number }>();
 
   /** @param settleMs replaces the default for the folder's file system */
   constructor(private readonly settleMs: number | undefined) {}
 
-  /** The films that have stood still for long enough. `now` is in Unix milliseconds. */
+  /** Returns the files that have been unchanged for the settle time. `now` is in Unix milliseconds. */
   sift(files: readonly WatchedFile[], now: number, isShare: boolean): WatchedFile[] {
     const stillMs = this.settleMs ?? (isShare ? SETTLE_REMOTE_MS : SETTLE_MS);
     const before = this.#since;
@@ -199,21 +202,21 @@ export class SettleTracker {
       const known = before.get(name);
       const seen = known?.mark === mark ? known : { mark, at: now };
       this.#since.set(name, seen);
-      // The times on a share come from another host's clock.
+      // Ignore the timestamps on a share, because they come from another host's clock.
       const since = isShare ? seen.at : Math.min(seen.at, changedAt);
       return now - since >= stillMs;
     });
   }
 }
 
-/** The paths that a process of this user writes; root sees all processes. */
+/** Returns the paths that a process has open for writing. Only root can see the processes of other users. */
 export async function writtenNow(files: readonly WatchedFile[]): Promise<ReadonlySet<string>> {
   if (files.length === 0) return new Set();
   return process.platform === 'linux' ? writtenOnLinux(files) : writtenByLsof(files);
 }
 
 function writtenOnLinux(files: readonly WatchedFile[]): Set<string> {
-  // Each disk counts its own inodes: /dev/null, which most processes write, may have the number of a film.
+  // Inode numbers are unique only per device, so /dev/null, which most processes write, may share one with a file.
   const byFile = new Map(files.map(({ device, inode, path }) => [`${device}:${inode}`, path]));
   const paths = new Set(files.map(({ path }) => path));
   const inodes = new Set(files.map(({ inode }) => inode));
@@ -225,16 +228,17 @@ function writtenOnLinux(files: readonly WatchedFile[]): Set<string> {
         const name = readlinkSync(file);
         if (!name.startsWith('/')) continue;
         const info = readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8');
-        // The last two bits of the flags: 1 writes, 2 reads and writes.
+        // The lowest two bits of the flags are the access mode: 0 is read-only, 1 write-only and 2 read-write.
         if (Number(/^flags:\s+\d*(\d)$/m.exec(info)?.[1]) % 4 === 0) continue;
-        // Only `stat` asks the file's own disk, which may hang. Linux before 5.14 shows no inode here.
+        // Filter by inode first, because `stat` accesses the file's disk, which may hang. Linux before 5.14 shows no
+        // inode in fdinfo.
         const inode = /^ino:\t(\d+)$/m.exec(info)?.[1];
         if (inode !== undefined && !inodes.has(inode) && !paths.has(name)) continue;
         const { dev, ino } = statSync(file, { bigint: true });
         const path = byFile.get(`${dev}:${ino}`);
         if (path !== undefined) written.add(path);
       } catch {
-        // The process has closed it, or it belongs to another user.
+        // The process has closed the descriptor, or belongs to another user.
       }
     }
   }

@@ -1,4 +1,4 @@
-/** The keys of the watch state. They are stored: a change here would encode every watched file again. */
+/** Computes the keys of a watch's state. The keys are stored, so a change here would encode every file again. */
 import { createHash } from 'node:crypto';
 import type { WatchedFile } from './folder.js';
 
@@ -7,7 +7,7 @@ export function commandKey(folder: string, out: string, command: string | readon
   return [folder, out, command];
 }
 
-/** A changed file is another one. On a network folder inode numbers may change by themselves, so they do not count. */
+/** Identifies one version of a file. The inode number is left out on a share, where it may change by itself. */
 export function identityOf(command: unknown, { name, mark, inode }: WatchedFile, isRemote: boolean): string {
   return digest([command, name, mark, isRemote ? null : inode]);
 }
@@ -16,7 +16,7 @@ export function jobIdOf(identity: string, attempt: number): string {
   return digest([identity, attempt]);
 }
 
-/** 32 hex digits, as job ids are. */
+/** Returns 32 hex digits, which is the format of a job id. */
 export function digest(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
 }

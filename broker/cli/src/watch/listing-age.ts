@@ -1,6 +1,7 @@
 /**
- * Decides whether the listing of a watched folder still holds, without listing the folder again. A new, renamed or
- * removed file changes the times of its folder. A file that is overwritten in place does not, so a listing also expires.
+ * Decides whether the listing of a watched folder is still current, without listing the folder again. A new, renamed or
+ * removed file changes the times of its folder. A file that is overwritten in place does not, so a listing also
+ * expires.
  */
 import { type BigIntStats, lstatSync } from 'node:fs';
 import { isAsListed, isFat, isRemote, type Scan } from './folder.js';
@@ -12,8 +13,8 @@ const TICK_MS = 2_000;
 const RECENT_FILES = 100;
 
 /**
- * Call it right after the listing, which began at `listedAt` (Unix milliseconds).
- * @returns a function that tells whether another listing could find something else
+ * Call this right after the listing, which began at `listedAt` (Unix milliseconds).
+ * @returns a function that tells whether another listing could give a different result
  */
 export function outdatedCheck({ files, sources }: Scan, listedAt: number): () => boolean {
   if (!areTimesReliable(sources, listedAt)) return () => true;

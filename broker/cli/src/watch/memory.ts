@@ -1,6 +1,7 @@
 /**
- * Remembers which films of a watched folder were done or have failed. The broker forgets old jobs, but the films stay in
- * the folder. Each current job and each outcome is one line at the end of a file; the last line of a film counts.
+ * Stores which files of a watched folder are done or have failed, because the broker removes old jobs while the files
+ * stay in the folder. Each current job and each outcome is appended to a state file as one line, and the last line for
+ * a file name wins.
  */
 
 import { dirname } from 'node:path';
@@ -8,48 +9,54 @@ import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { StateFile } from './state-file.js';
 
-/** A line of its own states it. A file without that line is version 1, and releases that wrote none pass over it. */
+/**
+ * The format version, stored in a header line. A file without a header is version 1. Older releases ignore the header.
+ */
 const VERSION = 1;
 const HEADER = JSON.stringify({ version: VERSION });
 
-/** What became of a film. */
+/** The stored record of a watched file's latest attempt. */
 export interface Memo {
   readonly name: string;
-  /** Identifies the film as it was, see identity.ts. */
+  /** Identifies the version of the file that was processed, see identity.ts. */
   readonly identity: string;
   /** See `WatchedFile`. Since 0.9.0. */
   readonly birth?: string;
   /** See `WatchedFile`. Since 0.12.0. */
   readonly inode?: string;
-  /** See `WatchedFile`. Since 0.13.0. */
+  /** The file's fingerprint, see `WatchedFile`. Since 0.13.0. */
   readonly mark?: string;
   /** When the watch began this attempt, in Unix milliseconds. Since 0.13.0. */
   readonly begunAt?: number;
-  /** `again`: this attempt has no outcome yet. Its job may exist, see current-job.ts. */
+  /** `again` means that this attempt has no outcome yet. Its job may exist, see current-job.ts. */
   readonly state: 'done' | 'failed' | 'again';
-  /** How often it was tried before. It is a part of the job id. */
+  /** How often this version of the file was tried before. The job id is derived from this number. */
   readonly attempt: number;
-  /** Lower attempts date from before this version was restored, and do not count. Since 0.12.0. */
+  /** The first attempt since this version of the file was restored. Lower attempts do not count. Since 0.12.0. */
   readonly firstAttempt?: number | undefined;
   /** When the broker created the last job of this name's earlier versions, in Unix milliseconds. Since 0.12.0. */
   readonly supersededUpTo?: number | undefined;
   /** This file was moved back over another one, whose results need a backup. Since 0.12.0. */
   readonly displaces?: boolean | undefined;
-  /** Marks of its results. */
+  /** The fingerprints of the file's results. */
   readonly results: readonly string[];
-  /** Those of them that belong to segments of an earlier file of this name, see result-fingerprints.ts. Since 0.13.0. */
+  /**
+   * The fingerprints in `results` that belong to playlist segments of an earlier file of this name, see
+   * result-fingerprints.ts. Since 0.13.0.
+   */
   readonly inherited?: readonly string[] | undefined;
   /** Set if the file changed during this job of a task. Since 0.8.0. */
   readonly edit?: Edit | undefined;
-  /** How many of its encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
+  /** How many of the file's encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
   readonly diskErrors?: number | undefined;
-  /** The same for shortages of memory. Since 0.13.0. */
+  /** How many of the file's encodes have failed with a memory shortage. Since 0.13.0. */
   readonly shortages?: number | undefined;
   /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
   readonly lostFolder?: boolean;
   /**
-   * Its job was already done when its name returned, so another file may have replaced the results since. Since 0.11.0.
-   * From 0.12.0 it is false for a new job, which a restarted watch could otherwise take for an old one.
+   * Whether the file's job was already done when the file reappeared in the folder, so that another file may have
+   * replaced the results meanwhile. Since 0.11.0. From 0.12.0 it is false for a new job, which a restarted watch could
+   * otherwise mistake for an old one.
    */
   readonly wasDone?: boolean | undefined;
 }
@@ -62,13 +69,15 @@ export function triesBefore({ attempt, firstAttempt = 0 }: Omit<Memo, 'state'>):
 /** A change of a file during its job. No file system records whether the task has made it, or a person. */
 export interface Edit {
   readonly job: string;
-  /** Of the file as it was at the job's end. */
+  /** The file's identity at the end of the job. */
   readonly identity: string;
   /** During how many successive jobs the file has changed. Release 0.8.0 did not count. */
   readonly count?: number;
-  /** It counts as the task's own work, and so gets no job. */
+  /** Whether the change is attributed to the task, so that it triggers no new job. */
   readonly isOwn: boolean;
-  /** An earlier job has left its file unchanged. It is repeated here, because only a file's last line is kept. */
+  /**
+   * Whether any earlier job has left its file unchanged. Each edit repeats this, as only a file's last line is kept.
+   */
   readonly isUnusual: boolean;
 }
 
@@ -78,10 +87,10 @@ interface PresenceChange {
   readonly back?: readonly string[];
 }
 
-/** The fields of all three kinds of line in the file: a memo, a movement and the header. */
+/** The fields of all three kinds of line in the file: a memo, a presence change and the header. */
 export type StoredLine = Memo & PresenceChange & { readonly version?: number };
 
-/** The memory of one watched folder with one command. */
+/** The stored records of one watched folder with one command. */
 export class WatchMemory {
   readonly #file: StateFile;
   readonly #memos = new Map<string, Memo>();
@@ -90,7 +99,10 @@ export class WatchMemory {
   #hasOwnEdit = false;
   #hasLeftAlone = false;
 
-  /** @param retries failed films count as not tried @throws CommandError for the state of a newer release */
+  /**
+   * @param retries whether failed files get another attempt
+   * @throws CommandError if the state has the format of a newer release
+   */
   constructor(file: string, retries: boolean) {
     makePrivateFolder(dirname(file));
     this.#file = new StateFile(file);
@@ -104,7 +116,7 @@ export class WatchMemory {
       if (memo?.name !== undefined) this.#take(memo);
       else this.#applyPresenceChange(memo ?? {});
     }
-    // Appended, because a rewrite could lose a line that another watch is adding.
+    // Append the header, because rewriting the file could lose a line that another watch is adding.
     if (!lines.includes(HEADER)) this.#file.append(`${lines.length === 0 ? '' : '\n'}${HEADER}`);
     const failed = retries ? [...this.#memos.values()].filter(({ state }) => state === 'failed') : [];
     for (const memo of failed) this.#memos.set(memo.name, { ...memo, state: 'again', attempt: memo.attempt + 1 });
@@ -114,7 +126,10 @@ export class WatchMemory {
     this.#file.replace(`${HEADER}\n${text}`);
   }
 
-  /** Every successful job has changed its file, and one file has changed too often in a row for a person's saves. */
+  /**
+   * Whether the task seems to edit its files: every successful job has changed its file, and one file has changed
+   * during too many successive jobs for a person to be the cause.
+   */
   get editsInPlace(): boolean {
     return this.#hasOwnEdit && !this.#hasLeftAlone;
   }
@@ -124,19 +139,19 @@ export class WatchMemory {
     return this.#hasLeftAlone;
   }
 
-  /** The last outcome of a film of this name. */
+  /** The latest record for this file name. */
   of(name: string): Memo | undefined {
     return this.#memos.get(name);
   }
 
-  /** The same from the file, to which another watch of the folder may have added. */
+  /** Like `of`, but includes the records that another watch of the folder has added to the state file. */
   readStored(name: string): Memo | undefined {
     if (this.#file.hasOnlyOwnChanges()) return this.of(name);
     const quoted = JSON.stringify(name);
     return parse(this.#file.readLines().findLast((line) => line.includes(quoted) && parse(line)?.name === name) ?? '');
   }
 
-  /** All names: first the files that are done, and the latest first. */
+  /** All file names, with the done files first. Within each group, the latest record comes first. */
   names(): string[] {
     const rank = ({ state }: Memo): number => Number(state !== 'done');
     return [...this.#memos.values()]
@@ -158,18 +173,17 @@ export class WatchMemory {
     return this.of(name)?.state === 'failed' && !this.#added.has(name);
   }
 
-  /** Adds an outcome. */
   add(memo: Memo): void {
     this.addAll([memo]);
   }
 
-  /** Adds several with one flush. */
+  /** Appends several records with one flush. */
   addAll(memos: readonly Memo[]): void {
     for (const memo of memos) {
       this.#take(memo);
       this.#added.add(memo.name);
     }
-    // A kill may have cut the last line, so each one begins with a line break.
+    // Begin each record with a line break, because a kill may have truncated the last line.
     this.#file.append(memos.map((memo) => `\n${JSON.stringify(memo)}`).join(''));
   }
 
@@ -184,7 +198,7 @@ export class WatchMemory {
   }
 
   #take(memo: Memo): void {
-    // Keeps them in the order of their last outcomes.
+    // Delete the entry first, so that the map stays in the order of the latest records.
     this.#memos.delete(memo.name);
     this.#memos.set(memo.name, memo);
     this.#hasOwnEdit ||= memo.edit?.isOwn === true;

@@ -1,9 +1,10 @@
 /**
  * Protects the results of a file that has left the watched folder, because they may be all that remains of it, and
- * another file may come under its name. docs/reference/schedules-and-watches.md, A file name that returns.
+ * another file may arrive under its name. See docs/reference/schedules-and-watches.md, A file name that returns.
  *
- * Order of events: the file is seen to be gone → that is remembered → another file has the name → backups → forgotten.
- * The ffmpeg executor makes an encode's backups, because it knows what it replaces. A task's are made here, before its job.
+ * The watch records the name as gone, backs up the results when another file has the name, and then clears the record.
+ * The ffmpeg executor makes an encode's backups, because it knows which files it replaces. A task's backups are made
+ * here, before its job.
  */
 import { dirname, join } from 'node:path';
 import { keptResultsText } from '@reelhost/daemon/internal';
@@ -17,7 +18,10 @@ import { removeAbandonedCopies } from './unfinished-copies.js';
 
 export class OldResults {
   #hasListed = false;
-  /** The first listing stores these names. On a full disk it is tried again, whereas a failed start ends the watch. */
+  /**
+   * The names that were missing at the start. They are stored only by the first listing, because a listing is retried
+   * on a full disk, whereas an error at the start ends the watch.
+   */
   #goneAtStart: readonly string[] = [];
   /** The records of files whose name another file had taken when this watch began. */
   readonly #replacedUnseen = new WeakSet<Memo>();
@@ -34,25 +38,28 @@ export class OldResults {
     return this.setup.options.backup !== false && (displaces || this.memory.hasGone(name));
   }
 
-  /** Whether the file has gone, or was replaced while no watch ran, which is how a swap of two cards looks. */
+  /** Whether the file has left the folder, or was replaced while no watch ran, as when memory cards are swapped. */
   mayHaveGone(memo: Memo): boolean {
     return this.memory.hasGone(memo.name) || this.#replacedUnseen.has(memo);
   }
 
-  /** Call it at the start. An earlier watch may have been killed during a backup, and its file may never return. */
+  /** Call this at the start. An earlier watch may have been killed during a backup, and its file may never return. */
   async removeAbandonedCopies(): Promise<void> {
     const { folder, out } = this.setup;
     const subfolders = new Set(this.outNames?.namesIn(folder).map(dirname));
     for (const subfolder of subfolders) await removeAbandonedCopies(join(out, subfolder));
   }
 
-  /** Call it before the start is reported, because the first listing waits for a host, and files may arrive meanwhile. */
+  /**
+   * Finds the known files that are missing. Call this before reporting the start, because the first listing waits for a
+   * host, and new files may take those names meanwhile.
+   */
   noteStart(): void {
     const expected = [...new Set(this.#knownNames())].filter((name) => !this.memory.hasGone(name));
     if (knowsResults(this.setup)) this.#goneAtStart = missingFiles(this.setup.folder, expected);
   }
 
-  /** Call it with each listing, and with an empty one while the folder itself is away. */
+  /** Call this with each listing, and with an empty listing while the folder itself is missing. */
   noteListing(files: readonly WatchedFile[], running: Iterable<string>): void {
     if (this.#goneAtStart.length > 0) this.memory.move({ gone: this.#goneAtStart });
     this.#goneAtStart = [];
@@ -65,7 +72,7 @@ export class OldResults {
     this.#hasListed = true;
   }
 
-  /** Call it when the outcome of the file's job is remembered. */
+  /** Call this after storing the outcome of the file's job. */
   noteOutcome(name: string): void {
     const file = statFile(this.setup.folder, name);
     this.#note(file === undefined ? [] : [file], [name]);
@@ -80,7 +87,7 @@ export class OldResults {
   }
 
   #knownNames(): string[] {
-    // A job that has outlived a watch before 0.12.0 has a claim, but no record.
+    // Include the names in `outNames`, because a watch before 0.12.0 stored no record until the job had ended.
     const claimed = this.outNames?.namesIn(this.setup.folder) ?? [];
     return [...this.memory.unsortedNames(), ...claimed];
   }
@@ -89,7 +96,7 @@ export class OldResults {
     if (!knowsResults(this.setup)) return;
     const { folder } = this.setup;
     const listed = new Map(files.map((file) => [file.name, file]));
-    // A listing also lacks a file that is empty while it is saved, or that `--ext` leaves out.
+    // Check an unlisted file with `stat`, because a listing omits files that are briefly empty or excluded by `--ext`.
     const hasLeft = (name: string): boolean => {
       const file = listed.get(name) ?? statFile(folder, name);
       // A file that a disk error hides counts as gone, which costs at most a needless backup.
@@ -102,8 +109,8 @@ export class OldResults {
   }
 
   /**
-   * Whether another recording has taken this name while no watch ran. A save by renaming looks the same, and editors
-   * and rsync save like that all the time, so other kinds of files do not count.
+   * Whether another media file has taken this name while no watch ran. Other kinds of files do not count, because
+   * editors and rsync usually save by renaming, which looks the same.
    */
   #wasExchanged(file: WatchedFile): boolean {
     if (this.#hasListed || !isMedia(file.name)) return false;
@@ -116,7 +123,10 @@ export class OldResults {
     return memo.birth !== file.birth && memo.identity !== this.identityOf(file);
   }
 
-  /** Its job has made them, or it was only away, as on a disk that is mounted late. */
+  /**
+   * Whether the results belong to this file, because its job has just made them, or because the file was only
+   * temporarily missing, as on a disk that is mounted late.
+   */
   #ownsResults(file: WatchedFile): boolean {
     const memo = this.memory.of(file.name);
     return memo?.state === 'done' && memo.wasDone !== true && memo.identity === this.identityOf(file);

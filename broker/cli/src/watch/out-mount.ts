@@ -1,6 +1,6 @@
 /**
- * Remembers the mount point on which an output folder has lain. While nothing is mounted there, results would go to the
- * disk below it, and the next mount would hide them. An empty parent alone proves nothing, so only the record decides.
+ * Records the mount point of an output folder. While nothing is mounted there, results would go to the underlying disk,
+ * and the next mount would hide them. The record is needed because an empty parent folder need not be a mount point.
  */
 import { opendirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -15,7 +15,7 @@ export interface Unmounted {
   readonly isEmpty: boolean;
 }
 
-/** One reading of the records and the mounts, so that an unmount cannot come between the check and the new record. */
+/** A snapshot of the records and the mount table, so that `unmounted` and `record` see the same mounts. */
 export class OutMount {
   readonly #mounts = mountPoints();
   readonly #records: readonly { readonly file: string; readonly path: string }[];
@@ -40,7 +40,7 @@ export class OutMount {
     return path === undefined ? undefined : { path, isEmpty: isEmptyFolder(path) };
   }
 
-  /** Call it when the output folder is there. */
+  /** Stores the output folder's mount point. Call this only when the folder exists. */
   record(): void {
     const mountPoint = this.#mounts.findLast((path) => liesOnMount(this.out, path));
     if (mountPoint === undefined) return;
@@ -49,7 +49,7 @@ export class OutMount {
         makePrivateFolder(dirname(file));
         writeWhole(file, `${mountPoint}\n`);
       } catch {
-        // The state directory may be full. The next check writes it.
+        // The state directory may be full. The next check writes the record.
       }
     }
   }

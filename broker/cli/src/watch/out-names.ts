@@ -1,8 +1,8 @@
 /**
  * Gives each file its own `{out}`, because a task would overwrite the result of `a.pdf` with that of `a.docx`.
  *
- * A claim is a line at the end of a file that all watches of one output folder share. The first claim of a name holds,
- * for good: the result may outlast its source. It is durable before the job is submitted.
+ * A claim is a line at the end of a file that all watches of one output folder share. The first claim of a name wins
+ * and never expires, because the result may outlast its source. A claim is flushed before the job is submitted.
  */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { extname, join } from 'node:path';
@@ -13,7 +13,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 export interface Claim {
   readonly file: string;
   readonly out: string;
-  /** Of the source that has made the claim, see `WatchedFile`. Since 0.9.0. */
+  /** The `WatchedFile.birth` of the source when the claim was made. Since 0.9.0. */
   readonly birth?: string | undefined;
 }
 
@@ -26,7 +26,7 @@ export class OutNames {
     this.#readNewClaims();
   }
 
-  /** `name` without its extension, or if another file has that, `a-docx`, `a-docx-2` and so on. */
+  /** Returns `name` without its extension or, if another file has claimed that, `a-docx`, `a-docx-2` and so on. */
   claim(file: string, name: string, birth?: string): string {
     for (;;) {
       this.#readNewClaims();
@@ -36,12 +36,12 @@ export class OutNames {
       const longer = extname(name).length > 1 ? `${stem}-${extname(name).slice(1)}` : stem;
       let out = this.#taken.has(keyOf(stem)) ? longer : stem;
       for (let number = 2; this.#taken.has(keyOf(out)); number++) out = `${longer}-${number}`;
-      // Another watch may be faster, so only the file tells who has the name.
+      // Another watch may claim the name first, so the next iteration reads the claims to learn who won.
       this.#append([{ file, out, birth }]);
     }
   }
 
-  /** Claims the plain names that releases up to 0.2.0 gave these files. Of files with one name, the first gets it. */
+  /** Claims the plain stems that releases up to 0.2.0 used as `{out}`. If files share a stem, the first gets it. */
   adopt(files: readonly { readonly file: string; readonly name: string }[]): void {
     this.#readNewClaims();
     const claims = files.map(({ file, name }) => ({ file, out: stemOf(name) })).filter((claim) => this.#isFree(claim));
@@ -62,7 +62,7 @@ export class OutNames {
     return !this.#byFile.has(file) && !this.#taken.has(keyOf(out));
   }
 
-  /** A kill may have cut the last line, so each one begins with a line break. */
+  /** Begins each claim with a line break, because a kill may have truncated the last line. */
   #append(claims: readonly Claim[]): void {
     try {
       appendDurably(this.claims, claims.map((claim) => `\n${JSON.stringify(claim)}`).join(''));

@@ -1,4 +1,4 @@
-/** Tells what a watch does: in sentences on a terminal and to `up`, else one JSON document per line. */
+/** Prints a watch's events: as sentences for a terminal or `reelhost up`, and otherwise as JSON lines. */
 
 import { basename, extname } from 'node:path';
 import type { Notice } from '@reelhost/media';
@@ -8,7 +8,7 @@ import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson } from '../terminal/terminal.js';
 
-/** Everything that can happen. */
+/** An event that a watch reports. */
 export type WatchEvent =
   | { readonly event: 'watching'; readonly folder: string; readonly out: string; readonly command: string }
   | { readonly event: 'unconfined'; readonly reason: string }
@@ -46,12 +46,11 @@ export type WatchEvent =
   | { readonly event: 'idle'; readonly done: number; readonly failed: number; readonly skipped: number }
   | { readonly event: 'ends'; readonly running: number };
 
-/** The voice of one watch. */
 export class Reporter {
   #line: ProgressLine | undefined;
   readonly #lastReported = new Map<string, string>();
 
-  /** `up` adds the time to each sentence itself, and draws nothing. */
+  /** For the listener `up`, there is no progress line and no timestamp, because `reelhost up` adds its own time. */
   constructor(private readonly listener: 'terminal' | 'up' | 'program') {}
 
   report(event: WatchEvent): void {
@@ -67,7 +66,7 @@ export class Reporter {
       print(`${this.listener === 'up' ? event.file : '       note'}: ${message}`);
   }
 
-  /** Whether `what` differs from the last thing told about a file. */
+  /** Records `what` as the last message about the file, and returns whether it differs from the previous one. */
   isNews(file: string, what: string): boolean {
     const isNew = this.#lastReported.get(file) !== what;
     this.#lastReported.set(file, what);
@@ -78,7 +77,7 @@ export class Reporter {
     this.#lastReported.delete(file);
   }
 
-  /** Draws how far a film is; only on a terminal. */
+  /** Draws the progress of a file's job, but only on a terminal. */
   progress(file: string, percent: number | undefined, detail: string | undefined, fields: ReportedFacts): void {
     if (this.listener !== 'terminal') return;
     this.#line = new ProgressLine(`${basename(file).slice(0, 16)}`, 'Ctrl-C ends');
@@ -86,7 +85,7 @@ export class Reporter {
   }
 }
 
-/** @param isOfHost it is a `[[watch]]`, which has no `--retry` */
+/** @param isOfHost whether the watch comes from a `[[watch]]` table, which has no `--retry` */
 function formatEvent(event: WatchEvent, isOfHost: boolean): string {
   switch (event.event) {
     case 'watching':

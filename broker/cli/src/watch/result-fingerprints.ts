@@ -1,4 +1,7 @@
-/** Decides which outputs of an encode the next one may replace. It never marks a result that its owner has edited. */
+/**
+ * Fingerprints the outputs of an encode, so that the file's next encode may replace them. A result that its owner has
+ * edited gets no fingerprint.
+ */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isBackup, isDiskError, isPlaylist, readOutputMarks } from '@reelhost/daemon/internal';
@@ -16,8 +19,10 @@ export function outputsOf(result: unknown): { readonly path: string; readonly by
 }
 
 /**
- * The marks of the job's outputs that are still as the executor left them. If it has noted none, the size decides.
- * @param known the marks of this name's results so far, which an old job finds in place of its own when a card returns
+ * Returns the fingerprints of the job's outputs that are still as the executor left them. If the executor has stored no
+ * fingerprints, only the size is compared.
+ * @param known the fingerprints of this name's results so far. They count too, because a file that returns keeps its
+ *   old job, whose outputs another file's job may have replaced
  */
 export function resultFingerprints(stateDir: string, job: string, result: unknown, known: readonly string[]): string[] {
   const noted = readOutputMarks(stateDir, job);
@@ -30,9 +35,9 @@ export function resultFingerprints(stateDir: string, job: string, result: unknow
 }
 
 /**
- * The marks of a name after its job has succeeded. A shorter version of a playlist leaves segments behind, which a longer
- * one must replace, so their marks stay for as long as the files do.
- * @param wasOfAnother the earlier results belong to another file, so what remains of them is still owed a backup
+ * The fingerprints for a file name after its job has succeeded. A shorter version of a playlist leaves segments behind,
+ * which a longer one must replace, so their fingerprints stay for as long as the files do.
+ * @param wasOfAnother the earlier results belong to another file, so what remains of them still needs a backup
  */
 export function fingerprintsAfter(
   earlier: Fingerprints,
@@ -53,14 +58,17 @@ function hasPlaylist(paths: readonly string[]): boolean {
     try {
       return isPlaylist(path);
     } catch {
-      // Its owner may have moved it away already.
+      // The owner may already have moved the output away.
       return false;
     }
   };
   return paths.length > 1 && paths.some(isReadablePlaylist);
 }
 
-/** Those of `fingerprints` that other files in the folders of the outputs have. A backup does not count, though it keeps its mark. */
+/**
+ * Returns the `fingerprints` that match other files in the outputs' folders. Backups are ignored, although they keep
+ * the fingerprint of their original.
+ */
 function fingerprintsBeside(outputs: readonly string[], fingerprints: readonly string[]): readonly string[] {
   const own = new Set(outputs);
   try {
@@ -69,12 +77,12 @@ function fingerprintsBeside(outputs: readonly string[], fingerprints: readonly s
     const present = new Set(paths.filter((path) => !own.has(path) && !isBackup(path)).map(fileMark));
     return fingerprints.filter((fingerprint) => present.has(fingerprint));
   } catch {
-    // A mark without a file does no harm until the next job drops it.
+    // Keep all fingerprints, because one that matches no file is harmless, and the next job drops it.
     return fingerprints;
   }
 }
 
-/** A result that the disk does not show now stays unmarked, so no later job replaces it. */
+/** Returns undefined for a result that a disk error hides, so no later job replaces that result. */
 function currentFingerprint(path: string): string | undefined {
   try {
     return fileMark(path);

@@ -2,7 +2,10 @@
 
 /** Scanning takes at most this part of the time, however many files there are. */
 const SCAN_SHARE = 0.05;
-/** A single slow scan may have waited for a hung share, so a longer pause needs a slow listing before it too. */
+/**
+ * Caps the pause after a scan, unless the previous listing was slow too, because a single slow scan may only have
+ * waited for a hung share.
+ */
 const MAX_FIRST_PAUSE_MS = 60_000;
 
 export class ScanPace {
@@ -13,7 +16,10 @@ export class ScanPace {
     return this.#nextScanAt - performance.now();
   }
 
-  /** @param startedAt by `performance.now()` @param waitedMs the part of the scan that was no work, see {@link cpuWait} */
+  /**
+   * @param startedAt a value of `performance.now()`
+   * @param waitedMs how long the scan waited for a CPU, see {@link cpuWait}
+   */
   noteScan(startedAt: number, waitedMs: number, hasListed: boolean): void {
     const now = performance.now();
     const pauseMs = startedAt + (now - startedAt - waitedMs) / SCAN_SHARE - now;
@@ -23,9 +29,10 @@ export class ScanPace {
 }
 
 /**
- * On Linux the search for writers only computes, so all its other time is a wait for a CPU. If that counted as work, each
- * second of it would delay the next scan by twenty. Elsewhere a child process does the work.
- * @returns a function that tells the milliseconds of waiting since this call
+ * Measures how long `writtenNow` waits for a CPU. On Linux that function only computes, so the wait is its elapsed time
+ * minus its CPU time. If the wait counted as scanning, each second of it would delay the next scan by twenty. On other
+ * systems a child process does the work, and the result is 0.
+ * @returns a function that returns the milliseconds of waiting since this call
  */
 export function cpuWait(): () => number {
   const [startedAt, before] = [performance.now(), process.cpuUsage()];

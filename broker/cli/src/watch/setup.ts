@@ -1,4 +1,4 @@
-/** The options and folders of a watch. */
+/** Declares the options of a watch, and resolves its folders. */
 
 import { existsSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -24,7 +24,7 @@ export interface WatchOptions extends FeedFlags {
   readonly json?: boolean;
 }
 
-/** What a watch works with. */
+/** The folders, options and dependencies of a watch. */
 export interface Setup {
   readonly folder: string;
   /** Empty for a task without `--out`. */
@@ -39,12 +39,16 @@ export function knowsResults({ options, feed }: Setup): boolean {
   return options.task === undefined || feed.overwrites;
 }
 
-/** The next try, when a folder or the broker has just gone. */
+/** The delay before a retry when a folder is missing or the broker has disconnected. */
 export const RETRY_MS = 5_000;
-/** Ends the search in a loop of links. */
+/** The most symbolic links that are followed, so that a cycle of links ends. */
 const MAX_LINKS = 40;
 
-/** Absolute paths without links. The watch of an `up` waits for a disk that comes later. @throws CommandError usage */
+/**
+ * Returns the real paths of both folders. A watch that `reelhost up` runs waits for a missing folder, whose disk may be
+ * mounted later.
+ * @throws CommandError usage
+ */
 export async function resolvePaths(
   folder: string,
   { feed, options, reporter }: Omit<Setup, 'folder' | 'out'>,
@@ -59,7 +63,7 @@ export async function resolvePaths(
   for (let reported = ''; ; await wait(RETRY_MS)) {
     const missing = presence.findMissing(currentPaths(), to === from ? undefined : to);
     if (missing === undefined) break;
-    // Noted at once, because this watch may end before the next card comes.
+    // Record the files as gone now, because this watch may exit before another disk or memory card is mounted.
     if (missing.which === 'folder' && !wasMissing) noteAllGone({ ...currentPaths(), feed, options });
     wasMissing ||= missing.which === 'folder';
     const reason = missing.reason ?? `${missing.which === 'out' ? to : from} is not a folder; create it first`;
@@ -68,7 +72,7 @@ export async function resolvePaths(
     reported = reason;
   }
   const paths = currentPaths();
-  // A link may have come with the disk, so that only now is the watch's state found.
+  // Record the files as gone again, because a link on the new disk may change the paths that name the state file.
   if (wasMissing) noteAllGone({ ...paths, feed, options });
   if (paths.out !== '' && isSameFile(paths.folder, paths.out)) {
     throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
@@ -76,7 +80,7 @@ export async function resolvePaths(
   return paths;
 }
 
-/** The real path, or the one that a missing folder will have. A link may lead to a disk that is away. */
+/** The real path, or the one that a missing folder will have. A link may lead to a disk that is not mounted. */
 function expectedPath(path: string): string {
   let [existing, rest, links] = [path, '', 0];
   while (!existsSync(existing)) {

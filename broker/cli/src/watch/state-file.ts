@@ -1,6 +1,6 @@
 /**
- * Reads and writes the file of a watch's records, and detects whether another process has written to it. Watches share the
- * file without a lock, so another one may append to it or replace it between any two calls.
+ * Reads and writes the file of a watch's records, and detects whether another process has written to it. Watches share
+ * the file without a lock, so another one may append to it or replace it between any two calls.
  */
 import { existsSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { appendDurably } from '@reelhost/daemon/internal';
@@ -11,7 +11,9 @@ type Fingerprint = Pick<Stats, 'ino' | 'size' | 'mtimeMs'>;
 const MISSING: Fingerprint = { ino: 0, size: 0, mtimeMs: 0 };
 
 export class StateFile {
-  /** The file as this object has left it. Undefined once a write has failed, or has met another process's change. */
+  /**
+   * The file's fingerprint after our last write. Undefined once a write has failed or found another process's change.
+   */
   #expected: Fingerprint | undefined;
 
   constructor(private readonly path: string) {

@@ -1,13 +1,13 @@
 /**
- * Copies the old results of a watched task before its job. They also stay in place, because the task may add to them, or
- * fail. docs/reference/schedules-and-watches.md, The backups of a task.
+ * Copies the old results of a watched task before its job. They also stay in place, because the task may add to them,
+ * or fail. docs/reference/schedules-and-watches.md, The backups of a task.
  *
- * A backup is `.NAME.~N~`, and the files in a folder's backup end in `.~N~` too, so that no pattern of a script meets them.
- * A file that has not changed since its latest backup is left out. Only the backups on the disk decide that, because their
- * owner may remove them at any time.
+ * A backup is `.NAME.~N~`, and the files in a folder's backup end in `.~N~` too, so that a script's glob patterns do
+ * not match them. A file that has not changed since its latest backup is left out. Only the backups on the disk decide
+ * that, because their owner may remove them at any time.
  *
- * Order of events: all copies are made and flushed → they get their names → the folder is flushed. A backup that has its
- * name is never taken back, because another watch may rely on it.
+ * Order of events: all copies are made and flushed → they get their backup names → the folder is flushed. A named
+ * backup is never rolled back, because another watch may rely on it.
  */
 import type { BigIntStats } from 'node:fs';
 import * as fs from 'node:fs/promises';
@@ -33,19 +33,19 @@ interface Entry {
   readonly stats: BigIntStats;
 }
 
-/** An entry that needs a backup, and for a folder, those within it that do, by their names in Latin-1. */
+/** An entry that needs a backup. For a folder, `within` holds the children that need one, by their Latin-1 names. */
 interface Change extends Entry {
   readonly within: ReadonlyMap<string, Change>;
 }
 
-/** A finished copy that waits for its name. */
+/** A finished copy that still has its temporary name. */
 interface Copy {
   readonly result: string;
   readonly path: string;
   readonly number: number;
 }
 
-/** A copy has its original's time only to the millisecond. */
+/** The tolerance for comparing mtimes, because a copy keeps its original's mtime only to the millisecond. */
 const TIME_STEP_NS = 1_000_000n;
 const DIGEST_LENGTH = 8;
 
@@ -72,7 +72,7 @@ export async function backUpResults(out: string): Promise<string[]> {
       for (const { result, path, number } of copies) {
         const backup = join(folder, `${backupStem(`.${result}`)}.~${number}~`);
         if (await tryBackupName(path, backup)) backups.push(backup);
-        // Another process has taken the number, which the files within the copy have too.
+        // Another process has taken the backup number. Copy again, because the file names within a copy contain it.
         else open.push(result);
         taken.set(result, number);
       }
@@ -96,11 +96,11 @@ async function copyChanged(
   for (const result of results) {
     const stem = backupStem(`.${result}`);
     const hidden = byStem.get(stem) ?? [];
-    // The task may remove a backup without a dot, so such a one only counts for the number.
+    // The task may remove a backup that has no leading dot, so such a backup only affects the next number.
     const numbers = [hidden, byStem.get(backupStem(result))].map((names) => backupNumber(names?.[0] ?? ''));
     const number = Math.max(...numbers, taken.get(result) ?? 0) + 1;
     const earlier = hidden.map((name) => Buffer.from(join(folder, name)));
-    // The backups of a shortened name may be those of another result.
+    // Do not compare with the backups of a truncated name, because they may belong to another result.
     const change = await changeOf(Buffer.from(join(folder, result)), stem === `.${result}` ? earlier : []);
     if (change === undefined) continue;
     const path = newPath();
@@ -111,7 +111,8 @@ async function copyChanged(
 }
 
 /**
- * It leaves out sockets and pipes, which hold no data.
+ * Returns what has changed since the entry's latest backup, if anything. Sockets and pipes are left out, because they
+ * hold no data.
  * @param earlier the entry's backups, latest first
  */
 async function changeOf(path: Buffer, earlier: readonly Buffer[]): Promise<Change | undefined> {
@@ -127,7 +128,7 @@ async function changeOf(path: Buffer, earlier: readonly Buffer[]): Promise<Chang
     const change = await changeOf(below(path, name), backups.get(innerStem(name)) ?? []);
     if (change !== undefined) within.set(name, change);
   }
-  // A scratch file that has come and gone renews the folder's ctime, and is no reason for an empty backup.
+  // Creating and removing a temporary file updates the folder's ctime, which must not cause an empty backup.
   const isKept =
     latest?.stats.isDirectory() === true &&
     (isNewer(latest, entry) || (names.length > 0 && latest.stats.mode === entry.stats.mode));
@@ -149,14 +150,15 @@ async function isUnchanged(file: Entry, backup: Entry): Promise<boolean> {
     );
     return target === kept;
   }
-  // A time from before the file's creation was set, as by an archive. Another file with that time may then have taken this
-  // place and kept an old ctime, because only its folder was renamed.
+  // An mtime before the file's creation was set explicitly, as by unpacking an archive. Compare the bytes then, because
+  // renaming a folder can put another file with the same mtime and an old ctime at this path.
   return theirs.isFile() && (ours.mtimeNs >= ours.birthtimeNs || (await haveSameBytes(file.path, backup.path)));
 }
 
 /** Whether the backup was begun after the last change of the original. */
 function isNewer({ stats: { birthtimeNs, mtimeNs, ctimeNs } }: Entry, original: Entry): boolean {
-  // `chmod -R` renews a backup's ctime. But some systems have no time of creation, or move it back with the mtime.
+  // Prefer the creation time, because `chmod -R` updates a backup's ctime. Use the ctime on systems that have no
+  // creation time, or that move it back with the mtime.
   const madeAtNs = birthtimeNs > mtimeNs && birthtimeNs < ctimeNs ? birthtimeNs : ctimeNs;
   return madeAtNs > original.stats.ctimeNs;
 }
@@ -184,17 +186,17 @@ async function copyDurably({ path, stats, within }: Change, to: Buffer, number: 
     }
     await flushFolder(to);
   }
-  // Another group must not gain the rights of the original's group.
+  // If the copy cannot get the original's group, drop the group permissions, so that no other group gains access.
   const permissions = await fs.lchown(to, -1, Number(stats.gid)).then(
     () => 0o777,
     () => 0o707,
   );
-  // Some file systems let nobody set these. A link has no mode of its own, and chmod would reach its target.
+  // Some file systems refuse to set times or modes. Links get no chmod, because it would change their target.
   await fs.lutimes(to, stats.atime, stats.mtime).catch(() => undefined);
   if (!stats.isSymbolicLink()) await fs.chmod(to, Number(stats.mode) & permissions).catch(() => undefined);
 }
 
-/** A name in Latin-1 with room for a number. One that is too long ends with a digest, so that it stays unique. */
+/** Shortens a Latin-1 name so that a backup number fits. A shortened name ends with a digest, to stay unique. */
 function innerStem(name: string): string {
   if (name.length <= MAX_BACKUP_STEM_BYTES) return name;
   const start = name.slice(0, MAX_BACKUP_STEM_BYTES - DIGEST_LENGTH);

@@ -1,6 +1,6 @@
 /**
- * Names the copies that are to become backups, and removes those that a stopped watch has left. The name tells which
- * process makes the copy, because another watch, also of another host, may be at work in the same folder.
+ * Names the copies that are to become backups, and removes those that a stopped watch has left. The name identifies the
+ * process that makes the copy, because another watch, even on another host, may be working in the same folder.
  */
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -12,13 +12,16 @@ import { bootId, pidNamespace } from '@reelhost/daemon/internal';
 import { processMark } from '@reelhost/daemon/processes';
 import { digest } from './identity.js';
 
-/** Where the pid is valid, the pid, the start of its process, and a random part. */
+/** A copy's name holds the pid's scope (host, namespace, user), the pid, the process's start and a random part. */
 const NAME = /^\.reelhost-([\da-f]{12})-(\d+)-([\da-f]{12})-[\da-f]{8}\.partial$/;
 const NAME_IN_0_9_0 = /^\.reelhost-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\.partial$/;
 /** A copy whose process cannot be checked counts as abandoned when it has been unchanged for this long. */
 const ABANDONED_AFTER_MS = 86_400_000;
 
-/** Lends `use` a maker of free paths in the folder. Whatever lies there is removed afterwards, also at `process.exit`. */
+/**
+ * Calls `use` with a function that returns unused temporary paths in the folder. Anything left at those paths is
+ * removed afterwards, and also at `process.exit`.
+ */
 export async function withUnfinishedCopies<Result>(
   folder: string,
   use: (newPath: () => string) => Promise<Result>,
@@ -29,7 +32,7 @@ export async function withUnfinishedCopies<Result>(
       try {
         rmSync(path, { recursive: true, force: true });
       } catch {
-        // The next watch removes it.
+        // The next watch removes the copy.
       }
     }
   };
@@ -46,17 +49,17 @@ export async function withUnfinishedCopies<Result>(
   }
 }
 
-/** It never throws, because a copy that stays only takes space. */
+/** Never throws, because a leftover copy only wastes space. */
 export async function removeAbandonedCopies(folder: string): Promise<void> {
   for (const name of await readdir(folder).catch(() => [])) {
     try {
       if (!(await isAbandoned(folder, name))) continue;
-      // If its maker lives after all, that one must fail, and not finish a backup that lacks files.
+      // Rename the copy first, so that its process, if still alive, fails instead of finishing an incomplete backup.
       const taken = join(folder, newName());
       await rename(join(folder, name), taken);
       await removeTree(taken);
     } catch {
-      // Another watch was faster, or it belongs to another user.
+      // Another watch has removed the copy first, or the copy belongs to another user.
     }
   }
 }

@@ -1,4 +1,4 @@
-/** The files in which a watch keeps its state. They can be reached while the watched folder is away. */
+/** Locates the state files of a watch, which are accessible even while the watched folder is missing. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -27,7 +27,7 @@ export function stateFolderOf(options: PathOptions): string {
   return join(runningHost(options).stateDir, 'watched');
 }
 
-/** Remembers that all files have left with their folder, see old-results.ts. A watch that never ran gets no state. */
+/** Records all files as gone because their folder is missing, see old-results.ts. Skips a watch that never ran. */
 export function noteAllGone(watch: Watch): void {
   const files = stateFilesOf(watch);
   if (!existsSync(files.memory) || watch.out === '') return;

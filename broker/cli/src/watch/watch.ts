@@ -1,13 +1,13 @@
 /**
- * `reelhost watch FOLDER --out FOLDER`: encodes every film that comes into a folder, and never touches it.
+ * Runs `reelhost watch FOLDER --out FOLDER`, which encodes every file that arrives in a folder and never changes it.
  *
- * A film is one job (feed.ts). Its id comes from the folder, the film's name, inode, size and time, and the
- * command. So whatever dies, the next look finds the same job at the broker and no film is encoded twice. Two watches of
- * one folder share their jobs. current-job.ts orders the jobs of a film's successive versions.
+ * Each file gets one job (feed.ts), whose id is derived from the folder, the command, and the file's name, inode, size
+ * and mtime. So after any crash, the next poll finds the same job at the broker, and no file is encoded twice. Two
+ * watches of one folder share their jobs. current-job.ts orders the jobs of a file's successive versions.
  *
- * Order of events: a film stands still → nobody writes it → job → outcome → remembered. A film that fails is named and
- * left alone until it changes, or until `--retry`. When the cause is another one (a full disk, no ffmpeg), all wait. A
- * folder whose disk was taken away is waited for.
+ * The watch submits the job once the file has stopped changing and has no writer, and then stores the outcome. A file
+ * that fails is reported, and ignored until it changes or until `--retry`. If the cause is external, such as a full
+ * disk or a missing ffmpeg, all files wait. The watch also waits for a folder whose disk was removed.
  */
 import { fileErrorMessage, isDiskError } from '@reelhost/daemon/internal';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
@@ -38,14 +38,14 @@ import { Reporter } from './reporter.js';
 import { RETRY_MS, resolvePaths, type Setup, type WatchOptions } from './setup.js';
 
 const POLL_MS = 2_000;
-/** The next try, when the cause was not the film. */
+/** How long all files wait after a failure that the file did not cause. */
 const HELD_MS = 60_000;
-/** Stands among the names of films for what lets all of them wait. No file has this name. */
+/** The key in `Reporter.isNews` for the reason why all files wait. No file can have this name. */
 const HELD = '/';
-/** The same for the warning that there is no sandbox. */
+/** The key in `Reporter.isNews` for the warning that there is no sandbox. */
 const UNCONFINED = '/sandbox';
 
-/** @returns 0; with `--once` 1 when a film failed */
+/** @returns the exit code, which is 1 if a file has failed under `--once`, and otherwise 0 */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const feed = feedOf(words, { ...options, wait: options.once });
   const isSeen = process.stdout.isTTY === true && options.json !== true;
@@ -71,7 +71,7 @@ class Watcher {
   #isStopped = false;
   readonly #stopping = new AbortController();
   #isOpening = false;
-  /** Set if this watch runs within a job that keeps a file's job from starting. That one stays queued. */
+  /** Set if this watch runs within a job that keeps a file's job from starting. The file's job stays queued. */
   #deadlockError: CommandError | undefined;
   /** Whether something happened since the last pause began. */
   #isWoken = false;
@@ -82,10 +82,10 @@ class Watcher {
     this.#presence = new FolderPresence(setup.options);
   }
 
-  /** Ends the watch. A film in work goes on. */
+  /** Ends the watch. Jobs that were submitted keep running. */
   stop(): void {
     if (this.#isStopped) process.exit(INTERRUPTED);
-    // Everything is on the disk, so nobody has to wait for a host that is not ready.
+    // Exit without waiting for a host that is still starting, because all state is already on disk.
     if (this.#isOpening) process.exit(ExitCode.done);
     this.#isStopped = true;
     this.#stopping.abort();
@@ -102,14 +102,14 @@ class Watcher {
     const { folder, options, reporter } = this.setup;
     const needsMount = options.once === true && mountPoints().includes(folder);
     await this.#backlog.oldResults.removeAbandonedCopies();
-    // Says at once when this computer has no ffmpeg. `up` tries again by itself.
+    // Connect now, so that a missing ffmpeg is reported at once. A watch under `reelhost up` retries later instead.
     if (options.attached !== true && !this.#isStopped) await this.#host();
     let wasBusy = false;
     while (!this.#isStopped) {
-      // The look is valid for these jobs, although one may end during it.
+      // Count the running jobs before the scan, because its result excludes their files even if a job ends meanwhile.
       const inWork = this.#running.size;
       const { ready, waiting, growing } = await this.#scan(this.#isHeld() ? 0 : options.atOnce - inWork);
-      // The empty mount point of a pulled card would look like a finished batch.
+      // The empty mount point of a removed memory card would look like a finished batch.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
       for (const [at, file] of (this.#isHeld() ? [] : ready).entries()) {
@@ -119,12 +119,12 @@ class Watcher {
       if (!isBusy && (wasBusy || options.once === true)) reporter.report({ event: 'idle', ...this.#backlog.tally });
       if (!isBusy && options.once === true) break;
       wasBusy = isBusy;
-      // A host without work may end.
+      // Disconnect while no job runs, because an idle host may exit.
       if (this.#running.size === 0) await this.#leaveHost();
       await this.#pause(Math.max(Math.min(POLL_MS, options.settle ?? POLL_MS), this.#backlog.msUntilScan));
     }
     if (this.#deadlockError !== undefined) throw this.#deadlockError;
-    // `up` says itself that it stops.
+    // `reelhost up` reports its own stop, so its watches do not.
     const shouldReport = options.attached !== true && (options.once !== true || this.#isStopped);
     if (shouldReport) reporter.report({ event: 'ends', running: this.#running.size });
   }
@@ -216,13 +216,13 @@ class Watcher {
       }
       const commandError = asCommandError(error) as CommandError;
       if (commandError.code === ExitCode.usage && options.attached !== true) throw commandError;
-      // A broker that has just gone is back soon, or the next look starts another one.
+      // Retry soon after losing the broker, because it restarts quickly, or the next poll starts another one.
       const isBrief = error instanceof BrokerError || error instanceof UnrecordedJobError;
       this.#hold(error.message, isBrief ? RETRY_MS : HELD_MS);
     }
   }
 
-  /** The name takes one place of `--at-once` until `work` ends. */
+  /** Occupies one slot of `--at-once` for this file name until `work` ends. */
   #occupySlot(name: string, work: Promise<unknown>): void {
     const ended = work.finally(() => {
       this.#running.delete(name);
@@ -232,7 +232,10 @@ class Watcher {
     this.#running.set(name, ended);
   }
 
-  /** The outcome is not reported, because it says nothing about the file as it is now. The file stays due. */
+  /**
+   * Waits for the job of the file's earlier version, while the file stays due. That job's outcome is not reported,
+   * because it says nothing about the current version.
+   */
   #waitForEarlier(client: BrokerClient, job: JobHandle, file: string): void {
     const reason = `waiting for the job of its earlier version; to skip that: reelhost cancel ${shortId({ id: job.jobId })}`;
     this.setup.reporter.report({ event: 'waiting', file, job: job.jobId, reason });
@@ -241,7 +244,7 @@ class Watcher {
 
   /** @returns false if a folder has gone, or if a task's old results cannot be kept, which fails only this file */
   async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
-    // Another watch of the folder has been faster, and the results may already be the new ones.
+    // Skip the backup if another watch has already submitted the job, because the results may be the new ones.
     if ((await findEntries(client, id)).length > 0) return true;
     try {
       await this.#backlog.oldResults.backUpForTask(memo.name, id, outName);
@@ -271,7 +274,7 @@ class Watcher {
       this.#isStopped = true;
       this.#wake();
     });
-    // The client was closed: the next look finds the job again.
+    // The outcome rejects if the client was closed. The next poll then finds the job again.
     const outcome = await job.outcome.catch(() => undefined);
     endless?.stop();
     await shown;
@@ -295,7 +298,10 @@ class Watcher {
     await this.#reportConfinement(client);
   }
 
-  /** Warns once for each cause. A task is the user's own program, for which no sandbox is promised. */
+  /**
+   * Warns once per cause that ffmpeg has no sandbox. A task gets no warning, because it is the user's own program, for
+   * which no sandbox is promised.
+   */
   async #reportConfinement(client: BrokerClient): Promise<Confinement | undefined> {
     const { options, reporter } = this.setup;
     if (options.task !== undefined) return undefined;
@@ -306,7 +312,7 @@ class Watcher {
     return confinement;
   }
 
-  /** Lets all films wait. The reason is told once. */
+  /** Delays all files by `againInMs`. A repeated reason is reported only once. */
   #hold(reason: string, againInMs = HELD_MS): void {
     this.#heldUntil = Date.now() + againInMs;
     if (this.setup.reporter.isNews(HELD, reason)) this.setup.reporter.report({ event: 'held', reason, againInMs });
