@@ -1,7 +1,7 @@
 /** Recognises a full disk. libuv has no name for EDQUOT, so Node reports an exceeded quota as an unknown error. */
 import { constants } from 'node:os';
 
-/** Node words it in one of these ways, depending on the call. */
+/** Node describes an unknown error in one of these ways, depending on the call. */
 const UNKNOWN_ERROR = /Unknown system error -\d+: Unknown system error -\d+|UNKNOWN: unknown error/;
 
 /** The name of the error if it means that the disk is full or the user's quota is exceeded. */
@@ -11,7 +11,9 @@ export function fullDiskCode(error: unknown): 'ENOSPC' | 'EDQUOT' | undefined {
   return errno === -constants.errno.EDQUOT ? 'EDQUOT' : undefined;
 }
 
-/** The error's message, in which an exceeded quota has its name. The message may quote that of the error's cause. */
+/**
+ * Returns the error's message, with EDQUOT in place of "unknown error" if the error or its cause is an exceeded quota.
+ */
 export function fileErrorMessage(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const isQuota = (fullDiskCode(error) ?? fullDiskCode(error.cause)) === 'EDQUOT';

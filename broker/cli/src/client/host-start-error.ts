@@ -1,4 +1,4 @@
-/** The error for a host that did not start, or that cannot run ffmpeg. */
+/** Builds the error for a host that did not start, or that cannot run ffmpeg. */
 import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { FfmpegFault } from './ffmpeg-fault.js';
@@ -20,7 +20,10 @@ export async function whyNoFfmpeg(
   return new CommandError(ExitCode.unhealthy, message);
 }
 
-/** Without a known reason it is in the log of the host: the last error of a part, or what `up` said at its end. */
+/**
+ * Builds the error for a failed start. Unless the reason is `known`, it is read from the host's log, as the last error
+ * of a component or of `reelhost up` itself.
+ */
 export async function notStarted(stateDir: string, known: string | null = null): Promise<CommandError> {
   let reason = known;
   if (known === null)
@@ -33,7 +36,7 @@ export async function notStarted(stateDir: string, known: string | null = null):
 
 function reasonAfter(known: string | null, { event, level, reason }: LoggedEvent): string | null {
   if (event === 'up.starts') return null;
-  // `up` knows the exit code only, and the part has said more.
+  // Prefer the component's own error, because `reelhost up` knows only its exit code.
   if (event === 'up.part_given_up') return known ?? textOf(reason);
   return (level >= LEVELS.error ? textOf(reason) : null) ?? known;
 }

@@ -1,6 +1,6 @@
 /**
- * How long a job command waits for a broker that lives but is late, as it is on a slow disk. The limit applies to the
- * handshake and to each reply. A user's own `--timeout` shortens it, and so does the end of the host.
+ * Decides how long a job command waits for a broker that is running but slow to reply, as on a slow disk. The limit
+ * applies to the handshake and to each reply. A user's own `--timeout` shortens it, and so does the end of the host.
  */
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
@@ -9,7 +9,7 @@ import type { HostPaths } from '../config/paths.js';
 import { connect } from './connection.js';
 import { isUpRunning, NOTE_AFTER_MS, noteBrokerError, noteBrokerWait, type WaitLimit } from './next-broker.js';
 
-/** How long a request waits if its command is stopping, or without a host, which may just be starting again. */
+/** The timeout of a request while its command is stopping, or while the host is down and may be restarting. */
 const SHORT_WAIT_MS = 30_000;
 const POLL_MS = 1_000;
 const LATE = "the host's broker is slow to answer, perhaps because of a busy disk";
@@ -18,11 +18,11 @@ export interface BrokerWait {
   /** Default: {@link MAX_DISK_WAIT_MS}. */
   readonly withinMs?: number | undefined;
   readonly waitLimit?: WaitLimit | undefined;
-  /** What even the shortest `waitLimit` leaves, so that a command can learn that a job has ended already. */
+  /** The minimum timeouts under any `waitLimit`, so that a command can still learn that a job has already ended. */
   readonly least?: Pick<ClientOptions, 'connectTimeoutMs' | 'requestTimeoutMs'>;
   /** Is aborted when the command stops. */
   readonly signal?: AbortSignal | undefined;
-  /** Default: a line on standard error. */
+  /** Receives the notices about the wait. By default, they go to standard error. */
   readonly note?: ((text: string) => void) | undefined;
 }
 

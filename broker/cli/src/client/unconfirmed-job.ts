@@ -1,12 +1,15 @@
-/** A job that was sent without a reply may run all the same. Its user needs its id, or would submit it a second time. */
+/**
+ * Reports the id of a job whose submission got no reply. The job may still run, and without the id its user would
+ * submit it a second time.
+ */
 import { randomBytes } from 'node:crypto';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type JobHandle } from '@reelhost/sdk';
 
-/** After these the job may exist. */
+/** The error codes after which a submitted job may exist. */
 export const UNKNOWN_OUTCOME_CODES =
   /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
 
-/** It has the code of its cause. */
+/** The error for a submission without a reply. Its `code` is that of its cause. */
 export class UnconfirmedJob extends BrokerError {
   constructor(
     readonly jobId: string,

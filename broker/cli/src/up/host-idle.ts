@@ -6,7 +6,7 @@ const IDLE_POLL_MS = 30_000;
 /** How long the host waits for work before it ends. */
 const IDLE_MS = 10 * 60_000;
 
-/** Calls `onIdle` when there was no unfinished job and no schedule for a while. Returns a function that ends the watch. */
+/** Calls `onIdle` after `IDLE_MS` without an unfinished job or a schedule. Returns a function that stops polling. */
 export function watchIdle(socket: string, onIdle: () => void): () => void {
   let busyAt = Date.now();
   const poll = async (): Promise<void> => {

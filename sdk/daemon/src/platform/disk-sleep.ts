@@ -1,4 +1,7 @@
-/** Linux shows a thread that waits for a disk in state D, or behind FUSE in state S. Other systems give no answer here. */
+/**
+ * Detects whether a thread is waiting for a disk. Linux shows such a thread in state D, or in state S on FUSE. On other
+ * systems, the checks return false.
+ */
 import { readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
 import { readProcFile } from './proc-file.js';

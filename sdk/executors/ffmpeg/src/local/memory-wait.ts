@@ -1,9 +1,9 @@
 /**
- * Starts a local job again that was killed to make room for other programs. The job waits in its slot, so fewer run at
- * once. Its time limit runs on.
+ * Restarts a local job that was killed to free memory for other programs. The job keeps its slot while it waits, so
+ * fewer jobs run at once. Its timeout keeps running.
  *
- * Order of events: the kill → its work folder is removed → it lines up → there is enough memory (ops/memory-contention.ts) and the
- * host may work → it runs from its beginning → it leaves the line.
+ * After the kill, the job's work folder is removed, and the job joins the queue in ops/memory-contention.ts. When there
+ * is enough memory and the host may work, the job runs from its beginning, and then leaves the queue.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ProgressReport, TaskError } from '@reelhost/sdk';
@@ -12,7 +12,7 @@ import { MemoryContentionError, type QueuePosition } from '../ops/memory-content
 import type { LocalJob } from './own-command.js';
 
 const WAITING: ProgressReport = { stage: 'waiting', detail: 'waiting for memory' };
-/** Each look repeats the report, because a broker that has restarted has lost it. */
+/** Each poll repeats the progress report, because a broker loses it in a restart. */
 const POLL_MS = 500;
 /** A job with a shorter time limit might time out behind a long encode, so it is never killed in place of one. */
 const MIN_TIMEOUT_TO_WAIT_MS = 86_400_000;
@@ -28,12 +28,12 @@ export class MemoryWait {
     return this.#position?.restartedAt();
   }
 
-  /** Whether the job may be killed in place of a larger one. A chunk may too, because its last try waits. */
+  /** Whether the job may be killed instead of a larger one. Chunks qualify, because their last try waits for memory. */
   get canWait(): boolean {
     return this.#hasSlot && (this.job.context.timeoutMs ?? 0) >= MIN_TIMEOUT_TO_WAIT_MS;
   }
 
-  /** Runs the work until it ends in another way than by being crowded out. */
+  /** Runs the work, and restarts it after each `MemoryContentionError` if the job can wait for memory. */
   async around<T>(work: () => Promise<T>, beforeRestart: () => void): Promise<T> {
     const { order, services } = this.job;
     const isLastTry = order.step === undefined || order.step.isLastTry === true;
@@ -52,7 +52,7 @@ export class MemoryWait {
     }
   }
 
-  /** The job has given up its slot. Its parts may have to line up, and must not wait behind it. */
+  /** Call this when the job gives up its slot. It leaves the queue, so that its own parts never wait behind it. */
   delegate(): void {
     this.#hasSlot = false;
     this.#position?.leave();
@@ -73,7 +73,9 @@ export class MemoryWait {
   }
 }
 
-/** The broker adds the same words to a timeout that it notices before the executor does. */
+/**
+ * Adds the wait for memory to a timeout's message, in the words that the broker uses if it notices the timeout first.
+ */
 function endOfWait(signal: AbortSignal): TaskError {
   const reason = abortReason(signal);
   if (reason.code !== 'timeout') return reason;

@@ -1,6 +1,6 @@
 /**
- * Finds the outputs that a playlist names. Such a segment cannot move to a longer name, because the playlist would then
- * play the file that has the usual one. A variant playlist counts as a segment of its master playlist.
+ * Finds the outputs that a playlist names. Such a segment cannot be renamed to avoid a collision, because the playlist
+ * would then play the other file. A variant playlist counts as a segment of its master playlist.
  */
 import { lstat, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -50,7 +50,7 @@ function withoutNumbers(name: string): string {
   return name.replace(DASH_FIELD, '0').replaceAll('$', '').replace(/\d+/g, '0');
 }
 
-/** Whether the file is a segment that may not replace what has its name. */
+/** Whether the file is a segment that may not replace an existing file of its name. */
 export function needsFreeName({ isSegment, replaces }: FinishedFile): boolean {
   return isSegment === true && !replaces;
 }
@@ -58,7 +58,7 @@ export function needsFreeName({ isSegment, replaces }: FinishedFile): boolean {
 /** @throws TaskError output_exists if the file's playlist would play other bytes in its place */
 export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
   if (!needsFreeName(file) || !pathExists(file.to) || (await playsAlike(file))) return;
-  // It must not advise -y, which would overwrite another video's segments.
+  // The advice must not suggest -y, which would overwrite another video's segments.
   const advice =
     "use a folder for each video, as in {out}/index.m3u8 or {out}/index.mpd, or remove this video's files from the " +
     'output folder and touch the video to try it again; if two videos differ only in their extension, rename one instead';
@@ -66,7 +66,10 @@ export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
   throw new TaskError('output_exists', `${problem}; ${advice}`);
 }
 
-/** With `-c copy`, the headers of one camera's clips differ only in their metadata, which no decoder needs. */
+/**
+ * Whether the existing file plays the same as the new one. Headers may differ in their metadata, which no decoder
+ * needs, as those of one camera's clips do with `-c copy`.
+ */
 async function playsAlike({ beside, to, bytes }: FinishedFile): Promise<boolean> {
   if (await haveSameBytes(beside, to)) return true;
   const taken = await lstat(to);

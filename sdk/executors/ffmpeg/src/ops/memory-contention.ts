@@ -1,10 +1,10 @@
 /**
- * The programs of one executor that compete for its memory, and the line of the jobs that were killed among them. A
- * program still counts for a moment after its end, because its job or the queue usually starts the next one at once, and
- * because one shortage may kill several programs in a row.
+ * Tracks the programs of one executor that compete for its memory, and queues the jobs that were killed for lack of it.
+ * A program still counts for a moment after its end, because its job or the next job usually starts another program at
+ * once, and because one shortage may kill several programs in a row.
  *
- * A waiting job starts over when no program runs, or when the others have freed most of their memory. The second rule keeps
- * a small, long program from blocking it.
+ * A waiting job starts over when no program runs, or when the other programs have freed most of their memory. The
+ * second rule keeps a small, long-running program from blocking the job.
  */
 import { TaskError } from '@reelhost/sdk';
 import { wasKilledForRoom } from '@reelhost/session-ops/internal';
@@ -13,12 +13,12 @@ import { type ProgramEnd, type ProgramRequest, runProgram } from '@reelhost/sess
 import type { MemoryCompetitor } from '@reelhost/session-ops/process/resource-watch';
 
 const COUNTS_AFTER_END_MS = 1_000;
-/** How long the others must stay below half of the memory that they used at a job's kill. */
+/** Before a killed job restarts, the other programs must use less than its `thresholdBytes` for this long. */
 const LOW_USAGE_MS = 10_000;
 
 export type CompetingJob = Omit<MemoryCompetitor, 'onMeasured'>;
 
-/** The `memory_limit` of a program that was killed within its own bound while others ran. */
+/** The `memory_limit` error of a program that was killed within its own limit while other programs ran. */
 export class MemoryContentionError extends TaskError {
   /** @param othersBytes the memory of the other programs at the kill */
   constructor(
@@ -29,33 +29,36 @@ export class MemoryContentionError extends TaskError {
   }
 }
 
-/** A job's place in the line. It keeps the place while it runs again, so that such jobs take turns. */
+/** A killed job's position in the queue. The job keeps it while it runs again, so that killed jobs take turns. */
 export interface QueuePosition {
   /** Records the job's restart if it is due. @returns whether the job may start now */
   tryRestart(): boolean;
-  /** Undefined while the job waits, and after it has left. */
+  /** When the job restarted. Undefined while it waits, and after it has left the queue. */
   restartedAt(): number | undefined;
   leave(): void;
 }
 
 interface RunningProgram extends Pick<MemoryCompetitor, 'onMeasured'> {
   /**
-   * Call it when the program's processes are gone, which may be seconds after its exit.
+   * Call this when the program's processes are gone, which may be seconds after its exit.
    * @param durationMs how long the program ran
-   * @returns the memory of the others at its exit in bytes, or undefined if it ran alone
+   * @returns the memory of the other programs at its exit in bytes, or undefined if it ran alone
    */
   end(durationMs: number): number | undefined;
 }
 
 interface KilledJob {
-  /** Half of what the others used at its kill. */
+  /** Half of the memory that the other programs used when the job was killed. */
   readonly thresholdBytes: number;
-  /** Since when the others have used less than that. Undefined while they use more. */
+  /** Since when the other programs have used less than `thresholdBytes`. Undefined while they use more. */
   lowSince?: number | undefined;
   restartedAt?: number;
 }
 
-/** Runs a program that counts in this crowd, if there is one. @throws MemoryContentionError, and the errors of `runProgram` */
+/**
+ * Runs a program, and registers it with `crowd`, the executor's tracker of memory contention, if there is one.
+ * @throws MemoryContentionError, and the errors of `runProgram`
+ */
 export function runUnderContention(
   {
     crowd,
@@ -98,7 +101,7 @@ export class MemoryContention {
     this.#running += 1;
     return {
       onMeasured: (ownBytes, othersBytes) => {
-        // A poll after the program's death no longer shows the moment of the kill.
+        // Ignore a measurement after the program's death, because it no longer shows the usage at the kill.
         if (ownBytes > 0) lastOthersBytes = othersBytes;
         this.#recordUsage(ownBytes + othersBytes);
       },
@@ -113,7 +116,7 @@ export class MemoryContention {
     };
   }
 
-  /** @param othersBytes the memory of the other programs at the job's kill */
+  /** Adds a killed job to the queue. @param othersBytes the memory of the other programs at the job's kill */
   lineUp(othersBytes: number): QueuePosition {
     const job: KilledJob = { thresholdBytes: othersBytes / 2 };
     this.#queue.add(job);
@@ -132,7 +135,7 @@ export class MemoryContention {
   #tryRestart(job: KilledJob): boolean {
     if (job !== this.#nextDue()) return false;
     job.restartedAt = this.now();
-    // The job needs time to take its memory, so the others must not count on the same free memory.
+    // Reset the other jobs' timers, because this job needs time to allocate the memory that still looks free.
     for (const other of this.#queue) other.lowSince = undefined;
     return true;
   }

@@ -1,4 +1,4 @@
-/** The errors of a program that was killed for its memory or its processes. Each names the cause and a remedy. */
+/** Builds the errors for a program that was killed over memory or process limits. Each names a cause and a remedy. */
 import { describeExcess } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ResourceBreach } from './resource-watch.js';
@@ -6,7 +6,7 @@ import type { ResourceBreach } from './resource-watch.js';
 /** The `reason` in the details of a `memory_limit`. A watch chooses its next step by it. */
 type MemoryReason = 'own_bound' | 'shared_bound' | 'killed';
 
-/** The error of a program that has crossed a bound of the executor with this name. */
+/** The error for the program `name`, which has exceeded a limit of `executor`. */
 export function breachError(name: string, breach: ResourceBreach, executor: string | undefined): TaskError {
   const { bound, used, allowed, isShared } = breach;
   const table = executor === undefined ? 'its [[executor]]' : `the [[executor]] with name = "${executor}"`;
@@ -25,7 +25,7 @@ export function breachError(name: string, breach: ResourceBreach, executor: stri
   return memoryError('own_bound', `${name} needed over ${describeExcess(used, allowed)} for one program; ${remedy}`);
 }
 
-/** Says why the bound of all programs has killed this one. */
+/** Explains why this program was killed when all programs together exceeded their shared memory limit. */
 export function describeSharedBreach(name: string, { used, allowed, sparesLarger }: ResourceBreach): string {
   const excess = `together needed over ${describeExcess(used, allowed)} for all programs`;
   return sparesLarger === true
@@ -39,7 +39,7 @@ export function killedError(name: string): TaskError {
   return memoryError('killed', `${name} was killed, most likely because memory ran out; ${remedy}`);
 }
 
-/** Whether the program was killed within its own bound, so that it may succeed with fewer neighbours. */
+/** Whether the program was killed while within its own memory limit, so that it may succeed beside fewer programs. */
 export function wasKilledForRoom(error: unknown): error is TaskError {
   return error instanceof TaskError && error.code === 'memory_limit' && error.details?.['reason'] !== 'own_bound';
 }
