@@ -42,7 +42,7 @@ import { SpaceReserve } from './state/space-reserve.js';
 const RESERVE_MARGIN_BYTES = 1_048_576;
 const REPORTS_POLL_MS = 50;
 const SPACE_RETRY_MS = 3000;
-/** Connections beyond the limit that may be open while the broker ends others. The system refuses more than that. */
+/** How many connections beyond the limit may be open while the broker closes others. Further ones are dropped. */
 const LEAVING_CONNECTIONS = 8;
 
 export interface StopSignals {

@@ -283,8 +283,8 @@ export class Driver {
   }
 
   /**
-   * Sends errors for requests that have waited too long for the disk, and closes plain Tay clients with unread
-   * requests.
+   * Sends errors for plain Tay requests that have waited too long for the disk. Disconnects plain Tay clients whose
+   * requests the broker has not even read.
    */
   #answerLate(): void {
     const since = this.#diskQueue.turns[0]?.since ?? this.#waitingSince;

@@ -172,7 +172,7 @@ function sharingOf(core: Core, job: Job, endless?: string): string {
     foreign: job.foreign ?? undefined,
     ...job.origin,
   };
-  // A job that is still stopping has lost its execution, so read its resource units from its hold.
+  // A job that is still stopping is detached from its execution, so read its resource units from its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};
   const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined, waiting };
   const steps = stepMembers(core, job, (step) => waitingView(core, step));
@@ -265,7 +265,7 @@ export function result(core: Core, peer: Peer, request: RequestOf<'result'>): vo
       return refuse(core, peer, request, 'task_failed', error?.message || 'the task failed', errorField(error));
     }
     case 'cancelled': {
-      // Our released SDKs know only the first code, and Tay's clients only the second.
+      // Our released SDKs know only `job_cancelled`, and Tay's clients only `task_cancelled`.
       const code = peer.extension ? 'job_cancelled' : 'task_cancelled';
       return refuse(core, peer, request, code, 'the job was cancelled', errorField(job.error));
     }

@@ -24,11 +24,12 @@ export interface Archive {
   countSteps(root: string): number;
   /** The latest job of each step of the root `id`, oldest first. */
   listSteps(request: PageRequest): JobPage;
-  /** Some of the root's steps that have failed at `since` or later, the last to fail first. */
+  /** Lists a limited number of the root job's steps that failed at `since` or later, latest first. */
   failedSteps(root: string, since: number): Job[];
   findSession(id: string): Session | null;
   /**
-   * Lists jobs, newest first: all of them, those that ended in `state`, or those with the session or id prefix `id`.
+   * Lists jobs, newest first. `state` selects those that ended in it. Otherwise `id` selects the jobs of that session,
+   * and those whose id begins with it.
    */
   listJobs(request: PageRequest): JobPage;
   /** Lists sessions. With `id`, lists only those whose id or one of whose labels has that prefix. */

@@ -119,7 +119,8 @@ function restoreExecution(core: Core, job: Job): Execution {
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, clock, job, session, null);
   // 0.5.0 did not store the parent.
   execution.terms = { ...terms, parent: terms.parent ?? parentExecutionOf(core, job) };
-  // Without a stored identity or fingerprint, no executor can prove that it never received the job. So assume it did.
+  // Treat the job as started if neither identity nor fingerprint is stored, because no executor could then prove that
+  // it is the process which never received the job.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
   return execution;

@@ -200,7 +200,7 @@ export function settingsOf(
   const values = Object.fromEntries(given) as Record<LimitKey, number>;
   // Up to 0.2.0 `max_timeout_ms` applied to all connections, and operators rely on that.
   values.extensionMaxTimeoutMs = named.extensionMaxTimeoutMs ?? named.maxTimeoutMs ?? values.extensionMaxTimeoutMs;
-  // Up to 0.5.0 `max_output_bytes` also limited the output of steps, so raising it still raises this limit.
+  // Up to 0.5.0 `max_output_bytes` also limited the output of steps, so this default is never lower than it.
   values.maxStepOutputBytes = named.maxStepOutputBytes ?? Math.max(values.maxStepOutputBytes, values.maxOutputBytes);
   for (const [inner, outer, margin] of NESTED_LIMITS) {
     if (values[inner] + margin <= values[outer]) continue;

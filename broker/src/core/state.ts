@@ -54,7 +54,7 @@ export class Core {
   readonly recent: RecentJobs;
   readonly sessions = new Map<string, Session>();
   readonly schedules = new Map<string, Schedule>();
-  /** The tasks of which a job has ever started. See jobs/task-names.ts. */
+  /** The recorded names of tasks whose jobs have started. jobs/task-names.ts lists the exceptions. */
   readonly taskNames: Set<string>;
   readonly lanes = new ReadyLanes();
   readonly outages = new Outages();
@@ -66,7 +66,10 @@ export class Core {
   readonly residents = new Map<string, Resident>();
   /** The stored op lists of executors, by name. See sharing/kept-ops.ts. */
   readonly keptOps: Map<string, OpLists>;
-  /** The monotonic ms until which the broker waits for disconnected executors that have declared specific ops. */
+  /**
+   * The monotonic ms until which a disconnected executor that has declared specific ops may return. Until then, a job
+   * that a catch-all executor rejects as `unsupported_op` is retried without costing an attempt.
+   */
   ownersAwayUntil = Number.NEGATIVE_INFINITY;
   /** Until this monotonic ms the executors that have outlived the last broker may come back. */
   executorsBackAt = Number.NEGATIVE_INFINITY;
@@ -137,7 +140,7 @@ export class Core {
   space: { readonly freeBytes: number | null; readonly low: boolean } = { freeBytes: null, low: false };
   /** Event counts since this process began, as `inspect` `stats` shows them. */
   readonly counters = newCounters();
-  /** The share of steps in the counters of the same names. */
+  /** Counts only steps. `counters` includes them under the same names. */
   readonly stepCounters = { enqueued: 0, completed: 0, discarded: 0, cancelled: 0 };
 
   /** `nextSeq`: the number of the next job in the journal. `now`: the moment of the input being handled. */

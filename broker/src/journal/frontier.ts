@@ -8,7 +8,7 @@ import { JOB_COLUMNS, type JobRow, unfinishedRow } from './rows.js';
 import { DamagedJournalError } from './schema.js';
 import type { Sql } from './statements.js';
 
-/** The frontier moves when this many jobs lie after it. */
+/** The boundary between old and recent jobs (the frontier) moves when this many jobs lie after it. */
 const MOVE_THRESHOLD_JOBS = 1024;
 /** A move leaves this many jobs after the frontier. */
 const JOBS_AFTER_MOVE = 512;

@@ -31,8 +31,8 @@ export function listSteps(database: Database, { id, limit, cursor }: PageRequest
 }
 
 /**
- * Selects the steps of a root job that have failed since a time, latest first. The limit is high enough to include the
- * failed steps nested in the latest one.
+ * Selects the steps of a root job that have failed since a time, latest first. It returns several, so that the caller
+ * can find the failed steps nested in the latest one.
  */
 export const FAILED_STEPS = `${LIST_JOBS} WHERE jobs.id IN (SELECT job FROM steps WHERE root = ?)
   AND +outcomes.failure IS NOT NULL AND +outcomes.completed_at >= ? ORDER BY +outcomes.completed_at DESC, +jobs.seq LIMIT 64`;

@@ -55,8 +55,8 @@ export function openJournal(stateDirectory: string, durability: Durability, stam
 }
 
 /**
- * Detects losses that SQLite would silently accept: an emptied journal, a log without its journal, or something else in
- * its place. A symbolic link is refused instead of being set aside, because it shows that the user keeps the journal
+ * Detects losses that SQLite would silently accept: an emptied journal, a log without its journal, or a path that is
+ * not a file. A symbolic link is refused instead of being set aside, because it shows that the user keeps the journal
  * elsewhere.
  */
 function checkFiles(stateDirectory: string, path: string): void {

@@ -26,8 +26,8 @@ import { dirname } from 'node:path';
 import { flushFolderSync } from '@reelhost/daemon/platform';
 
 /**
- * A position in the WAL. `salt` is its first salt, which grows by one at each restart. `frames` counts committed
- * frames.
+ * A position in the WAL. `salt` is the first salt in the WAL's header, which grows by one whenever SQLite starts the
+ * log over. `frames` counts committed frames.
  */
 interface LogPosition {
   readonly salt: number;

@@ -161,8 +161,8 @@ class ExtraSocket {
       this.log.info({ event: 'socket.bound', path: this.path });
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      // Give the path up for good. The listener may be a Tay server, which has no lock file and needs it after a
-      // restart.
+      // If another process listens on a borrowed path, never try it again. That process may be a Tay server, which has
+      // no lock file and needs the path after a restart.
       this.#isGivenUp = this.claim === 'borrowed' && code === 'socket_path_in_use';
       if (message !== this.#problem) this.log.warn({ event: 'socket.not_bound', path: this.path, reason: message });
       this.#problem = message;

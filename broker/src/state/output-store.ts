@@ -45,7 +45,7 @@ const BLOCK_BYTES = 4_096;
 /** An allowance for the partly filled disk blocks of one job's files. */
 const OVERHEAD_BYTES = 16 * BLOCK_BYTES;
 const SLICE_MS = 5;
-/** The pause after a listing is this many times as long as the listing. */
+/** The pause after listing the output directory, as a multiple of the time that the listing took. */
 const LISTING_PAUSE = 50;
 /** Some file systems have coarse times, so a directory counts as changed for this long. */
 const COARSE_MS = 2_000;
@@ -65,8 +65,8 @@ export class OutputStore implements MaintenanceTask {
   /** Jobs whose needed output keeps the total above its limit. */
   #needed: string[] = [];
   /**
-   * Finished steps whose output cannot be replayed. Their reader frees the output, or this store if the reader is
-   * killed.
+   * Finished steps whose output cannot be replayed. The client that reads such output frees it. This store does so if
+   * that client was killed.
    */
   readonly #unreplayable = new Set<string>();
   #bytes = 0;

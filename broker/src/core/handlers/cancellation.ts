@@ -37,8 +37,8 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
     job.cancelId = request.cancel_id ?? job.cancelId;
     // Mark the job as foreign, because another user could choose where its output ends by timing the cancel.
     if (peer.isForeign) markForeign(core, job, 'cancelled');
-    // A client inside the parent job cancels its step when a signal ends the script. That counts as an interruption, so
-    // that the script's next attempt may continue the work.
+    // A client inside the parent job cancels its step when, for example, a signal ends the script. Every such cancel
+    // counts as an interruption, so that the script's next attempt may continue the work.
     if (peer.withinJob === job.step?.parent) abortSteps(core, [job], stepInterruption('its parent has stopped it'));
     else abort(core, job);
   }

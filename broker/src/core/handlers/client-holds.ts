@@ -34,7 +34,7 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const present = core.holds.get(key);
   const demand = demandOf(core, request);
   core.holds.delete(key);
-  // `waits` without `waiters` stands for one piece of work, which starts when the hold is granted.
+  // A request with `waits` but no `waiters` has a single waiter, which leaves the queue when the hold is granted.
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
   const positions = positionsOf(core, key, waiters, demand.needs, present !== undefined);
   const [first = null] = positions.values();

@@ -94,7 +94,7 @@ function reviveDependents(core: Core, rootId: string, script: string | null): st
   const ids = [rootId];
   for (const parentId of ids) {
     for (const job of dependentsOf(parentId)) {
-      // An unfinished dependent has `run_if`, and must now wait for the outcome of the retry.
+      // An unfinished dependent, such as a cleanup job that has not run yet, must wait for the outcome of the retry.
       if (core.jobs.has(job.id)) {
         link(core, job);
         // If the revived dependency was skipped at once, there is nothing to wait for, so decide now.

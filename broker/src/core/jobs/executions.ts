@@ -81,8 +81,7 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   if (connection !== null) releaseHold(core, execution.executionId);
   else {
     const hold = keepLeftover(core, execution);
-    // The client repeats `close_session` to learn when the disconnected executor has stopped, so track that in the
-    // hold.
+    // Link the hold to the session, so that a repeated `close_session` learns when the work has stopped.
     if (!stopped && (session?.state === 'closing' || session?.state === 'closed')) hold.sessionId = session.id;
     awaitEnd(core, hold, execution.awaySince ?? core.now.mono);
   }

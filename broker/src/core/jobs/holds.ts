@@ -112,8 +112,8 @@ export function remainingGraceMs(core: Core, { run, leftAt, connection }: Hold):
 }
 
 /**
- * Polls a hold whose executor has disconnected, and releases it when the work has stopped or its time is up. If the
- * broker cannot see the process, the hold ends one resume window after `disconnectedSince` (monotonic ms).
+ * Polls a hold whose executor or client has disconnected, and releases it when the work has stopped or its time is up.
+ * If the broker cannot see the process, the hold ends one resume window after `disconnectedSince` (monotonic ms).
  */
 export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mono): void {
   const { executionId, runtimeId, pid, extension, clock, terms } = hold.run;
@@ -159,8 +159,8 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
 
 /**
  * Compares the holds of abandoned executions with the `resume` list of their reconnected executor, and releases those
- * whose work has ended. For a running step, job with steps, or holder of resources or of a session, the broker requests
- * a report, because the executor would not report the end of unwanted work. Other such holds expire by themselves.
+ * whose work has ended. The executor reports the end of running work only on request. The broker requests that if
+ * {@link isAwaited} is true, or the job has a session or steps. The other holds expire by themselves.
  */
 export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {

@@ -66,6 +66,6 @@ export function oneLine(reason: string): string {
 
 export function sameArgs(core: Core, job: Job, args: JsonText): boolean {
   const stored = job.args ?? core.archive.readArgs(job);
-  // If the arguments of a finished job are no longer kept, only the rest can be compared.
+  // Arguments that retention has removed are read as `null`, and match any request.
   return stored === args || stored === 'null' || sameJson(stored, args);
 }

@@ -3,7 +3,10 @@
  * `reelhost-secret:<name>`. The text is never parsed, so all its other bytes stay unchanged. See
  * docs/reference/local-protocol.md, Secrets.
  */
-/** Matches a placeholder. The protocol's SECRET_PREFIX is written out, so that no pattern is built from a string. */
+/**
+ * Matches a placeholder. The protocol's SECRET_PREFIX is written out, because the backtracking test cannot read a
+ * pattern that is built from an import; see .config/patterns.ts.
+ */
 const PLACEHOLDER = /(?<!\\)"reelhost-secret:([^"\\]*)"(?!\s*:)/g;
 
 /** Returns the arguments with the secrets inserted. A name without a secret stays unchanged. */

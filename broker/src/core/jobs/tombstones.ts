@@ -7,7 +7,7 @@ import { recordTaskName } from './task-names.js';
 
 /** Keeps only the id of a finished job. */
 export function tombstoneJob(core: Core, job: Job): void {
-  // A job that ran before 0.5.0 may be the only evidence of its task.
+  // Record the task's name first, because releases before 0.5.0 did not, and this may be the task's only job.
   recordTaskName(core, job);
   flushOutcome(core, job.id);
   core.recent.delete(job.id);

@@ -26,7 +26,7 @@ import { after, type Core, log, loggedIds, type RequestOf, reply } from '../stat
 const DISCONNECTED_POLL_MS = 200;
 /** Delay of the first check. A killed process closes its sockets a moment before it is gone. */
 const FIRST_DISCONNECTED_POLL_MS = 30;
-/** How long the jobs of a named executor wait for its supervisor to say how it ended. */
+/** How long the jobs of an executor named in the policy wait for its supervisor to report why it exited. */
 const EXIT_REPORT_MS = 2000;
 const SILENCE_ADVICE =
   '; if its jobs block it that long, raise max_silence_sec in its [[executor]] block, or the max silence in its SDK';

@@ -130,7 +130,9 @@ const CLIENT_SHARE = 16;
 /** How long a new, unused connection is protected from being closed in favour of another. */
 const UNUSED_MS = 2000;
 
-/** Enforces the limit `most` by closing another connection, or else `incoming`. Returns whether `incoming` stays. */
+/**
+ * Enforces the connection limit `most` by closing another connection or `incoming`. Returns whether the latter stays.
+ */
 function admitConnection(core: Core, incoming: Peer, all: readonly Peer[], most: number): boolean {
   if (all.length <= most) return true;
   const open = all.filter((peer) => !peer.leaving);

@@ -32,7 +32,7 @@ export interface ReportIds {
   readonly working?: boolean;
 }
 
-/** If a job ends this soon after its execute message, its executor may prefetch further jobs of that task. */
+/** If an idempotent job ends this soon after its execute message, its executor may prefetch jobs of that task. */
 const QUICK_MS = 100;
 /** How long an executor that refused for lack of capacity gets no further job. */
 const REFUSAL_PAUSE_MS = 250;
@@ -179,7 +179,7 @@ export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** Whether this executor did not know the op, which another one may list. */
+/** Whether an executor without a list of ops has rejected the job's op, which another executor may serve. */
 function isUnknownOp(core: Core, { job, phase }: Execution, peer: Peer, { type }: FailureReport): boolean {
   if (type !== 'unsupported_op' || phase !== 'running') return false;
   return (peer.tasks.get(job.definition.task)?.ops ?? null) === null && opOf(core, job) !== '';

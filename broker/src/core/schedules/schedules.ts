@@ -32,7 +32,10 @@ import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 /** A firing that cannot be enqueued now is tried again after this. */
 const RETRY_MS = 1000;
 const MINUTE_MS = 60_000;
-/** The wall clock counts as behind only beyond this margin, which exceeds any time zone error, as after a dual boot. */
+/**
+ * For an `every` schedule, the wall clock counts as behind only beyond this margin. A wrong time zone, as after a dual
+ * boot, causes a smaller error.
+ */
 const FAR_BEHIND_MS = 86_400_000;
 /**
  * How many unfinished jobs a schedule with overlap `allow` remembers, in case it is redeclared with a stricter rule.
@@ -204,7 +207,10 @@ function interimSlot(core: Core, schedule: Schedule): number | null {
   return slot !== null && isBehind(schedule, slot) ? slot : null;
 }
 
-/** Whether another cron time, or an interval and {@link FAR_BEHIND_MS}, lies between `wall` and `nextAt`. */
+/**
+ * Whether the clock `wall` is behind the recorded `nextAt`. It is if another cron time lies between them, or more than
+ * one interval plus {@link FAR_BEHIND_MS}.
+ */
 function isBehind({ definition, nextAt }: Schedule, wall: number): boolean {
   if (nextAt === null) return false;
   if (definition.kind === 'every') return nextAt - wall > definition.everyMs + FAR_BEHIND_MS;
