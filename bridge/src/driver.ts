@@ -41,7 +41,7 @@ export type DriverParts = {
 /** The interval between ticks. A deadline may be noticed this much later, so every deadline includes a margin. */
 const TICK_MS = 250;
 const IDLE_TICK_MS = 1_000;
-/** Ticks stay quick for this long after an input, so a short heartbeat interval is kept. */
+/** The driver keeps the fast tick for this long after an input, so that it can meet a short heartbeat interval. */
 const BUSY_AFTER_INPUT_MS = 2_000;
 
 export class Driver {

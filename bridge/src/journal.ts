@@ -57,7 +57,8 @@ function journalOf(path: string, bootId: string, rowsOutliveBoot: boolean) {
       'CREATE TABLE IF NOT EXISTS jobs (job_id TEXT PRIMARY KEY, boot_id TEXT NOT NULL, lease_until REAL NOT NULL, job TEXT NOT NULL) STRICT',
     );
     database.pragma(`user_version = ${SCHEMA_VERSION}`);
-    // Reads the whole file once. Damage behind the first page would otherwise stop every restart again.
+    // Check the whole file now, because damage beyond its first page would otherwise crash the bridge after every
+    // restart.
     const found = database.pragma('quick_check(1)', { simple: true });
     if (found !== 'ok') throw new Database.SqliteError(String(found), 'SQLITE_CORRUPT');
     const torn = database.prepare('SELECT 1 FROM jobs WHERE json_valid(job) = 0 LIMIT 1').get();

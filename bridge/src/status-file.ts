@@ -2,7 +2,10 @@
 import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
 import type { StatusView } from './core/upstream.js';
 
-/** The file is written at least this often, because released readers take a file older than 15 s for a stuck bridge. */
+/**
+ * The file is written at least this often, because released versions treat the bridge as stuck if the file is older
+ * than 15 s.
+ */
 const REFRESH_MS = 5_000;
 
 export interface StatusFile {

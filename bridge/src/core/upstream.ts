@@ -16,7 +16,7 @@ export type PauseDetails = {
   readonly until: number | null;
 };
 
-/** Everything that can happen to an upstream, in the past tense. */
+/** An input of an upstream's state machine. Each `kind` names an event in the past tense. */
 export type UpstreamInput =
   | LinkEvent
   | WorkEvent

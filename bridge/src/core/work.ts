@@ -62,6 +62,7 @@ export type HoldRequest = {
 /**
  * The result of a hold request:
  *
+ * - `held`, `refused`: the broker has granted or denied the hold.
  * - `wanted`: the bridge has the hold, but a job waits for it.
  * - `unsupported`: the broker is too old.
  * - `unknown`: no reply came.
@@ -126,7 +127,7 @@ export type WorkEvent =
   /** `gone` is true once all work of the session has stopped. */
   | { readonly kind: 'sessionClosed'; readonly localId: string; readonly gone: boolean }
   | { readonly kind: 'opProgressed'; readonly ref: OpRef; readonly progress: Progress }
-  /** `conflict`: an op of this id ran before with other arguments, and this is its outcome. */
+  /** `conflict` means that an op with this id ran before with other arguments. `outcome` is then that op's. */
   | {
       readonly kind: 'opSettled';
       readonly ref: OpRef;

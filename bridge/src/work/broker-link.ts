@@ -28,7 +28,10 @@ import { TaskFollower } from './task-follower.js';
 const PROBE_EVERY_MS = 3_000;
 /** Pause before a timed-out request is repeated. */
 const RETRY_MS = 1_000;
-/** `session_busy` means that the previous op is still stopping. The enqueue is retried this often, up to the limit. */
+/**
+ * `session_busy` means that the previous op is still stopping. The enqueue is then retried at this interval, for at
+ * most `BUSY_LIMIT_MS`.
+ */
 const BUSY_RETRY_MS = 50;
 const BUSY_LIMIT_MS = 10_000;
 /** The bridge's requests are small, so a broker that takes longer than this counts as unresponsive. */

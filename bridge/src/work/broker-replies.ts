@@ -15,7 +15,7 @@ export const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'client_closed',
   'shutting_down',
 ]);
-/** These errors mean that an earlier epoch has used the session id. */
+/** These errors mean that an earlier epoch or another bridge has used the session id. */
 export const USED_ID_CODES: ReadonlySet<string> = new Set(['session_closed', 'session_conflict']);
 /** These errors mean that the session of a running job is lost. */
 export const LOST: ReadonlySet<string> = new Set(['session_not_found', 'session_closed', 'session_lost']);

@@ -8,7 +8,10 @@ const CONNECT_MS = 20_000;
 const CLOSE_MS = 1_000;
 /** How long the runner waits for a pong, or for the answer to a poll whose timeout has passed. */
 const SILENCE_MS = 30_000;
-/** The timeout for an ack. It equals the server's heartbeat timeout, because a new connection cannot resume a job. */
+/**
+ * The timeout for an ack. It equals the server's default heartbeat timeout. Giving up sooner would not help, because a
+ * new connection cannot resume a job.
+ */
 const REPLY_MS = 90_000;
 /** Bencher Cloud allows 16 connections a minute, 256 an hour and 4,096 a day. */
 const BUDGET = { burst: 10, everyMs: 22_000 };

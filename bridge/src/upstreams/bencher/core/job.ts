@@ -99,7 +99,8 @@ export function expire(context: StepContext): void {
 function interrupt(context: StepContext, job: Job): void {
   const error = interruption(context.state);
   if (error === null) return;
-  // After a restart the benchmark may have ended long before the pause. Only the broker knows, and its result counts.
+  // After a restart, the benchmark may have ended long before the pause. So wait for the broker, and keep any result
+  // that it has.
   const isRestored = job.claim === null;
   if (isRestored && context.state.broker !== 'ready') return;
   stop(context, failed(job.uuid, error), !isRestored);

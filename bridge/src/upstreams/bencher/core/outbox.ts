@@ -81,7 +81,10 @@ export function nextMessage(
   return { kind: 'explanation', message: failed(terminal.job, error) };
 }
 
-/** The server has acknowledged the `failed`. The result is kept unless the server is known to discard it. */
+/**
+ * Handles the ack of a `failed` that was sent in place of a result. The result is kept for another try, unless the
+ * server is known to discard the results of failed jobs.
+ */
 export function explanationAcknowledged(context: StepContext, { server }: OpenLink, delivery: Delivery): void {
   const jobId = delivery.terminal.job;
   if (server?.isFailureFinal === true) {
@@ -93,7 +96,8 @@ export function explanationAcknowledged(context: StepContext, { server }: OpenLi
     return remove(context, jobId);
   }
   delivery.isExplained = true;
-  // Resend the result once more at once. If the job was still `claimed`, the server accepts it after the `failed`.
+  // Resend the result at once. A server before 0.6.13 rejects it for a job that is still `claimed`, but accepts it now
+  // that the job has failed.
   delivery.drops = Math.max(delivery.drops, RESEND_MS.length);
 }
 

@@ -11,7 +11,7 @@ type Output = Iteration['output'];
 
 /** The server's limit for the name of a benchmark. */
 const MAX_NAME_BYTES = 1_024;
-/** Even fully escaped, an error fits the smallest message limit. */
+/** Errors are cut to this length, so that even a fully escaped one fits the smallest message limit. */
 const MAX_ERROR_CHARS = 2_000;
 const CUT = '\n[truncated by reelhost]\n';
 

@@ -36,7 +36,7 @@ export type Job = {
   /** The server is known to cancel the job if it waits beyond its timeout. */
   hasClaimDeadline: boolean;
   stage: 'pulling' | 'waiting' | 'running';
-  /** Set once the local job is being cancelled. `isFinal`: a result that arrives meanwhile does not count. */
+  /** Set once the local job is being cancelled. With `isFinal`, a result that arrives meanwhile is discarded. */
   stop: { readonly terminal: Terminal; readonly by: number; readonly isFinal: boolean } | null;
 };
 

@@ -52,7 +52,8 @@ export function answer(
     written = write(tooLarge(op, sizes));
   } else if (!written.ok) written = write(problem('invalid_result', 'the answer cannot be sent', false));
   if (!written.ok) return true;
-  // The answer of an ending job may skip the queue: it causes no further request, and `fail` must not overtake it.
+  // An ending job's small answer may overtake those of other jobs, because it causes no further request, and must
+  // arrive before the job's `fail`.
   const keepsTurn = job.ending === null && link.unpacedJobs.has(job);
   const message: Answer = { job, opId, messageId: id, text: written.text, bytes: written.payloadBytes, keepsTurn };
   // A successful `close` ends the job, so the job's queued answers are no longer needed.

@@ -96,7 +96,7 @@ export type Assignment = {
   /** The job's total suspended time up to `suspendedAt`, which is set only during a suspension. */
   suspendedMs?: number;
   suspendedAt?: number | undefined;
-  /** Until when the gateway waits for the running op. `isRepeat`: its first request has timed out. */
+  /** Until when the gateway waits for the running op. `isRepeat` is true if the op's first request has timed out. */
   wait?: { readonly opId: string; readonly until: number; readonly isRepeat: boolean } | undefined;
   /** The end of the lease: 45 s after the assignment arrived, or after the last answered heartbeat was sent. */
   leaseUntil: number;

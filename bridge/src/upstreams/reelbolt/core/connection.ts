@@ -1,9 +1,9 @@
 /**
  * Manages the connection to the gateway: down → dialling → greeting → open → (closing) → down, or halted.
  *
- * Every event names the generation of its connection, and step.ts drops the events of older ones. After 45 s without a
- * message the socket is destroyed, not closed, because a frozen peer never answers a close. The back-off is reset only
- * after a connection has proved stable.
+ * Every event names the generation of its connection, and step.ts drops the events of older ones. A socket that stays
+ * silent (`silentAt`, by default 45 s without jobs) is destroyed, not closed, because a frozen peer never answers a
+ * close. The back-off is reset only after a connection has proved stable.
  */
 import {
   type Auth,
@@ -245,7 +245,7 @@ export function expireLink(context: StepContext, wasStalled: boolean): void {
   }
 }
 
-/** Sends `bye`, closes with 1000 and dials again after `waitMs`. Infinity: never. */
+/** Sends `bye`, closes with 1000 and dials again after `waitMs`, or never if that is Infinity. */
 export function closeGracefully(context: StepContext, reason: string, waitMs: number): void {
   if (openLink(context.state) === null) return;
   send(context, { type: 'bye', id: nextId(context), payload: { reason } });

@@ -84,7 +84,7 @@ export class OpenLink {
   readonly answers = new SendQueue<Answer>();
   /** The jobs whose latest request was large, and came from a gateway that does not pace its requests (pacing.ts). */
   readonly unpacedJobs = new WeakSet<Assignment>();
-  /** Assignments with an epoch above 1 that no heartbeat has confirmed. A cancel may still answer an earlier epoch. */
+  /** Assignments with an epoch above 1 that no heartbeat has confirmed, so a cancel may refer to an earlier epoch. */
   readonly reassigned = new WeakSet<Assignment>();
   /** Since when a large message of the gateway has been arriving. */
   receivingSince: number | null = null;

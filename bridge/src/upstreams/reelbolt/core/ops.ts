@@ -27,7 +27,7 @@ export const TIMEOUT_BACKSTOP_MS = 15_000;
  * The backstop is this much later if the executor is on standby, because an op's timeout counts only from its start.
  */
 const WAKE_MS = 45_000;
-/** `close` computes nothing, so it gets no more time than this. */
+/** The longest timeout of a `close` op. It is short, because that op computes nothing. */
 const CLOSE_TIMEOUT_MS = 30_000;
 /** How long the answer to `close` waits for a new connection. */
 const DEFER_CLOSE_MS = 10_000;

@@ -14,11 +14,11 @@ import { phaseOf } from './phase.js';
 import type { BridgeState, OpenLink } from './state.js';
 import { keepJob, log, openLink, type StepContext } from './step-context.js';
 
-/** The most heartbeats per normal interval while large messages are in transit. */
+/** Around large messages, `refreshLeases` sends at most this many heartbeats per normal interval. */
 const HEARTBEATS_PER_INTERVAL = 4;
 /** The lease time that must remain to renew the lease on a new connection. */
 const RECONNECT_MS = 5_000;
-/** 0.8 Mbit/s, which leaves a margin on the slowest supported line. */
+/** The rate assumed for timeouts. At 0.8 Mbit/s, it leaves a margin on the slowest supported connection. */
 const SLOW_LINE_BYTES_PER_MS = 100;
 /** Only a request that takes longer than this to arrive counts as delaying the gateway's acknowledgements. */
 const SLOW_ARRIVAL_MS = 500;
@@ -33,7 +33,7 @@ export function pace(context: StepContext, link: OpenLink): void {
   const { state, now } = context;
   const { answers } = link;
   // Keep sending heartbeats while a large message arrives. Their replies queue behind it, and so renew the leases
-  // before the next one.
+  // before the next large message.
   if (link.receivingSince !== null && state.jobs.size > 0) refreshLeases(context, link);
   // A session is not idle while its engine waits for an answer.
   for (const { message } of answers.unread) message.job.lastOpAt = now;
@@ -77,8 +77,9 @@ export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, b
 }
 
 /**
- * Whether acknowledgements are stuck behind a large incoming request, so that more answers may be sent without them.
- * This ends after one heartbeat interval, because further answers would delay the lease renewal that must follow.
+ * Whether acknowledgements are stuck behind a large incoming request, so that a limited amount of further answers may
+ * be sent without them. This ends after one heartbeat interval, because further answers would delay the lease renewal
+ * that must follow.
  */
 function areReceiptsHeld({ receivingSince, heartbeatMs }: OpenLink, now: number): boolean {
   return receivingSince !== null && now >= receivingSince + SLOW_ARRIVAL_MS && now <= receivingSince + heartbeatMs;

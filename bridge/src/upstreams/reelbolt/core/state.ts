@@ -61,7 +61,7 @@ export type Offer = {
   answerBy: number;
   /** The broker has answered the probe for this offer. */
   isProven: boolean;
-  /** A cancel has come that may answer an earlier epoch, so a heartbeat follows the `accept`. */
+  /** A cancel has arrived that may refer to an earlier epoch, so a heartbeat checks the lease after `accept`. */
   needsConfirmation?: boolean;
   /** An op that came before our `accept`. */
   firstOp: OpRequest | null;

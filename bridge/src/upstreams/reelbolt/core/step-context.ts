@@ -89,7 +89,7 @@ export function sendTerminal(context: StepContext, job: Assignment, terminal: Te
   }
 }
 
-/** Closes a session at the broker with its op and its directory. Of two requests the shorter grace wins. */
+/** Closes a session at the broker, with its op and directory. If it is already closing, the shorter grace applies. */
 export function tearDown(
   { state, now, effects }: StepContext,
   jobId: string,

@@ -34,7 +34,8 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
   if (op === null || wait === undefined) return false;
   if (LIGHT_OPS.has(op.op)) return true;
   const isByRule = state.holdsRunning && !state.isPausedNow;
-  // Clients of reelhost's gateway may not repeat a timed-out request, so a rule suspends for half the timeout at most.
+  // A client of reelhost's gateway might not repeat a timed-out request, so a `[guest]` rule suspends the op for at
+  // most half its timeout.
   if (job.atOwnGateway !== false) return isByRule && suspendedMs >= op.timeoutMs / 2;
   if (op.timeoutMs <= SHORT_OP_MS || wait.isRepeat || now >= wait.until) return true;
   return isByRule && suspendedMs >= tokenLimitOf(job) - ageLimitOf(job);

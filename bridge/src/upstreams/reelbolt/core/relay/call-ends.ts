@@ -15,7 +15,8 @@ export type Fault = { readonly code: LlmErrorCode; readonly message: string; rea
  */
 const ABORT_HOLD_MS = 1_000;
 /**
- * The longest wait for the first output of an abandoned call. A server may not stop while it still reads the prompt.
+ * The longest wait for the first output of an abandoned call. While a server still reads the prompt, it might keep
+ * working after the connection is closed.
  */
 export const SERVER_STOP_MS = 120_000;
 
@@ -42,9 +43,9 @@ export function failCall(context: StepContext, relay: Relay, call: Call, fault: 
 }
 
 /**
- * Aborts the call at the server, now or at its first output. Only after that output is the server known to stop at a
- * closed connection. Without a stream the output is the whole answer, which is worth waiting for only if jobs share a
- * resource with the server.
+ * Aborts the call at the server, now or at its first output. Before that output, the server might keep working after an
+ * abort, and the bridge could not tell when it stops. Without a stream the output is the whole answer, which is worth
+ * waiting for only if jobs share a resource with the server.
  */
 function stopServer(context: StepContext, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
   if (route.method === 'GET') context.effects.push({ kind: 'abortCall', call: number });
@@ -59,7 +60,7 @@ export function closeCall({ now, effects }: StepContext, relay: Relay, call: num
   relay.hold.keepUntil = now + ABORT_HOLD_MS;
 }
 
-/** Closes the abandoned calls whose limit is not after `until`; by default all. */
+/** Closes the abandoned calls whose deadline is at or before `until`, or by default all of them. */
 export function closeAbandoned(context: StepContext, relay: Relay, until = Number.POSITIVE_INFINITY): void {
   for (const [call, limit] of relay.abandoned) if (limit <= until) closeCall(context, relay, call);
 }

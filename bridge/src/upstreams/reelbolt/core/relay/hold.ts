@@ -81,7 +81,8 @@ export function holdAnswered(
   hold.question = null;
   hold.isWanted = state === 'wanted' || state === 'refused';
   hold.blocker = isGranted ? null : message;
-  // Another request must follow, because the broker keeps a call's queue position until a request omits that call.
+  // If calls were waiting, another hold request must follow, because the broker keeps a call's queue position until a
+  // request omits that call.
   if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
   if (state === 'refused') {
     // End the running calls, because the bridge has no hold and a job may be using the resources.

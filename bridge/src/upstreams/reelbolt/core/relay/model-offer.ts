@@ -30,7 +30,7 @@ export function listSoon({ now }: StepContextOf<unknown>, relay: Relay): void {
 }
 
 export function listed(context: StepContextOf<unknown>, relay: Relay, { serverKind: shown, models }: ModelList): void {
-  // Keep the known kind. Only the models' `owned_by` reveals it, and the models that did may have been removed.
+  // Keep the known kind of server, because the models whose `owned_by` revealed it may have been removed.
   const serverKind = shown === UNKNOWN_SERVER ? (relay.list?.serverKind ?? shown) : shown;
   // Sorted, because some servers list the last used model first.
   const list = { serverKind, models: [...new Set(models.filter(isOfferable))].sort().slice(0, LLM_LIMITS.models) };

@@ -13,10 +13,10 @@ import type { Call, Relay } from './relay-state.js';
 
 /** With more unsent characters than this, a call stops reading. */
 const MAX_UNSENT_CHARS = 64 * 1024;
-/** The bounds for the size limit of a chunk's text as JSON. The minimum limits the overhead in a small window. */
+/** The bounds for a chunk's maximum size as JSON text. The minimum keeps the overhead low when the window is small. */
 const MIN_PIECE_BYTES = 1024;
 const MAX_PIECE_BYTES = 32 * 1024;
-/** A chunk's payload without its text, if every byte of the request id is escaped. */
+/** The largest size of a chunk's payload without its text, even if every byte of the request id is escaped. */
 const MAX_FIELDS_BYTES = 1024;
 
 export function headReceived(
