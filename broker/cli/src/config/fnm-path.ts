@@ -1,4 +1,4 @@
-/** Keeps Node from fnm on a `PATH` that a service or a queued command stores. */
+/** Ensures that the `PATH` which a service or a queued command stores still finds a Node that fnm has installed. */
 import { readlinkSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
 

@@ -27,11 +27,17 @@ export type NextStep = 'failed' | 'look' | 'hold' | 'rest';
 
 export const DISK_UNAVAILABLE = 'disk_unavailable';
 
-/** A disk error may be a share that reconnects, or a bad sector, which must not hold up all other files for ever. */
+/**
+ * A disk error is retried, because a share may reconnect. The limit keeps a bad sector from delaying all other files
+ * for ever.
+ */
 const MAX_DISK_ERRORS = 3;
 /** Retries are limited, because a file may always need more memory than the host has. */
 const MAX_SHORTAGES = 3;
-/** After this many failures with other external causes, the file gets a cooldown (`rest`). */
+/**
+ * For other external causes, the file gets this many attempts. Then it gets a cooldown (`rest`), or fails under
+ * `--once`.
+ */
 const MAX_ATTEMPTS = 3;
 /** Error codes whose cause is not the watched file. All retryable errors are treated likewise. */
 const UNRELATED_TO_FILE = new Set(['disk_full', 'output_folder', 'ffmpeg_unavailable', 'not_local', 'client_closed']);

@@ -239,7 +239,7 @@ export class Backlog {
     setAwaited(this.#stateDir, job, false);
   }
 
-  /** @param mayEdit the job was able to change its file */
+  /** Stores and reports the job's outcome. @param mayEdit whether the job was able to change its file */
   record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
     // If this version of the file is restored later, it must not inherit the cooldown of an earlier job.
     this.#cooldowns.delete(memo.identity);

@@ -42,7 +42,7 @@ export class CurrentJobs {
   ) {}
 
   /**
-   * Prepares an attempt to succeed the earlier jobs of its file name. It stores nothing, so a call after an
+   * Prepares an attempt to follow the earlier jobs of its file name. It stores nothing, so a call after an
    * interruption finds the same jobs.
    * @returns the attempt to begin, or the job of the file's earlier version, which must end first
    * @throws UnrecordedJobError
@@ -74,7 +74,10 @@ export class CurrentJobs {
     return { ...next, results: [...results], inherited, supersededUpTo, attempt, firstAttempt: attempt, displaces };
   }
 
-  /** Records the job as the file's current one. Call this before submitting the job. @throws UnrecordedJobError */
+  /**
+   * Protects the job from `reelhost clean` and, if the watch knows its results, records it as the file's current job.
+   * Call this before submitting the job. @throws UnrecordedJobError
+   */
   async expect(client: BrokerClient, next: Attempt, job: string): Promise<void> {
     if (knowsResults(this.setup)) this.#record(next, await findJob(client, job));
     setAwaited(this.stateDir, job, true);
@@ -84,7 +87,7 @@ export class CurrentJobs {
     const last = this.memory.of(next.name);
     const isSame = last?.identity === next.identity;
     try {
-      // Without the last edit, a task that works in place would never be recognised, and would run for ever.
+      // Keep `edit`, because without its count a task that edits its file in place would be resubmitted for ever.
       const kept = { edit: last?.edit, ...(isSame && last.lostFolder === true && { lostFolder: true }) };
       // Do not record a completed job as unfinished, because another watch may already have recorded its success.
       if (typeof job === 'string' || job.state !== 'completed') this.memory.add({ ...next, ...kept, state: 'again' });
@@ -138,7 +141,7 @@ export class CurrentJobs {
   }
 }
 
-/** Two files that were created within one tick of the clock differ only in their inodes. */
+/** Compares the inodes too, because two files that were created within one clock tick have the same `birth`. */
 function isSameFile(last: Attempt, next: Attempt): boolean {
   return last.birth === next.birth && (last.inode ?? next.inode) === next.inode;
 }

@@ -60,7 +60,10 @@ export async function hasChangedStep(client: BrokerClient, id: string): Promise<
   return (await readJobLog(requireStateDir(client), id, ['step.changed'])).length > 0;
 }
 
-/** See `Memo.wasDone`. Undefined for a job that exists and has not succeeded, because a later attempt may have. */
+/**
+ * Whether the job has already succeeded, see `Memo.wasDone`. Undefined if it exists and has not succeeded, because a
+ * later attempt may have.
+ */
 export async function wasDone(client: BrokerClient, id: string): Promise<boolean | undefined> {
   const [job] = await findEntries(client, id);
   if (job === undefined) return false;

@@ -7,7 +7,7 @@ export function commandKey(folder: string, out: string, command: string | readon
   return [folder, out, command];
 }
 
-/** Identifies one version of a file. The inode number is left out on a share, where it may change by itself. */
+/** Identifies one version of a file. `isRemote` leaves out the inode number, which is unstable on a share or FAT. */
 export function identityOf(command: unknown, { name, mark, inode }: WatchedFile, isRemote: boolean): string {
   return digest([command, name, mark, isRemote ? null : inode]);
 }

@@ -10,7 +10,8 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { StateFile } from './state-file.js';
 
 /**
- * The format version, stored in a header line. A file without a header is version 1. Older releases ignore the header.
+ * The format version, stored in a header line. A file without a header is version 1. Releases that wrote no header
+ * ignore that line.
  */
 const VERSION = 1;
 const HEADER = JSON.stringify({ version: VERSION });

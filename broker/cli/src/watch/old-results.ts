@@ -43,7 +43,10 @@ export class OldResults {
     return this.memory.hasGone(memo.name) || this.#replacedUnseen.has(memo);
   }
 
-  /** Call this at the start. An earlier watch may have been killed during a backup, and its file may never return. */
+  /**
+   * Removes the unfinished backups of a killed watch. Call this at the start, because the next backup, which also
+   * removes them, may never happen.
+   */
   async removeAbandonedCopies(): Promise<void> {
     const { folder, out } = this.setup;
     const subfolders = new Set(this.outNames?.namesIn(folder).map(dirname));

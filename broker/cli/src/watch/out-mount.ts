@@ -22,7 +22,8 @@ export class OutMount {
 
   /**
    * @param out a path without links
-   * @param named the user's path to it. It has a record too, because a link on the share goes away with the share
+   * @param named the path as the user gave it. It gets its own record, because a symbolic link on the share cannot be
+   * resolved while the share is unmounted
    */
   constructor(
     stateFolder: string,
@@ -59,7 +60,7 @@ export function mountPoints(): string[] {
   return listMounts().map(({ path }) => path);
 }
 
-/** The root is always mounted, so a folder on it needs no record. */
+/** Returns the recorded mount point, or `/` if there is none. The root needs no record, as it is always mounted. */
 function readRecord(file: string): string {
   try {
     return readFileSync(file, 'utf8').slice(0, -1) || '/';

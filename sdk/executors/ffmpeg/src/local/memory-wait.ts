@@ -33,7 +33,10 @@ export class MemoryWait {
     return this.#hasSlot && (this.job.context.timeoutMs ?? 0) >= MIN_TIMEOUT_TO_WAIT_MS;
   }
 
-  /** Runs the work, and restarts it after each `MemoryContentionError` if the job can wait for memory. */
+  /**
+   * Runs the work. After a `MemoryContentionError`, it waits for memory and runs the work again, unless the job has
+   * given up its slot, or is a part of a chunked encode that has tries left.
+   */
   async around<T>(work: () => Promise<T>, beforeRestart: () => void): Promise<T> {
     const { order, services } = this.job;
     const isLastTry = order.step === undefined || order.step.isLastTry === true;

@@ -13,7 +13,7 @@ import { type ProgramEnd, type ProgramRequest, runProgram } from '@reelhost/sess
 import type { MemoryCompetitor } from '@reelhost/session-ops/process/resource-watch';
 
 const COUNTS_AFTER_END_MS = 1_000;
-/** Before a killed job restarts, the other programs must use less than its `thresholdBytes` for this long. */
+/** A killed job may restart beside other programs once they have used less than its `thresholdBytes` for this long. */
 const LOW_USAGE_MS = 10_000;
 
 export type CompetingJob = Omit<MemoryCompetitor, 'onMeasured'>;
