@@ -42,11 +42,11 @@ import { SpaceReserve } from './state/space-reserve.js';
 const RESERVE_MARGIN_BYTES = 1_048_576;
 const REPORTS_POLL_MS = 50;
 const SPACE_RETRY_MS = 3000;
-/** How many connections beyond the limit may be open while the broker closes others. Further ones are dropped. */
+/** How many connections beyond `max_connections` may be open while the broker closes others. Any more are dropped. */
 const LEAVING_CONNECTIONS = 8;
 
 export interface StopSignals {
-  /** Resolves with the signal. */
+  /** Resolves with the name of the signal, such as SIGTERM, that tells the broker to stop. */
   readonly stopRequested: Promise<string>;
   /** Resolves when the supervisor has died. */
   readonly parentGone: Promise<void>;
@@ -204,11 +204,11 @@ export async function serveLocked(
     spaceWatch.run();
     if (!options.borrow) address.draft(socketLocation.path, loginSocket);
     journalGuard.noteUse();
-    // Sweep before the restore starts the executors' resume window, because the sweep takes longer with each stored
-    // command. Pass the stored state, because the core is still empty.
+    // Remove unused orders before `restore`, which starts the time that executors have to reconnect, because the
+    // removal takes longer with each stored command. Pass the stored state, because the core is still empty.
     orders.sweep(opened.state);
     try {
-      // The executors' resume window begins here, so the rest of the start must not wait for a flush.
+      // The time that executors have to reconnect begins here, so the rest of the start must not wait for a flush.
       engine.restore(opened.state, options.borrow, now());
     } catch (error) {
       // The stored state is unusable. If the journal is damaged, the next start sets it aside.
@@ -283,7 +283,7 @@ async function awaitExecutorReports({ view }: Engine, take: (input: Input) => vo
   while (pendingReports() > 0) await delay(REPORTS_POLL_MS, undefined, { ref: false });
 }
 
-/** Opens the journal, and waits for space on a full disk. Null: the broker was stopped meanwhile. */
+/** Opens the journal, and waits for space on a full disk. Returns null if the broker is stopped while it waits. */
 async function openWithSpace(
   stateDirectory: string,
   options: BrokerOptions,

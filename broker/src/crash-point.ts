@@ -14,7 +14,10 @@ export class CrashPoint {
   /** `place` is the crash point, as `<phase>:<step>`. */
   constructor(private readonly place: string) {}
 
-  /** Notes whether this commit batch contains the chosen step. Call it before the core clears the records. */
+  /**
+   * Notes whether this commit batch has the event chosen for the crash: a job's enqueue, start or end. Call it before
+   * the core clears the records.
+   */
   observe(records: Records): void {
     this.#hit = [...records.jobs].some((job) => {
       if (this.place.endsWith(':enqueue')) return !job.stored;

@@ -99,7 +99,7 @@ export class Driver {
   readonly #pollTimer: NodeJS.Timeout;
   #mode: Mode = 'idle';
   #nextConnection = 1;
-  /** Since when (monotonic ms) the next commit batch has been flushing or blocked, or null. */
+  /** When the next commit batch began to wait for an earlier flush or a retry of its commit (monotonic ms), or null. */
   #waitingSince: number | null = null;
   /** The number of commit batches so far, by which the intake resets its per-batch limits. */
   #batchCount = 0;

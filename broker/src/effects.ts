@@ -49,7 +49,7 @@ export class Effects {
     this.giveReceipt(connection);
   }
 
-  /** Gives the core the `taken` input that it has requested for flow control, unless the send buffer is still full. */
+  /** Acknowledges sent bytes to the core's flow control, if it has asked for that and the send buffer is not full. */
   giveReceipt(connection: Connection): void {
     const { id, receiptBytes: bytes } = connection;
     if (bytes === 0 || connection.isFull || !connection.isWritable) return;

@@ -1,6 +1,7 @@
 /**
- * Provides the clock on which the journal counts timeouts. It outlasts the broker, and stands still while the host
- * sleeps. On macOS the system's clock keeps running during sleep, so the sum of all sleep is kept for the next broker.
+ * Provides the clock for the timeouts that the journal stores. The clock continues across broker restarts, and stands
+ * still while the machine sleeps. On macOS the system's clock runs during sleep, so the total sleep time is saved for
+ * the next broker to subtract.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,10 +11,13 @@ import { awakeClock } from '@reelhost/protocol/internal';
 
 const FILE = 'broker.slept';
 
-/** Returns the host's clock in ms when `awakeClock` is 0. */
+/**
+ * Starts recording the time that the machine sleeps. Returns the offset in ms that converts this process's `awakeClock`
+ * to the clock of the journal's timeouts.
+ */
 export function startHostClock(stateDir: string, log: Logger): number {
   const path = join(stateDir, FILE);
-  // Only differences within one boot matter, so the sum of earlier boots does no harm.
+  // The stored sleep time may include earlier boots. That is harmless, because times are compared only within one boot.
   let sleptMs = readSleptMs(path);
   const originMs = Number(process.hrtime.bigint() / 1000n) / 1000 - sleptMs - awakeClock.now();
   awakeClock.onSleep = (ms) => {

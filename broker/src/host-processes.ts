@@ -16,7 +16,7 @@ const PF_KTHREAD = 0x0020_0000;
 export function hostProcesses(): Processes {
   const boot = bootId() ?? '';
   const namespaceOf = (pid: number | 'self'): string => `${boot}/${link(`/proc/${pid}/ns/pid`)}`;
-  // A /proc of an outer namespace, as under `unshare` without `--mount-proc`, has other pids.
+  // /proc may belong to an outer PID namespace, as under `unshare` without `--mount-proc`. Its pids then differ.
   const isProcOurs = link('/proc/self') === String(process.pid);
 
   function hostPid(pid: number, namespace: string | null): number | null {
@@ -43,7 +43,7 @@ export function hostProcesses(): Processes {
     hasLeftPrograms: cachedBriefly(({ pid, mark }: HostProcess, instanceId: string | null) => {
       const [start, bootPrefix = ''] = mark.split('.');
       if ((process.platform === 'linux' && !isProcOurs) || !boot.startsWith(bootPrefix)) return false;
-      // The built-in executors mark their programs with their own pid and start time, also those of 0.2.0.
+      // Built-in executors, including those of 0.2.0, put their own pid and start time in their programs' environment.
       if (processesWithVariable('REELHOST_CHILD', `${pid}:${start}:`).length > 0) return true;
       return instanceId !== null && processesWithVariable('REELHOST_OWNER', `${instanceId}:`).length > 0;
     }),
@@ -57,7 +57,7 @@ function ownPidOf(pid: number): number | null {
   return Number(/^NSpid:(.*)$/m.exec(status)?.[1]?.split('\t').at(-1) ?? pid);
 }
 
-/** Reads the kernel's flag, because an empty command line also occurs in a program that has not finished its `exec`. */
+/** Tests the flag `PF_KTHREAD`. An empty command line is no proof, because a program also has one during `exec`. */
 function isKernelThread(pid: number): boolean {
   const stat = read(`/proc/${pid}/stat`);
   const flags = Number(stat.slice(stat.lastIndexOf(')')).split(' ')[7]);
@@ -79,7 +79,7 @@ function allPids(): number[] {
   return readdirSync('/proc').map(Number).filter(Number.isInteger);
 }
 
-/** Empty if the process has ended or belongs to another user. */
+/** Reads a file of a process in /proc. Returns '' if the process has ended or its file is not readable. */
 function read(path: string): string {
   try {
     return readFileSync(path, 'utf8');

@@ -2,9 +2,9 @@
  * Sends errors for requests whose replies are held up by a hanging disk.
  *
  * Tay's client waits 30 s for a reply. It treats a later one as a protocol error and disconnects, which interrupts
- * everything that runs on the connection. So each waiting request of a plain connection gets an error before that, and
- * its real reply is dropped. Reports, execute messages, pushes and connections of the extension, whose client can wait,
- * are never touched.
+ * everything that runs on the connection. So each waiting request gets an error before that, and its real reply is
+ * dropped. This does not apply to executors' reports, nor to messages that answer no request. Clients that use the
+ * protocol extension `reelhost.1` can wait, and get no such error.
  */
 import { encodeError } from '@reelhost/protocol';
 import type { Connections } from './connections.js';
@@ -27,7 +27,7 @@ export class LateReplies {
     return this.#replaced.size > 0 && this.#replaced.delete(reply);
   }
 
-  /** Answers the requests whose replies are among these effects. Returns how many requests were answered. */
+  /** Sends an error in place of each delayed reply that Tay's client cannot wait for. Returns the number of errors. */
   answer(waiting: readonly Effect[]): number {
     const { engine, open } = this.connections;
     const answered = new Set<Connection>();

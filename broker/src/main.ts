@@ -25,8 +25,8 @@ import { lockOverBorrowers, registerBorrower } from './state/borrowers.js';
 import { takeLock } from './state/locks.js';
 
 /**
- * Runs the broker; resolves with the exit code when it has stopped. After `parentGone` it stops once the executors of
- * that supervisor have reported.
+ * Runs the broker, and resolves with its exit code. `parentGone` resolves if the supervisor dies. The broker then stops
+ * as soon as the supervisor's executors have reported their running jobs.
  */
 export async function run(argv: string[], parentGone = new Promise<void>(() => undefined)): Promise<number> {
   const options = parseOptions(argv);
@@ -117,8 +117,8 @@ function refuseSocketInState(socketLocation: SocketPlace, stateDirectory: string
 }
 
 /**
- * Locks the state directory before it reclaims the socket path. A running host may be listening there without a lock,
- * and must keep that socket if this broker is refused.
+ * Locks the state directory first, and only then takes over and locks the socket path. A running host may be listening
+ * there without a lock, and must keep that socket if this broker cannot lock the state directory.
  */
 function takeLocks(stateDirectory: string, socketPath: string): LifeLock[] {
   const stateLock = takeLock(join(stateDirectory, 'broker.lock'));

@@ -124,7 +124,10 @@ const SUFFIXES: Readonly<Record<LimitRow['unit'], Readonly<Record<string, number
   count: { '': 1 },
 };
 
-/** Reads `NAME=VALUE` and adds it. @throws InvalidArgumentError which names the limit and its range */
+/**
+ * Parses `NAME=VALUE`, and returns `named` with that limit added.
+ * @throws InvalidArgumentError if the name or the value is invalid
+ */
 function readLimit(text: string, named: NamedLimits): NamedLimits {
   const at = text.indexOf('=');
   if (at < 1) throw new InvalidArgumentError('must be NAME=VALUE; --limits shows all names');

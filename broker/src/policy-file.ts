@@ -1,6 +1,7 @@
 /**
- * Reads the policy file, and listens on the executors' sockets that it names. The socket identifies a connecting
- * executor, whichever protocol version that executor speaks.
+ * Reads the policy file, which has the host's resources and its rules for tasks and executors. Also listens on the
+ * executors' sockets that the file names. The socket identifies a connecting executor, whichever protocol version that
+ * executor speaks.
  */
 import { lstatSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -65,7 +66,10 @@ export class ExecutorSockets implements MaintenanceTask {
     private readonly log: Logger,
   ) {}
 
-  /** Listens at exactly the sockets of a policy. Open connections stay. @throws Refusal */
+  /**
+   * Listens on the executor sockets that `policy` names, and closes the other executor sockets. Open connections stay.
+   * @throws Refusal
+   */
   async follow(policy: HostPolicy): Promise<void> {
     const sockets = socketsOf(policy);
     this.close(sockets);

@@ -1,10 +1,10 @@
 /**
  * Detects silent connections. It closes a connection that leaves a frame unfinished for too long, and cuts off a peer
- * that has stopped reading while too much data waits for it. It pings only executors that use the extension, because a
- * plain Tay client need not know `ping`.
+ * that has stopped reading while too much data waits for it. It pings only executors that use the protocol extension
+ * `reelhost.1`, because a plain Tay client need not know `ping`.
  *
- * These messages are written at once, outside commit batches, so that a slow disk cannot make an executor look silent.
- * None of the limits counts the time in which an executor waits for a disk.
+ * Pings and errors are written at once, outside commit batches, so that a slow disk cannot make an executor look
+ * silent. The timeouts are extended, up to `MAX_DISK_WAIT_MS`, while a pinged executor itself waits for a disk.
  */
 
 import { isInDiskSleep } from '@reelhost/daemon/internal';
@@ -20,7 +20,7 @@ export class SilenceWatch {
 
   constructor(private readonly connections: Connections) {}
 
-  /** The driver calls this at least four times within each time limit. */
+  /** Sends pings and enforces timeouts. Runs at least four times per ping interval, pong timeout and frame timeout. */
   check(): void {
     const { engine, settings, open, held, take } = this.connections;
     const now = awakeClock.now();
@@ -44,7 +44,8 @@ export class SilenceWatch {
         if (peer.silentSince !== null) take({ kind: 'heard', from: connection.id });
         if (now - lastSeenAt < settings.pingIntervalMs) continue;
       } else if (!wasStopped && (!held.has(connection) || connection.congested)) {
-        // Count the timeout from the ping, which is sent after the silence begins and again after the host has slept.
+        // Count the timeout from the last ping, not from the peer's last message. The ping is sent only after some
+        // silence, and is repeated after the host has slept.
         const declaredMs = peer.inFlight > 0 ? allowedSilenceMs(peer) : 0;
         const isLate = now - pingedAt - connection.diskWaitMs >= Math.max(settings.pongTimeoutMs, declaredMs);
         if (isLate && peer.silentSince === null) {

@@ -11,7 +11,9 @@ import type { Connections } from './connections.js';
 import type { Connection } from './socket/connection.js';
 
 export class UnreadBound {
-  /** An upper bound of the bytes that are held: the last count, and all bytes received since. */
+  /**
+   * An upper bound of the bytes that all connections buffer: the last measured total, plus all bytes received since.
+   */
   #atMost = 0;
 
   constructor(

@@ -22,7 +22,8 @@ export function spaceMeter(reserve: SpaceReserve, take: (input: Input) => void, 
 }
 
 /**
- * Refuses new work while the reserve file does not fit on the disk. `shrinkWal` frees what the journal does not need.
+ * Refuses new work while the disk has no room for the file that reserves space for running jobs' results. `shrinkWal`
+ * frees space by truncating the journal's WAL.
  */
 export function diskGuard(reserve: SpaceReserve, degradation: Degradation, shrinkWal: () => void): MaintenanceTask {
   return {

@@ -46,7 +46,7 @@ export class Housekeeping {
     this.#schedule();
   }
 
-  /** Runs the overdue tasks of an idle broker. Call it before an input. */
+  /** Runs an idle broker's overdue maintenance tasks. Call it before passing an input to the core. */
   catchUp(): void {
     if (this.#isIdle) this.#runDue();
   }
@@ -85,7 +85,7 @@ export class Housekeeping {
 
 export type Problem = Pick<Degraded, 'code' | 'message'>;
 
-/** Makes the core refuse new work while any guard reports a problem with the disk or the journal. */
+/** Makes the core refuse new work while any check reports a problem with the disk or the journal. */
 export class Degradation {
   readonly #problems = new Map<'disk' | 'journal' | 'wal', Problem>();
   #since = 0;
@@ -103,7 +103,7 @@ export class Degradation {
     return this.#problems.has(guard);
   }
 
-  /** Records a guard's current problem. Null clears it. */
+  /** Records the problem that the check named `guard` has found. Null clears that check's problem. */
   report(guard: 'disk' | 'journal' | 'wal', problem: Problem | null): void {
     const wasDegraded = this.#problems.size > 0;
     if (problem !== null) this.#problems.set(guard, problem);

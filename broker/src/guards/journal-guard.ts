@@ -1,8 +1,8 @@
 /**
  * Checks that the journal is still at its path, records the position of its log (WAL), and limits the size of both.
  *
- * While another process reads an old state, the log cannot shrink. Above its bound the broker refuses new work; running
- * jobs may still end. New work is taken again as soon as the reader is gone.
+ * The WAL cannot shrink while another process keeps a read transaction open. While the WAL exceeds `max_wal_bytes`, the
+ * broker refuses new work, but running jobs may still end.
  */
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -46,14 +46,14 @@ export class JournalGuard implements MaintenanceTask {
     this.degradation.report('journal', inPlace ? null : { code: 'journal_error', message });
     // Require two checks in a row, because a folder that is being removed exists for a moment without its files.
     this.#movedTimes = inPlace || statOf(dirname(path)) === undefined ? 0 : this.#movedTimes + 1;
-    // The folder still exists, so exit and let the next start create a journal in it.
+    // If the journal is gone but its folder exists, exit, so that the next start can create a journal there.
     const isMoved = this.#movedTimes === 2;
     const lost = isMoved ? new Refusal('journal.moved', message) : this.opened.journal.takenOver();
     if (lost !== null) this.onLost(lost);
     else this.noteUse();
   }
 
-  /** Records the WAL's current position in the in-use marker. */
+  /** Records the WAL's current position in `broker.sqlite.in-use`, so that a start after a crash can detect a loss. */
   noteUse(): void {
     const { mark, instance, generation } = this.opened;
     try {
@@ -91,9 +91,9 @@ export function walGuard(
   };
 }
 
-/** The pause between two slices of retention when more work is left. */
+/** The pause before retention continues, when its last run has left work undone. */
 const SLICE_PAUSE_MS = 40;
-/** The usual pause of retention. It is short, because a session's jobs can have megabytes of arguments each. */
+/** The usual interval of retention. It is short, because a session's jobs can have megabytes of arguments each. */
 const PAUSE_MS = 1000;
 
 export function retention(

@@ -1,4 +1,4 @@
-/** Binds the socket again, and takes a lock again, when its file was removed. */
+/** Restores the broker's socket and lock files if they were removed. */
 import { dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
 import type { LifeLock } from '@reelhost/daemon/life-lock';

@@ -1,8 +1,8 @@
 /**
- * Finds the unfinished jobs at a start without a walk over the history. The frontier divides the jobs by number. After
- * it there are few jobs, and a start reads them all. Before it, a list names the unfinished ones. The frontier follows
- * the newest job in steps, within the journal's transactions. Most jobs have ended before it reaches them and never
- * enter the list.
+ * Lets a starting broker find the unfinished jobs without reading all jobs. The frontier is a sequence number that
+ * divides old jobs from recent ones. Recent jobs are few, and the broker reads them all. The table `open_jobs` lists
+ * the old jobs that are unfinished. The frontier advances by hundreds of jobs at a time, within the journal's
+ * transactions. Most jobs have ended before it passes them, and never enter `open_jobs`.
  */
 import { JOB_COLUMNS, type JobRow, unfinishedRow } from './rows.js';
 import { DamagedJournalError } from './schema.js';
@@ -10,15 +10,15 @@ import type { Sql } from './statements.js';
 
 /** The boundary between old and recent jobs (the frontier) moves when this many jobs lie after it. */
 const MOVE_THRESHOLD_JOBS = 1024;
-/** A move leaves this many jobs after the frontier. */
+/** How many jobs still count as recent after the boundary between old and recent jobs has moved. */
 const JOBS_AFTER_MOVE = 512;
 
 const UNFINISHED = 'NOT EXISTS (SELECT 1 FROM outcomes WHERE outcomes.seq = jobs.seq)';
 
 export class Frontier {
-  /** The committed frontier, as the number of the first job after it. */
+  /** The committed boundary between old and recent jobs, as the `seq` of the first recent job. */
   #stored = 0;
-  /** The frontier that the current transaction will commit. */
+  /** The boundary between old and recent jobs that the current transaction will commit. */
   #pending = 0;
   #newest = 0;
 
@@ -27,7 +27,7 @@ export class Frontier {
     this.reload();
   }
 
-  /** Reads the frontier from the file. @throws DamagedJournalError */
+  /** Reads the boundary between old and recent jobs from the journal. @throws DamagedJournalError */
   reload(): void {
     this.#stored = Number(this.sql(`SELECT value FROM meta WHERE key = 'frontier'`).pluck().get());
     if (!Number.isSafeInteger(this.#stored))
@@ -35,7 +35,7 @@ export class Frontier {
     this.#pending = this.#stored;
   }
 
-  /** The first number after the frontier. A new job must not have a lower number, because a start would not find it. */
+  /** The `seq` from which a starting broker reads all jobs. A new job with a lower `seq` would not be found. */
   get first(): number {
     return this.#stored;
   }
@@ -48,7 +48,7 @@ export class Frontier {
     if (seq < this.#stored) this.sql('DELETE FROM open_jobs WHERE seq = ?').run(seq);
   }
 
-  /** Moves the frontier if necessary. Call this last in a transaction. */
+  /** Advances the boundary between old and recent jobs if too many are recent. Call this last in a transaction. */
   advance(): void {
     this.#pending = this.#stored;
     if (this.#newest - this.#stored < MOVE_THRESHOLD_JOBS) return;

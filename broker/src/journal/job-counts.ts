@@ -51,7 +51,7 @@ export class JobCounts {
     return total;
   }
 
-  /** Adds committed jobs. A job is written only once after it has ended. */
+  /** Counts the finished jobs of a commit. None is counted twice, because a job is written only once after its end. */
   written(jobs: Iterable<Job>): void {
     for (const { completedAt, state, step } of jobs)
       if (completedAt !== null) this.#add(STATE_NUMBER[state] as number, step !== null, 1);
@@ -78,7 +78,10 @@ export class JobCounts {
     return new Map(this.database.prepare(text).raw().all() as [number, number][]);
   }
 
-  /** Counts all outcomes, which is cheap, and all but the completed ones through a covering index. */
+  /**
+   * Returns the number of finished jobs by state. The first call counts the rarer states through a covering index. It
+   * subtracts them from the total, which is cheap to count, to get the completed jobs.
+   */
   #counted(): Map<number, number> {
     if (this.#numbers !== null) return this.#numbers;
     const all = this.database.prepare('SELECT count(*) FROM outcomes').pluck().get() as number;

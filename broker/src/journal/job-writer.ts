@@ -24,7 +24,9 @@ export function deleteJob(sql: Sql, seq: number): Counted | undefined {
 }
 
 export class JobWriter {
-  /** Inserts the jobs that need none of the rare columns, as most do. Such a row is a tenth cheaper to write. */
+  /**
+   * Inserts the jobs that need none of `RARE_COLUMNS`. Most jobs need none, and their rows are 10% cheaper to write.
+   */
   readonly #plainJobs: RowBatch;
   readonly #jobs: RowBatch;
   readonly #outcomes: RowBatch;
@@ -100,7 +102,7 @@ export class JobWriter {
     ).run(state, attempt, dueAt, interruptions, hasEnded, executionText(job.execution), errorOf(job), seq);
   }
 
-  /** Returns a short text for the row itself. Writes a long one to `payloads` and returns null. */
+  /** Returns `text` if it is short enough to store inline. Otherwise writes it to `payloads` and returns null. */
   #inline(key: number, text: string | null): string | null {
     if (text === null || text.length <= INLINE_BYTES) return text;
     this.sql('INSERT OR REPLACE INTO payloads (key, body) VALUES (?, ?)').run(key, text);

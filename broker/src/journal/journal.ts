@@ -74,7 +74,7 @@ export class Journal implements Archive {
   readonly #frontier: Frontier;
   readonly #jobs: JobWriter;
   #log: LogSync | null = null;
-  /** The number of this start, as stored in the journal; null before {@link claim}. */
+  /** The journal's count of broker starts, as this broker has set it in {@link claim}. Null before that call. */
   #claimed: string | null = null;
 
   /** @throws SqliteError if the file is damaged, Refusal if a newer release wrote it */
@@ -96,7 +96,7 @@ export class Journal implements Archive {
     this.#jobs = new JobWriter(this.#sql, this.#frontier);
   }
 
-  /** Increments and returns the journal's generation. From then on, a broker that started earlier cannot commit. */
+  /** Increments and returns the journal's count of broker starts. From then on, an earlier broker cannot commit. */
   claim(): number {
     const next = `INSERT INTO meta (key, value) VALUES ('generation', '1')
       ON CONFLICT (key) DO UPDATE SET value = CAST(CAST(value AS INTEGER) + 1 AS TEXT) RETURNING value`;
@@ -105,7 +105,9 @@ export class Journal implements Archive {
     return Number(this.#claimed);
   }
 
-  /** The error that must end this broker if a later start has claimed the journal. Null also if that cannot be read. */
+  /**
+   * Returns a fatal error if another broker has taken over the journal. Returns null if none has, or the read fails.
+   */
   takenOver(): Refusal | null {
     try {
       return this.#laterClaim();
@@ -124,7 +126,7 @@ export class Journal implements Archive {
   /**
    * Makes the records of one commit batch durable, all or none.
    * @throws SqliteError; nothing was written, and the caller may try again
-   * @throws Refusal when a later start has claimed the journal; nothing was written
+   * @throws Refusal if another broker has taken over the journal; nothing was written
    */
   commit(records: Records): void {
     const tombstoned: Counted[] = [];
@@ -284,7 +286,7 @@ export class Journal implements Archive {
     return 'null';
   }
 
-  /** @throws DamagedJournalError when a kept job has lost its result */
+  /** @throws DamagedJournalError if the job is still in the journal, but its result is missing */
   readResult(job: Job): JsonText | null {
     const text = this.#payload(job.seq * 2 + 1);
     if (text !== undefined) return text;

@@ -1,11 +1,10 @@
 /**
- * Keeps the journal small, in slices too short to delay requests. It removes jobs that are too old, too many or too
- * large, oldest first. It returns free pages to the file system and moves the WAL into the file.
+ * Keeps the journal small, working only a few ms at a time so that requests are not delayed. It removes the jobs beyond
+ * the limits of age, number and size, oldest first. It returns free pages to the file system and checkpoints the WAL.
  *
- * It never removes unfinished jobs. Jobs of an open session also stay, because the broker must still answer for their
- * ids. If the journal is too large, finished jobs of open sessions lose their large arguments. A repeated id still gets
- * the result. A dependency stays until the jobs that name it have succeeded or are gone, and a step as long as its
- * outermost job.
+ * It never removes unfinished jobs. Jobs of an open session also stay, so that a request which repeats such a job's id
+ * still gets the result. If the journal is too large, the finished ones lose only their large arguments. A job stays
+ * until the jobs that depend on it have succeeded or are gone. A step stays as long as its outermost job.
  */
 
 import type { Database } from 'better-sqlite3';
@@ -32,7 +31,7 @@ export interface MaintenanceHost {
 
 const SLICE_MS = 8;
 const BATCH = 64;
-/** A smaller batch, because arguments can have megabytes each. */
+/** How many jobs' arguments one statement deletes. The number is small, because each job can have megabytes of them. */
 const ARGS_BATCH = 4;
 /** With more free pages than this, the file shrinks. */
 const FREE_PAGES = 256;
@@ -41,7 +40,7 @@ const VACUUM_PAGES = 128;
 export class Maintenance {
   readonly #sql: Sql;
   readonly #sizeLimit: SizeLimit;
-  /** While the size limit is being enforced, the index position before which jobs are removed. */
+  /** Finished jobs that sort before this key exceed the size limit and are being removed. Null if there are none. */
   #oversized: EndKey | null = null;
 
   constructor(
@@ -55,7 +54,10 @@ export class Maintenance {
     this.#sizeLimit = new SizeLimit(this.#sql, retention.maxBytes);
   }
 
-  /** Runs one slice. Returns true if more work is left. `now` is UTC ms, `elapsed` a monotonic clock in ms. */
+  /**
+   * Runs retention for up to about `SLICE_MS`. Returns true if more work is left. `now` is UTC ms, and `elapsed` is a
+   * monotonic clock in ms.
+   */
   slice(now: number, elapsed: () => number): boolean {
     const until = elapsed() + SLICE_MS;
     while (elapsed() < until) {
@@ -66,7 +68,7 @@ export class Maintenance {
     return true;
   }
 
-  /** Removes some jobs that ended before a time. Closed sessions follow when the jobs are gone. */
+  /** Removes a batch of jobs that ended before a time. If none is left, removes sessions that closed before then. */
   #dropOld(before: number): boolean {
     if (this.#dropBatch(endedBefore(before)) > 0) return true;
     const old = 'SELECT id FROM sessions WHERE closed_at < ? ORDER BY closed_at LIMIT ?';
@@ -98,7 +100,10 @@ export class Maintenance {
     return this.#usedBytes > this.retention.maxBytes;
   }
 
-  /** Removes some of the `oldest` finished jobs before an index position, and returns their number. */
+  /**
+   * Removes a batch of the finished jobs that sort before `before`, and returns how many it removed. `oldest` limits
+   * the candidates to that number of jobs, counted from the one that ended first.
+   */
   #dropBatch(before: EndKey, oldest = Number.MAX_SAFE_INTEGER): number {
     const jobs = this.#finished(before, oldest);
     if (jobs.length === 0) return 0;
@@ -117,8 +122,8 @@ export class Maintenance {
   }
 
   /**
-   * Selects a batch of jobs before an index position, except dependencies, steps, jobs of open sessions and jobs with
-   * an unsent outcome.
+   * Selects a batch of removable finished jobs that sort before `before`. It skips dependencies of other jobs, steps of
+   * a stored job, jobs of open sessions, and jobs whose outcome has yet to be sent.
    */
   #finished(before: EndKey, oldest: number): { seq: number; id: string }[] {
     const text = `SELECT seq, jobs.id
@@ -151,7 +156,7 @@ export class Maintenance {
     return false;
   }
 
-  /** Moves the WAL into the file as far as possible. Never waits for a reader in another process. */
+  /** Checkpoints and truncates the WAL as far as possible. Never waits for a reader in another process. */
   truncateWal(): void {
     const busyTimeout = this.#pragma('busy_timeout');
     this.database.pragma('busy_timeout = 0');

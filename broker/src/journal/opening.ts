@@ -99,7 +99,7 @@ function open(path: string, durability: Durability, stamp: string): Omit<OpenedJ
     const found = Number(journal.meta('generation', () => '0'));
     const reason = left === null ? null : marker.missing(left, { instance, generation: found });
     const lost = reason === null ? null : { reason, kept };
-    // Claim the journal before loading it. Otherwise another broker could commit jobs that this one has not loaded.
+    // Lock out earlier brokers before loading. Otherwise one of them could commit jobs that this broker has not loaded.
     const generation = journal.claim();
     const state = journal.load();
     return { journal, path, state, nextSeq: journal.nextSeq(), instance, generation, lost, mark: marker };
@@ -124,8 +124,8 @@ export function closeJournal(opened: OpenedJournal, inPlace: boolean, stamp: str
   if (inPlace && journal.takenOver() === null) mark.remove();
   journal.close();
   mark.close();
-  // SQLite leaves the log of a displaced file behind. It would later read that log into another journal at the same
-  // path.
+  // SQLite leaves the WAL behind if the journal file was removed or replaced. It would later apply that WAL to another
+  // journal at the same path.
   if (!inPlace) discardOrMoveLog(path, saved, stamp);
   if (!saved) return null;
   if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return draft;

@@ -17,7 +17,7 @@ import {
   type StoredExecution,
 } from '../core/index.js';
 
-/** `jobs.terms`, which is null for most jobs. */
+/** The optional job fields that the column `jobs.terms` stores as JSON. The column is null for most jobs. */
 export type StoredTerms = Pick<
   JobDefinition,
   'priority' | 'after' | 'runIf' | 'needs' | 'cwd' | 'umask' | 'availabilityKey' | 'hasTaskRetries'
@@ -54,7 +54,7 @@ export interface JobRow
   readonly resultBytes: number | null;
 }
 
-/** The columns of `jobs`, in the order of the table. `outcomes` has the others. */
+/** The columns of `jobs`, in the order of the table. A job's result and end time are in `outcomes`. */
 export const JOB_COLUMNS = [
   ...['seq', 'id', 'task', 'queue', 'state', 'attempt', 'max_attempts', 'timeout_ms', 'delay_ms', 'run_at'],
   ...['created_at', 'due_at', 'interruptions', 'session_id', 'needs_secrets', 'execution', 'error'],
@@ -86,7 +86,7 @@ export const SELECT_JOBS = `SELECT ${JOB_COLUMNS.map((column, at) => `jobs.${col
   outcomes.state AS endState, outcomes.completed_at AS completedAt, outcomes.error AS endError,
   outcomes.result_bytes AS resultBytes, outcomes.result, outcomes.failure FROM jobs LEFT JOIN outcomes USING (seq)`;
 
-/** {@link SELECT_JOBS} without the results, which are most of a long page. */
+/** {@link SELECT_JOBS} without the jobs' results, which would be most of the data in a long listing. */
 export const LIST_JOBS = SELECT_JOBS.replace('outcomes.result,', 'NULL AS result,');
 
 /** Builds a row from an array of values. Arrays are read three times as fast as objects, and a start may read many. */
@@ -190,7 +190,8 @@ export function jobOf(row: JobRow): Job {
 }
 
 /**
- * The stored form of an execution. The first releases wrote an object instead, and those up to 0.2.0 wrote no clock.
+ * The stored form of an execution. The first releases wrote an object instead. Releases up to 0.2.0 wrote neither
+ * `clockSince` nor `heldAt`.
  */
 type ExecutionText = readonly [
   executionId: string,
@@ -223,7 +224,7 @@ export function executionText(execution: StoredExecution | null): string | null 
   return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt},${more}${times}]`;
 }
 
-/** A whole row of `sessions`, `holds`, `steps` or `schedules`, with the names of the core. */
+/** Converts the column names of a row of `sessions`, `holds`, `steps` or `schedules` to the core's field names. */
 function renamed(row: unknown): unknown {
   return Object.fromEntries(Object.entries(row as object).map(([column, value]) => [fieldOf(column), value]));
 }
@@ -233,7 +234,7 @@ export function sessionOf(row: unknown): Session {
   return Object.assign(new Session(id, task, labels, openedAt), state, { stopped: Boolean(state.stopped) });
 }
 
-/** `schedules.definition`. Journals up to 0.2.0 have only the definition in this column. */
+/** The JSON in the column `schedules.definition`. Releases up to 0.2.0 stored only the `ScheduleDefinition`. */
 export type StoredSchedule = ScheduleDefinition & Partial<Pick<Schedule, 'revision' | 'earlierJobIds' | 'interimAt'>>;
 
 export function scheduleOf(row: unknown): Schedule {

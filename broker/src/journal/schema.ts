@@ -72,12 +72,12 @@ const MIGRATIONS: readonly string[] = [
      root TEXT NOT NULL, path TEXT NOT NULL, job TEXT NOT NULL, asked_in TEXT NOT NULL, asked_as TEXT NOT NULL,
      PRIMARY KEY (root, path)) WITHOUT ROWID;
    CREATE INDEX steps_by_job ON steps (job);`,
-  // For steps stored before this migration, only the order of their jobs is known, so `course` is built from `seq`.
+  // `course` records the order in which steps were requested and ended. Older steps get it from their job's `seq`.
   `ALTER TABLE steps ADD COLUMN course TEXT NOT NULL DEFAULT '{"asked":0,"ran":0}';
    UPDATE steps SET course = json_object('asked', seq, 'ran', seq, 'firstEnded', seq) FROM jobs WHERE jobs.id = steps.job;`,
 ];
 
-/** Longer texts, in UTF-16 units, go to `payloads`. */
+/** Arguments and results longer than this many UTF-16 code units are stored in the table `payloads`. */
 export const INLINE_BYTES = 2048;
 
 /** The state number of a job of which only the id is kept. */

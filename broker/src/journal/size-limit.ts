@@ -5,10 +5,10 @@
  */
 import type { Sql } from './statements.js';
 
-/** A position in the index of outcomes. */
+/** The sort key of a finished job. Jobs sort by end time, as in the index `outcomes_by_completion`. */
 export type EndKey = readonly [completedAt: number, state: number, seq: number];
 
-/** The index position after all jobs that ended before this time. */
+/** Returns a key that sorts after the jobs that ended before `time`, and before all other finished jobs. */
 export function endedBefore(time: number): EndKey {
   return [time, -1, 0];
 }
@@ -20,9 +20,12 @@ export const IS_OUTSIDE_OPEN_SESSIONS =
 const PAGE_JOBS = 256;
 /** The estimated size of a job's ids, numbers and index entries. */
 const ROW_BYTES = 200;
-/** The pause between two size counts, per job counted. It limits the counting to a few percent of the broker's time. */
+/**
+ * The pause between two measurements of the finished jobs' total size, per job measured. It limits the measuring to a
+ * few percent of the broker's time.
+ */
 const PAUSE_MS_PER_JOB = 0.1;
-/** If the journal grows by this share of its limit, the next size count starts without waiting for the pause to end. */
+/** If the journal grows by this share of its limit, the jobs' sizes are measured again without the usual pause. */
 const URGENT_GROWTH = 1 / 16;
 
 const TEXT_BYTES = ['args', 'terms', 'execution', 'jobs.error', 'outcomes.error', 'result', 'failure']
@@ -41,7 +44,10 @@ const PAGE = `SELECT completed_at, outcomes.state, outcomes.seq, iif(${IS_OUTSID
 
 export class SizeLimit {
   #count: { before: EndKey; bytes: number } | null = null;
-  /** The journal's change count and size when the last count began, and when the pause after it ends (`restsUntil`). */
+  /**
+   * `changes` and `usedBytes` are SQLite's `total_changes()` and the journal's size when the jobs were last measured.
+   * `restsUntil` is the end of the pause before the next measurement.
+   */
   #last = { changes: -1, usedBytes: 0, restsUntil: 0 };
 
   constructor(
@@ -50,8 +56,9 @@ export class SizeLimit {
   ) {}
 
   /**
-   * Counts one page. Returns the index position before which jobs must be removed, or null if none must. `now` is
-   * monotonic ms.
+   * Adds the sizes of up to `PAGE_JOBS` more finished jobs to a running total. Once that exceeds `maxBytes`, returns a
+   * key, and the jobs that sort before it must be removed. Returns 'counting' if another call is needed, and null if
+   * there is nothing to remove for now. `now` is monotonic ms.
    */
   advance(usedBytes: number, now: number): EndKey | 'counting' | null {
     const count = usedBytes > this.maxBytes ? (this.#count ?? this.#begin(usedBytes, now)) : null;

@@ -20,8 +20,8 @@ const ROWS = 8;
 type Value = string | number | null;
 
 /**
- * Inserts rows of one kind within a transaction, several per statement. The call itself is a large part of the cost of
- * a small row. Rows can be read only after {@link RowBatch.finish}.
+ * Inserts rows of one kind within a transaction. Each statement inserts several, because the call into SQLite is a
+ * large part of a small row's cost. Rows can be read only after {@link RowBatch.finish}.
  */
 export class RowBatch {
   readonly #columns: number;
@@ -29,7 +29,7 @@ export class RowBatch {
   readonly #one: Statement;
   #values: Value[] = [];
 
-  /** `into`: the statement up to the name of the table. */
+  /** `into` is the start of the statement, such as `INSERT INTO jobs`. */
   constructor(sql: Sql, into: string, columns: readonly string[]) {
     const insert = `${into} (${columns.join()}) VALUES`;
     const row = `(${columns.map(() => '?').join()})`;

@@ -39,7 +39,7 @@ export interface Marker extends LogPosition {
   readonly generation: number;
 }
 
-/** Describes a loss that a start has found. */
+/** Describes commits that a starting broker has found missing from the journal. */
 export interface LostLog {
   /** What is missing, in words for the operator. */
   readonly reason: string;
@@ -50,7 +50,7 @@ export interface LostLog {
 /** Length of the marker file. Each update overwrites it in place with one write. */
 const MARKER_BYTES = 160;
 const HEADER_BYTES = 32;
-/** Upper bound for restarts of the log between two updates of the marker. */
+/** SQLite is assumed to reset the WAL at most this often between two updates of `broker.sqlite.in-use`. */
 const MAX_RESTARTS = 1024;
 
 export class InUseMarker {
@@ -64,7 +64,8 @@ export class InUseMarker {
   }
 
   /**
-   * Describes the data lost since the last run, or returns null. `found` is what the journal held before this start.
+   * Compares the journal with the marker file that a crashed broker has left. Returns a description of the lost data,
+   * or null. `found` has the journal's id and its count of broker starts, not counting this start.
    */
   missing(marker: Marker, found: { readonly instance: string; readonly generation: number }): string | null {
     // The journal was never used, or is an older copy from before the last run.
@@ -80,7 +81,7 @@ export class InUseMarker {
     return 'the log of the last run is missing or cut: what was accepted last is gone, unless another program, say an SQL shell, has opened the journal since';
   }
 
-  /** Records the current position of the log. Writes nothing if the log has not moved. */
+  /** Writes the WAL's current position to the marker file, unless the file already has that position. */
   note(instance: string, generation: number): void {
     const text = JSON.stringify({ instance, generation, ...this.#position() } satisfies Marker);
     if (text === this.#written) return;

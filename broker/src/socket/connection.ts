@@ -13,12 +13,12 @@ import type { Settings } from '../core/index.js';
 const PAUSE_BYTES = 1_048_576;
 
 /**
- * Reading pauses only if this much of the unread data is outside the core's flow control, so that a stream of results
- * does not delay a cancel.
+ * The broker stops reading a slow peer's requests only after more than this many characters have piled up for it.
+ * Execute messages and outcomes do not count, so that a stream of results does not delay the peer's cancel request.
  */
 const UNPACED_CHARS = 65_536;
 
-/** How long an ended connection may take to read its last message. */
+/** How long a peer has to read the last messages after the broker has ended its connection. */
 const LINGER_MS = 1000;
 
 export class Connection {
@@ -43,9 +43,9 @@ export class Connection {
   #ending = false;
   /** When the send buffer became full (monotonic ms), or `Number.MAX_VALUE` if it is not full. */
   fullSince = Number.MAX_VALUE;
-  /** The byte count to confirm to the core with a `taken` input, once the send buffer is not full. */
+  /** The sent bytes to acknowledge to the core's flow control, as soon as the send buffer is not full. */
   receiptBytes = 0;
-  /** The characters sent outside the core's flow control since the send buffer last had free space. */
+  /** The characters queued since the send buffer last had free space, not counting execute messages and outcomes. */
   #unpacedChars = 0;
 
   /** `onDrained` is called when the peer has emptied a full socket. */
@@ -134,7 +134,7 @@ export class Connection {
     return true;
   }
 
-  /** Reads nothing more and ends when what is queued was sent. */
+  /** Stops reading, and closes the connection once the queued messages are sent, or after `LINGER_MS`. */
   end(): void {
     if (this.#ending) return;
     this.#ending = true;

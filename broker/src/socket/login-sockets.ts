@@ -1,8 +1,10 @@
 /**
- * Listens on the paths that Tay's discovery tries, for a broker whose main socket is elsewhere so that it survives a
- * logout (ADR 0028). These are the socket in `XDG_RUNTIME_DIR` while the owner is logged in, and from the first logout
- * also `tay.sock` beside the main socket. Neither is ever taken from another broker. During a login, each executor's
- * socket has a second path in `XDG_RUNTIME_DIR` too.
+ * Listens on the paths where Tay's clients look for a broker. The main socket is elsewhere, so that it survives a
+ * logout (ADR 0028).
+ *
+ * While the owner is logged in, the broker listens in `XDG_RUNTIME_DIR`, where each executor's socket has a second path
+ * too. From the first logout on, it also listens on `tay.sock` beside the main socket. It never takes a path from
+ * another broker.
  */
 import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -17,7 +19,8 @@ import { takeLock } from '../state/locks.js';
 import { prepareSocketDirectory, type SocketServer } from './server.js';
 
 /**
- * The runtime directory is checked several times, because logind creates it and then mounts it without a second event.
+ * The delays after which `XDG_RUNTIME_DIR` is checked when it has changed. Several checks are needed, because logind
+ * creates the directory and then mounts it, and the mount causes no file event.
  */
 const CHECKS_AFTER_CHANGE_MS = [0, 50, 250, 1000];
 
@@ -49,7 +52,7 @@ export class LoginSockets implements MaintenanceTask {
     );
   }
 
-  /** @throws LockedError, Refusal if the owner is logged in, and the socket there is taken or unsafe */
+  /** @throws LockedError, Refusal if `XDG_RUNTIME_DIR` exists, but the socket path in it is taken or unsafe */
   async listen(policy: HostPolicy = {}): Promise<void> {
     this.#policy = policy;
     try {
@@ -108,15 +111,15 @@ export class LoginSockets implements MaintenanceTask {
     await this.#executors
       .follow(this.#inLogin.inPlace ? this.#policy : {})
       .catch((error: Error) => this.log.warn({ event: 'socket.not_bound', reason: error.message }));
-    // Keep this socket after the next login too, because a Tay client looks its path up only once.
+    // Keep listening on the fallback socket after the next login too, because a Tay client looks for it only once.
     if (this.#hasLoggedOut) await this.#afterLogout.keep();
     if (this.#isClosed) this.close();
   }
 }
 
 /**
- * An optional listening socket, whose open connections outlast its file. The broker takes no lock on a `borrowed` path,
- * so a lock file there means that the path belongs to another broker, even a stopped one.
+ * An optional listening socket. Its connections stay open if its file is removed. With `claim: 'borrowed'`, the broker
+ * uses the path without locking it. A lock file there then means that another broker owns the path, even a stopped one.
  */
 class ExtraSocket {
   #lock: LifeLock | undefined;
@@ -161,8 +164,8 @@ class ExtraSocket {
       this.log.info({ event: 'socket.bound', path: this.path });
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      // If another process listens on a borrowed path, never try it again. That process may be a Tay server, which has
-      // no lock file and needs the path after a restart.
+      // If another process listens on a path that this broker does not lock (`borrowed`), never try the path again.
+      // That process may be a Tay server, which has no lock file and needs the path after a restart.
       this.#isGivenUp = this.claim === 'borrowed' && code === 'socket_path_in_use';
       if (message !== this.#problem) this.log.warn({ event: 'socket.not_bound', path: this.path, reason: message });
       this.#problem = message;

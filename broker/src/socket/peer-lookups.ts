@@ -1,7 +1,8 @@
 /**
- * Decides whether a connection to a shared socket is the owner's. Each lookup is a process, so few run at once, and the
- * other connections wait in order. A connection that waits too long is closed rather than treated as another user's,
- * because it can reconnect, whereas a job stays marked as foreign.
+ * Decides whether a connection to a shared socket is the owner's, by looking up the peer's user. Each lookup starts a
+ * process, so only a few run at once, and the other connections wait in order. A connection that waits too long is
+ * closed, and the peer can reconnect. Treating it as another user's would be worse, because its jobs would stay marked
+ * as that user's.
  */
 import type { Socket } from 'node:net';
 import type { Logger } from '@reelhost/daemon';
@@ -42,7 +43,10 @@ export class PeerLookups {
     private readonly lookUp: typeof lookUpPeer = lookUpPeer,
   ) {}
 
-  /** Calls `onKnown`, or closes the connection. The socket must be paused. */
+  /**
+   * Looks up the peer's user, and passes the result of `foreignTest` to `onKnown`. Closes the connection instead if the
+   * queue of lookups is full or too slow. The socket must be paused.
+   */
   identify(socket: Socket, foreignTest: ForeignTest, onKnown: (isForeign: boolean) => void): void {
     socket.on('error', () => undefined);
     const timer = setTimeout(() => this.#refuse(waiter), this.limits.helloTimeoutMs);

@@ -28,7 +28,8 @@ export class SocketServer {
 
   /**
    * @param mode 0o600 or 0o660
-   * @param onConnection gets a paused socket, and a test if it may be another user's
+   * @param onConnection gets a paused socket. If the peer may be another user, it also gets a function that decides
+   * this from the peer's user id.
    */
   constructor(
     private readonly path: string,
@@ -54,7 +55,7 @@ export class SocketServer {
     return inodeOf(this.path) === this.#inode && this.#ownerSocket?.inPlace !== false;
   }
 
-  /** Binds again when the file is gone. False when something else has taken its place. */
+  /** Binds this socket and the owner's socket again if their files are gone. Returns whether it has bound either. */
   async restore(): Promise<boolean> {
     const isOwnerSocketRestored = (await this.#ownerSocket?.restore()) === true;
     if (inodeOf(this.path) !== null) return isOwnerSocketRestored;
@@ -64,7 +65,9 @@ export class SocketServer {
     return true;
   }
 
-  /** Adds the owner's socket if a `chmod` has shared this one. @throws Refusal when that path is taken */
+  /**
+   * Adds the owner's socket if a `chmod` has opened this socket to other users. @throws Refusal if its path is taken
+   */
   async followMode(): Promise<void> {
     this.#sharing?.check();
     if (this.#ownerSocket !== undefined) this.#ownerSocket.#sharing?.check();

@@ -7,10 +7,12 @@ import { type BigIntStats, lstatSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
-/** Whether the peer with this user id is foreign. The id is undefined if the lookup has failed. */
+/**
+ * Whether the peer with this user id counts as another user than the owner. `uid` is undefined if the lookup failed.
+ */
 export type ForeignTest = (uid: number | undefined) => boolean;
 
-/** The test for a shared socket, on which every peer is foreign unless it is known to be the owner. */
+/** The test for a shared socket, where every peer counts as another user unless it is known to be the owner. */
 export const isNotOwner: ForeignTest = (uid) => uid === undefined || uid !== process.geteuid?.();
 
 export class SharingWatch {
@@ -35,8 +37,9 @@ export class SharingWatch {
   }
 
   /**
-   * Returns the test for a connection that is accepted now, or undefined if it must be the owner's. If the file has
-   * changed but is private, this also starts the wait for an empty backlog.
+   * Returns a function that tests whether a newly accepted connection is another user's. Returns undefined if only the
+   * owner can have connected. If the socket file has changed but is private, this also starts waiting for the kernel's
+   * backlog to empty.
    */
   check(): ForeignTest | undefined {
     const entry = entryAt(this.path);
@@ -48,14 +51,15 @@ export class SharingWatch {
       else if (!this.#isSettling) void this.#settle(own.ctimeNs);
     }
     if (this.#wasShared) return isNotOwner;
-    // The change may have been a mere `touch`, so a peer is foreign only if its user could not open the private file.
+    // The socket was not seen to be shared, and a mere `touch` may have changed its file. So a peer counts as another
+    // user only if it could not have opened a private socket.
     const admitted = [process.geteuid?.(), 0, Number(own?.uid)];
     return (uid) => uid !== undefined && !admitted.includes(uid);
   }
 
   /**
-   * Trusts the private socket again once its backlog is empty, which is when a whole iteration of the event loop
-   * accepts no connection.
+   * Waits until the private socket's backlog is empty, after which its peers need no user lookup. The backlog counts as
+   * empty when a whole iteration of the event loop accepts no connection.
    */
   async #settle(ctimeNs: bigint): Promise<void> {
     this.#isSettling = true;

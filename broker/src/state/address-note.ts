@@ -1,7 +1,7 @@
 /**
- * Writes `broker.address.json` in two steps. The content is flushed before the executors' resume window begins, and the
- * file gets its final name only once the broker listens. Errors are only logged, because the broker also serves with a
- * full disk.
+ * Writes `broker.address.json` in two steps. The content is flushed early, so that the flush does not use up the time
+ * that executors have to reconnect. The file gets its final name only once the broker listens. Errors are only logged,
+ * because the broker must also run with a full disk.
  */
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { processMark } from '@reelhost/daemon/processes';
 
 export class AddressNote {
   readonly #file: string;
-  /** The draft's path. A fixed name is safe, because the broker's lock excludes other writers. */
+  /** The temporary file for the address. A fixed name is safe, because the broker's lock excludes other writers. */
   readonly #draft: string;
   #isDrafted = false;
 
@@ -24,7 +24,7 @@ export class AddressNote {
     this.#draft = `${this.#file}.next`;
   }
 
-  /** Writes the draft, and blocks until it is flushed. */
+  /** Writes the broker's socket address to a temporary file, and blocks until that file is flushed. */
   draft(socket: string, loginSocket: string | undefined): void {
     const { pid } = process;
     const address: BrokerAddressFile = {
@@ -38,7 +38,7 @@ export class AddressNote {
     });
   }
 
-  /** Replaces the last broker's address with the draft, if there is one. The folder is flushed asynchronously. */
+  /** Renames the file that {@link draft} has written, if any, to its final name. Flushes the folder asynchronously. */
   publish(): void {
     if (!this.#isDrafted) return;
     this.#attempt(() => renameSync(this.#draft, this.#file));

@@ -19,7 +19,7 @@ const RETRY_MS = 20;
 const RELEASE_MS = 100;
 const RELEASE_AFTER_KILL_MS = 5_000;
 
-/** Registers this process until it exits. The file is empty, so that it can be made on a full disk. */
+/** Registers this process as a temporary broker until it exits, with an empty file, which fits even on a full disk. */
 export function registerBorrower(stateDirectory: string): void {
   const note = join(stateDirectory, fingerprintOf(process.pid));
   writeFileSync(note, '', { mode: 0o600 });

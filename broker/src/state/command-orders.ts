@@ -41,7 +41,8 @@ export class CommandOrders implements MaintenanceTask {
   ) {}
 
   /**
-   * Consumes the claim file that a running process of the owner has made for this id. Returns whether there was one.
+   * Removes the claim file by which a running process of the owner announces that it submits or retries this job.
+   * Returns whether there was such a file.
    */
   takeClaim(jobId: string): boolean {
     let isClaimed = false;
@@ -69,14 +70,14 @@ export class CommandOrders implements MaintenanceTask {
     this.#attempt(() => this.#remove(id, id.startsWith(SCHEDULE_ORDER_PREFIX) ? ORDER_FILES : PRIVATE_FILES));
   }
 
-  /** @throws the error of the file system; the job must then stay in the journal */
+  /** Removes a job's order. @throws a file system error, in which case the job must stay in the journal */
   forget(jobId: string): void {
     if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
   }
 
   /**
-   * Removes the order of a job that `remove` has dropped. A failure is only logged and left to the next sweep, because
-   * the tombstone keeps the id from running again.
+   * Removes a job's order after a `remove` request. A failure is only logged, and {@link sweep} tries again. The
+   * leftover order cannot run, because the journal still records the job's id as used.
    */
   remove(jobId: string): void {
     this.#attempt(() => this.forget(jobId));
@@ -86,11 +87,11 @@ export class CommandOrders implements MaintenanceTask {
   sweep(stored?: Pick<StoredState, 'jobs' | 'schedules'>): void {
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {
-      // List the files before the claims, so that no new order looks unused. A file is written after its claim, and the
-      // claim is released only after its job is in the journal.
+      // A submitting process creates a claim file before it writes an order, and keeps it until the job is in the
+      // journal. So list the orders before the claim files, or a new order could look unused.
       const names = readdirSync(ordersFolder(this.stateDir));
       const claimed = new Set(readClaims(this.stateDir).flatMap((claim) => (claim.isAlive() ? claim.jobId : [])));
-      // Unfinished jobs are not looked up, because a damaged index could report them as missing.
+      // Take the unfinished jobs from memory, because a damaged index of the journal could report them as missing.
       const jobs = stored ? new Set(stored.jobs.map(({ id }) => id)) : this.view().jobs;
       const schedules = stored?.schedules ?? [...this.view().schedules.values()];
       const scheduled = new Set(

@@ -1,6 +1,7 @@
 /**
- * Stores the output that executors send, removes the output of forgotten jobs, and keeps the total within its limit.
- * The oldest output is removed first, and that of running jobs last. Output that a dependent may still read stays.
+ * Stores the output that executors send, and removes it once retention has removed its job. Above
+ * `max_output_total_bytes`, the oldest output is removed first, and that of running jobs last. Output that a dependent
+ * job may still read stays.
  *
  * The command executor writes its files itself, so sizes come from the disk. The directory is listed only when it has
  * changed, and a job is measured only while it runs and once after that. A job that prints nothing costs nothing here.
@@ -29,7 +30,9 @@ export interface KnownJobs {
   isKept(jobId: string): boolean;
   /** Whether only the job's id is kept, as a tombstone. */
   isRemoved?(jobId: string): boolean;
-  /** Whether the job's output is still needed, because a dependent or the root job of this step has not succeeded. */
+  /**
+   * Whether the job's output must stay for a job that has not succeeded: a dependent job, or a step's outermost job.
+   */
   isNeeded(jobId: string): boolean;
   /** Whether the job is a step whose parent still runs, and so may be reading the step's output. */
   mayBeRead?(jobId: string): boolean;
@@ -40,7 +43,7 @@ interface Entry {
   writtenAt: number;
 }
 
-/** The minimum disk space of a folder or file. Counting it also limits the number of files. */
+/** The disk block size to which file sizes are rounded up, so that the output limit also bounds the number of files. */
 const BLOCK_BYTES = 4_096;
 /** An allowance for the partly filled disk blocks of one job's files. */
 const OVERHEAD_BYTES = 16 * BLOCK_BYTES;
@@ -62,11 +65,11 @@ export class OutputStore implements MaintenanceTask {
   readonly #changed = new Set<string>();
   /** The open writers, by execution id. */
   readonly #writers = new Map<string, OutputWriter>();
-  /** Jobs whose needed output keeps the total above its limit. */
+  /** While the stored output exceeds its total limit, the jobs whose output must stay because other jobs need it. */
   #needed: string[] = [];
   /**
-   * Finished steps whose output cannot be replayed. The client that reads such output frees it. This store does so if
-   * that client was killed.
+   * Finished steps whose stored standard output cannot be replayed. The client that reads such output normally deletes
+   * it. This store deletes it if that client was killed.
    */
   readonly #unreplayable = new Set<string>();
   #bytes = 0;
@@ -190,7 +193,7 @@ export class OutputStore implements MaintenanceTask {
     this.#listAgainAt = begun + (performance.now() - begun) * LISTING_PAUSE;
   }
 
-  /** Works in slices, so that no request waits long. */
+  /** Calls `work` for each job id, and yields to the event loop every `SLICE_MS`, so that no request waits long. */
   async #each(ids: readonly string[], work: (id: string, isRunning: boolean) => unknown): Promise<void> {
     let running: ReadonlySet<string> | undefined;
     for (const id of ids) {
@@ -233,7 +236,9 @@ export class OutputStore implements MaintenanceTask {
     writeFileSync(join(this.directory, id + REMOVED), '', { mode: 0o600 });
   }
 
-  /** Shortens the output of a running job. Its first piece and the one that is being written stay. */
+  /**
+   * Removes output files of a running job until all stored output fits `limit`. The job's first and last files stay.
+   */
   #trim(id: string, limit: number): void {
     const folder = join(this.directory, id);
     const pieces = piecesIn(folder).filter(({ gap }) => gap === undefined);

@@ -54,7 +54,7 @@ export class SessionDirectories {
   /**
    * Replaces each link to a pin by a copy. No job of the session may run meanwhile. After a crash, each file is either
    * the link or a complete copy.
-   * @throws the error of the file system; ENOSPC also if a copy would take the host's reserve
+   * @throws the error of the file system; ENOSPC also if a copy would leave less than `hostReserveBytes` free
    */
   async unpin(sessionId: string): Promise<void> {
     const path = this.pathOf(sessionId);
@@ -76,7 +76,7 @@ export class SessionDirectories {
     await removeTree(pinFolderOf(path));
   }
 
-  /** Removes a session's directory and its pins. Files that cannot be removed stay for the next sweep. */
+  /** Removes a session's directory and its pins. Files that cannot be removed are tried again at the next start. */
   remove(sessionId: string): Promise<void> {
     const path = this.pathOf(sessionId);
     return removeTree(pinFolderOf(path)).finally(() => removeTree(path));

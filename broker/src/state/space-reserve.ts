@@ -11,9 +11,9 @@ const BLOCK_BYTES = 1_048_576;
 
 export class SpaceReserve {
   /**
-   * `marginBytes` must be free beyond the reserve, because with less, new work would only fill the disk again.
-   * `reclaim` runs before each measurement, and returns the bytes that it has freed but the file system does not report
-   * yet.
+   * @param marginBytes must be free in addition to the reserve file, or new work would only fill the disk again
+   * @param reclaim may free space before each measurement of the disk. It returns the freed bytes that the file system
+   * does not report yet.
    */
   constructor(
     private readonly path: string,
