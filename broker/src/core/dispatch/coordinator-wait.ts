@@ -9,7 +9,8 @@ import type { Core } from '../state.js';
 import { waitingView } from './waiting.js';
 
 /**
- * Returns the blocker of a busy coordinator's own work. For an idle one, returns that of its next part if no part runs.
+ * Why a job that coordinates other jobs makes no progress. If it has work of its own (`isBusy`), returns what blocks
+ * that work. Otherwise, if none of its parts runs, returns what blocks the next part.
  */
 export function coordinatorWait(core: Core, { job, isBusy }: Execution): WaitingView | undefined {
   if (isBusy) return waitingView(core, job);

@@ -58,7 +58,7 @@ export function dispatch(core: Core): void {
     const isOpen = !core.draining && core.degraded === null;
     const demands: Demand[] = [];
     keepReserved(core, isOpen ? runRound(core, demands) : []);
-    // Only a whole round shows which resident executors are left without a job.
+    // Load and unload resident executors only after every due job was considered, because any job may need them.
     if (!isOpen || core.dispatchWanted) continue;
     if (beginFirstStarts(core)) checkDeadlockSoon(core);
     for (const demand of demands) evictFor(core, demand);
@@ -67,9 +67,12 @@ export function dispatch(core: Core): void {
   }
 }
 
-/** Returns reserved jobs to the queue in separate lanes, so that no job that a pause blocks is ahead of them. */
+/**
+ * Requeues the jobs that wait for their executor to start. They get lanes of their own, so that they are not stuck
+ * behind a job that a pause blocks.
+ */
 function keepReserved(core: Core, reserved: readonly Reserved[]): void {
-  // Keep the old reservations if the round must be repeated, because it may not have reached their jobs.
+  // A round that must be repeated may not have reached every job, so the jobs keep the slots that they had reserved.
   if (!core.dispatchWanted) {
     for (const job of core.lanes.reserved.keys()) job.isReserved = false;
     core.lanes.reserved.clear();
@@ -181,8 +184,8 @@ function pushHead(core: Core, heads: Heap<Head>, lane: Lane): void {
 }
 
 /**
- * Returns a due job to `scheduled`, because its service has an outage, a dependency was retried, or work that it must
- * follow is still stopping.
+ * Returns a due job to `scheduled`. That happens if an external service that it needs is down, if a dependency was
+ * retried, or if a dependency or its own last attempt is still stopping.
  */
 function holdBack(core: Core, job: Job): void {
   moveJob(job, 'scheduled');
@@ -191,9 +194,9 @@ function holdBack(core: Core, job: Job): void {
 }
 
 /**
- * Claims a waiting job's resources, so that later jobs cannot take them. A job that only waits for a slot makes no
- * claim, unless it is exclusive or has been short of resources before. If such a job lost its claim, later jobs could
- * take the slot and the resources alternately for ever.
+ * Sets a waiting job's resources aside, so that later jobs cannot take them. If the job waits only for a slot, this is
+ * done only if it is exclusive or has been short of resources before. Otherwise later jobs could starve such a job, by
+ * taking the slot and the resources alternately.
  */
 function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget: Budget): void {
   if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
@@ -258,7 +261,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   // A step inherits its parent's idempotence. The parent would repeat an interrupted step anyway, but would fail if it
   // saw the step fail first.
   const idempotent = isDeclared || (job.step !== null && ancestorsOf(core, job)[0]?.idempotent === true);
-  // The ids must be unguessable, because a resume needs nothing else.
+  // The execution id must be unguessable, because an executor that knows it can resume the execution.
   const id = `${core.identity.instance}.${core.entropy.token()}`;
   const clock = { since: hostTime(core), heldAt: null };
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, clock, job, session, peer);

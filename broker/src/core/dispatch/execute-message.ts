@@ -20,7 +20,8 @@ import { mayPin } from './pinned-sources.js';
 const MAX_SENT_TIMEOUT_MS = 24 * 86_400_000;
 
 /**
- * Emits `execute` as a head and a tail. The driver puts the job's arguments between them, because those may be on disk.
+ * Emits `execute` as the JSON text before and after the job's arguments. The broker's I/O layer inserts the arguments,
+ * because they may be on disk.
  */
 export function sendExecute(
   core: Core,
@@ -49,8 +50,7 @@ export function sendExecute(
     if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
     if (job.priority !== 0) tail += `,"priority":${job.priority}`;
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;
-    // Another user may only tighten the umask, or that user could make the owner's files writable and put code into
-    // them.
+    // Another user may only tighten the umask. A looser one would let that user write code into the owner's files.
     if (umask !== undefined) tail += `,"umask":${job.foreign === 'submitted' ? umask | core.world.umask : umask}`;
     if (job.foreign === 'submitted') tail += ',"foreign":true';
     if (sessionId !== null) tail += `,"session_id":${quote(sessionId)}`;

@@ -1,8 +1,8 @@
 /**
- * Starts the resident executors whose tasks are still unknown, because no job can trigger their load. Each queues for
- * its resources like a client that waits for a hold. It goes ahead of all jobs, but after a failed start behind the
- * waiting ones, so that a broken executor starves no job. An executor that keeps failing evicts another one only
- * rarely, unless a job may need it.
+ * Starts each resident executor whose tasks are still unknown, so that it registers them. No job can trigger this first
+ * start. The executor queues for its resources ahead of all jobs. After a failed start it queues behind the waiting
+ * jobs, so that it cannot starve them. An executor that keeps failing evicts another one only rarely, unless a job may
+ * need it.
  */
 import type { Needs } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
@@ -18,8 +18,8 @@ const FIRST_POSITION = { priority: Number.POSITIVE_INFINITY, order: 0 };
 /** After this many failed starts in a row, an executor counts as broken. */
 const BROKEN_AFTER_FAILURES = 3;
 /**
- * How often a broken executor may evict another one. It must still be tried now and then, because a gateway cannot
- * request tasks that the host has forgotten.
+ * How often a resident executor whose starts keep failing may evict another one to try again. It must still be tried,
+ * because the host has forgotten its tasks, so no job from a gateway can trigger its start.
  */
 const BROKEN_TRY_EVERY_MS = 600_000;
 
@@ -32,7 +32,7 @@ export function queueFirstStarts(core: Core): void {
   for (const resident of core.residents.values()) {
     const key = keyOf(resident);
     const isWanted = wantsFirstStart(core, resident);
-    // A pause aborts a first start that no job waits for, because the owner wants the memory back.
+    // A pause aborts a start that only serves to learn the executor's tasks, because the owner wants the memory back.
     if (!isWanted && core.isPaused && resident.record.registration === null && resident.load?.state === 'loading')
       unload(core, resident);
     if (!isWanted || !mayLoad(core, resident) || defersToOthers(core, resident)) {
@@ -49,8 +49,8 @@ export function queueFirstStarts(core: Core): void {
 }
 
 /**
- * Loads the queued executors whose resources are available. Call it after a whole round, when the jobs have made their
- * claims. Returns whether running work may be waiting for one of the queued executors.
+ * Starts the resident executors that are queued for their first start, if their resources are available. Call it after
+ * all due jobs have been considered. Returns whether running work may be waiting for one of those executors.
  */
 export function beginFirstStarts(core: Core): boolean {
   let isAwaited = false;
@@ -58,7 +58,7 @@ export function beginFirstStarts(core: Core): boolean {
     const waiter = core.holdWaiters.get(keyOf(resident));
     if (waiter === undefined) continue;
     isAwaited ||= hasUnservedWork(core);
-    // An awaited executor ignores the jobs ahead, because they may wait for a script whose step needs this executor.
+    // If running work may need this executor, ignore the queued jobs ahead of it. They may be waiting for that work.
     const budget = isAwaited ? new Budget(core) : budgetAt(core, waiter, waiter.needs);
     if (budget.lack(waiter.needs) !== null) continue;
     if (blockingResidents(core, waiter).length > 0) evictFor(core, waiter);
@@ -67,7 +67,7 @@ export function beginFirstStarts(core: Core): boolean {
   return isAwaited;
 }
 
-/** The resources that the queued executors need for their first start. */
+/** The names of the resources that resident executors wait for in order to start and register their tasks. */
 export function resourcesOfFirstStarts(core: Core): string[] {
   return [...core.residents.values()].flatMap((each) =>
     Object.keys(core.holdWaiters.get(keyOf(each))?.needs.uses ?? {}),
@@ -80,7 +80,9 @@ function wantsFirstStart(core: Core, resident: Resident): boolean {
   return !isHeld || hasUnservedWork(core);
 }
 
-/** Whether a broken executor postpones its start, because the start would evict another executor. */
+/**
+ * Whether a resident executor whose starts keep failing postpones the next one, so as not to evict another executor.
+ */
 function defersToOthers(core: Core, resident: Resident): boolean {
   const { failures } = resident.record;
   if (failures === undefined || failures.count < BROKEN_AFTER_FAILURES || hasUnservedJob(core)) return false;

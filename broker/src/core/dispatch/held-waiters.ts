@@ -22,7 +22,7 @@ export function heldWaiters(core: Core): HeldWaiters {
 
 /**
  * Flags the executions that wait for jobs which cannot start during the host's stop. Call it after a change of the
- * policy, because a script's waiting client has already disconnected when the script is interrupted.
+ * policy. It cannot be done when the execution is interrupted, because its waiting client has disconnected by then.
  */
 export function markHeldByStop(core: Core): void {
   if (!core.policy.draining) return;

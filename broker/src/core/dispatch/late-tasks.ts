@@ -1,7 +1,7 @@
 /**
- * Loads a resident executor again when a job has no executor, because it may have been evicted before it had registered
- * all its tasks. The job's task name may simply be mistyped, so this uses only idle resources, and the executor can be
- * evicted once it has loaded.
+ * Restarts a resident executor to see whether it registers the task of a job that has no executor. Its last process may
+ * have been stopped before it had registered all its tasks. The task name may simply be mistyped, so the restart uses
+ * only resources that no other work wants. Other work can evict the executor once it has started.
  */
 import { processNeeds } from '../model/resident.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
@@ -9,7 +9,7 @@ import { budgetAt } from '../sharing/hold-positions.js';
 import { beginLoad, isOver, LATE_TASK_MS, mayLoad, needsDiscovery, rulesOf } from '../sharing/residents.js';
 import type { Core } from '../state.js';
 
-/** Loads the executors that need discovery. Call it after a whole round, when the jobs have made their claims. */
+/** Restarts resident executors to see whether they have further tasks. Call it after a whole round of dispatching. */
 export function discoverLateTasks(core: Core): void {
   for (const resident of core.residents.values()) {
     const rules = rulesOf(core, resident);
@@ -21,8 +21,8 @@ export function discoverLateTasks(core: Core): void {
       continue;
     }
     resident.needsDiscoverySince ??= core.now.mono;
-    // The delay doubles, because regular jobs could cut each discovery short, and wait for a reload of their own
-    // executor each time.
+    // Double the delay after each try. Other jobs may evict this executor each time before it has registered all its
+    // tasks, and they must then wait for their own executor to start again.
     if (!isOver(core, resident, resident.needsDiscoverySince + LATE_TASK_MS * 2 ** resident.searches - core.now.mono))
       continue;
     if (blockingResidents(core, { needs }).length > 0) evictFor(core, { needs });

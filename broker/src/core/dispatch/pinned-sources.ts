@@ -10,7 +10,7 @@ import type { Session } from '../model/session.js';
 import { type Core, log } from '../state.js';
 import { applyTransition, jobDue } from './settlement.js';
 
-/** Whether a job must wait for copies before it goes to this executor. */
+/** Whether the pins of a job's session must be replaced with copies before the job goes to this executor. */
 export function needsCopies(core: Core, job: Job, peer: Peer): boolean {
   const session = sessionOf(core, job);
   if (session === undefined) return false;
@@ -31,8 +31,8 @@ function sessionOf(core: Core, { definition: { sessionId } }: Job): Session | un
 }
 
 /**
- * Handles the end of the copying that `jobId` has caused. That job may have been cancelled since, and another job may
- * be waiting instead.
+ * Handles the end of replacing a session's pins with copies. `jobId` is the job that needed the copies. It may have
+ * been cancelled since, and another job may be waiting instead.
  */
 export function sessionUnpinned(core: Core, sessionId: string, jobId: string, errorCode: string | null): void {
   if (errorCode !== null) log(core, 'warn', 'session.unpin_failed', { sessionId, code: errorCode });

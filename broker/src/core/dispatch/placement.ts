@@ -28,9 +28,11 @@ import { belongsTo, countSteps } from '../steps/step-records.js';
 import { stepRulesOf } from '../steps/step-rules.js';
 
 /**
- * The reasons why a job cannot start, from the farthest from a start to the nearest. `capacity`: the host has less than
- * the job needs. `loan`: a step needs more than its parent holds. `parent`: the executor of a step's parent is
- * disconnected, so that attempt may be dead.
+ * The reasons why a job cannot start. A job with a later reason in this list is closer to starting.
+ *
+ * - `parent`: the executor of a step's parent is disconnected, so the parent may no longer run
+ * - `loan`: a step needs more resources than its parent holds
+ * - `capacity`: the host has fewer resources than the job needs
  */
 const BLOCKERS = [
   'executor',
@@ -80,7 +82,7 @@ export function findPlacement(core: Core, job: Job, route: Route, budget: Budget
   return best;
 }
 
-/** The demand for which resident executors must exit before this job can start. Null if none blocks the job. */
+/** The resources that resident executors must free by exiting before this job can start. Null if none has to exit. */
 export function evictionDemand(core: Core, job: Job, needs: Needs | null): Demand | null {
   if (needs === null || core.residents.size === 0) return null;
   const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
@@ -108,7 +110,7 @@ function ruleBlocker(
   if (peer.rules.draining === true && core.residents.get(needs?.shared?.executor ?? '')?.isActive === false)
     return 'stopping';
   if (sessionId !== null) return null;
-  // A reserved job also counts as started, but only on the executor that is starting for it.
+  // A job for which this executor is already being started counts as running, so no pause or drain blocks it here.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(core, ancestors, needs) !== undefined) return 'loan';
@@ -118,9 +120,12 @@ function ruleBlocker(
 }
 
 /**
- * Returns whether a drain or a pause blocks a job. Both let running jobs finish, so they do not block a job that a
- * running one waits for, whether as its step or not. The exceptions are a passive wait (see sharing/nested-waits.ts), a
- * pause that has suspended the waiting job, and an executor that may stop at any moment (see `awaitsSuccessor`).
+ * Returns whether a drain or a pause blocks a job. Both let running jobs finish, so they do not block a step or other
+ * job that a running job waits for. There are three exceptions:
+ *
+ * - The waiting client has set `passive_wait` (see sharing/nested-waits.ts).
+ * - The pause has suspended the waiting job.
+ * - The executor may be stopped at any moment (see `awaitsSuccessor`).
  */
 export function drainOrPauseBlocker(
   core: Core,
@@ -131,8 +136,8 @@ export function drainOrPauseBlocker(
   const isStopping = peer !== null && isDraining(core, peer);
   const isPaused = isPausedFor(core, job, peer);
   if (!isStopping && !isPaused) return null;
-  // If only this executor drains, a passive wait also starts its job, because the restart of one executor waits for
-  // running jobs instead of interrupting them.
+  // If only this executor drains, even a client with `passive_wait` lets its job start. The restart of one executor
+  // waits for running jobs instead of interrupting them.
   const find = isPaused || core.policy.draining ? activeWaitersOf : waitersOf;
   const waiters = ancestors.length > 0 ? ancestors : find(core, job);
   if (isStopping && (waiters.length === 0 || awaitsSuccessor(core, peer))) return 'stopping';
@@ -140,8 +145,8 @@ export function drainOrPauseBlocker(
 }
 
 /**
- * Whether even an awaited job must wait for the executor's next process, because a draining executor may be stopped at
- * any moment. False while one of the executor's own jobs waits for other jobs, because it cannot restart then.
+ * Whether a draining executor may be stopped at any moment. It then gets no job, not even one that a running job waits
+ * for. It cannot be restarted while one of its own jobs waits for other jobs.
  */
 function awaitsSuccessor(core: Core, peer: Peer): boolean {
   if (peer.rules.draining !== true) return false;
@@ -183,9 +188,9 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
 }
 
 /**
- * The id of a cancelled or lost job whose work must stop before this one starts. A cleanup job waits for its
- * dependencies. A step, and a job with steps, wait for their own last attempt. For work that continues after it has
- * reported its outcome, see `keepQueueSlot`.
+ * The id of a cancelled or lost job whose programs must stop before `job` starts. A job that cleans up after its
+ * dependencies waits for their programs. A step, or a job with steps, waits for those of its own last attempt. For work
+ * that continues after it has reported its outcome, see `keepQueueSlot`.
  */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
   let cleaned: Set<string> | undefined;

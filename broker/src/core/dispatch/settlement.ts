@@ -222,8 +222,8 @@ function leaveParent(core: Core, step: Job, parent: Job | undefined): void {
 }
 
 /**
- * Ends the outage of an availability key. `evidence` is a successful or new job with that key, which suggests that the
- * service is back. Jobs that wait for another reason keep waiting.
+ * Wakes the jobs that wait for an external service which was down. `evidence` is a successful or new job with the same
+ * `availability_key`, which suggests that the service is back. Jobs that wait for another reason keep waiting.
  */
 export function endOutage(core: Core, evidence: Job): void {
   if (evidence.definition.availabilityKey === undefined) return;
@@ -260,7 +260,10 @@ function failureOf(end: Transition): string | null {
   return end.to === 'discarded' ? oneLine(end.error.message || end.error.type) : null;
 }
 
-/** Tay's Event-v1 backoff after attempt `n`: 1 s doubling to 60 s, with up to a quarter of jitter. */
+/**
+ * The delay before a retry, in ms, as in Tay's Event-v1 backoff. It is 1 s after the first attempt and then doubles.
+ * Jitter adds up to a quarter, and the total is at most 60 s.
+ */
 function retryDelay(core: Core, attempt: number): number {
   const delay = Math.min(60_000, 1000 * 2 ** Math.min(attempt - 1, 6));
   return delay + core.entropy.upTo(Math.min(Math.floor(delay / 4), 60_000 - delay));
@@ -271,7 +274,7 @@ export function routeOf(core: Core, job: Job): Route {
   return { pin: pinOf(core, job), large: isLarge(core, job.argsBytes), op };
 }
 
-/** The runtime a job must run on, as {@link pinKey}, or null. */
+/** The {@link pinKey} of the executor that the job's session is pinned to, or null. */
 function pinOf(core: Core, job: Job): string | null {
   const session = job.definition.sessionId === null ? undefined : core.sessions.get(job.definition.sessionId);
   return session === undefined || session.runtimeId === null
@@ -286,7 +289,7 @@ function notifySubscribers(core: Core, job: Job): void {
   core.subscribers.delete(job.id);
   for (const peer of subscribers) {
     peer.watches.delete(job.id);
-    // A cancellation bypasses the pacing, so that it does not wait behind the results of other jobs.
+    // A cancellation bypasses flow control, so that it does not wait behind the results of other jobs.
     if (job.state === 'cancelled') pushOutcome(core, peer, job);
     else sendOutcome(core, peer, job);
   }
@@ -317,7 +320,7 @@ export function afterFailure(core: Core, execution: Execution, failure: JobError
 /** The transition of a job that has timed out. It overrides any report of the executor except a success. */
 export function afterTimeout(core: Core, { job, terms, waitDetail }: Execution, details?: string): Transition {
   core.counters.timeouts++;
-  // A session's op gets no advice, because the gateway sets its timeout and the host's owner cannot raise it.
+  // Do not suggest a longer timeout for a session's op, because the gateway sets it and the owner cannot raise it.
   let advice = job.definition.sessionId === null ? `${waitClause(waitDetail)}; submit it with a longer timeout` : '';
   const timeoutMs = timeoutOf({ job, terms });
   if (timeoutMs < job.definition.timeoutMs)
@@ -369,9 +372,11 @@ export function interruptedTransition(core: Core, execution: Execution): Transit
 }
 
 /**
- * Whether an execution has exceeded its time limit while no timer ran. That happens after a restart of the broker, if
- * the executor is too blocked to reconnect. False if the executor may instead have died with its host, which is assumed
- * if it is found dead within the resume window, or if neither its pid nor the cause of its loss is known.
+ * Whether an execution has exceeded its timeout unnoticed. After a restart of the broker no timer runs until the
+ * executor reconnects, and a hung executor never does.
+ *
+ * The answer is false if the executor may instead have died with its host. That is assumed if it is found dead during
+ * the time allowed for reconnecting. It is also assumed if neither its pid nor the cause of its loss is known.
  */
 function hasHungUntimed(core: Core, execution: Execution): boolean {
   const { awaySince, pid, cause } = execution;
@@ -388,12 +393,13 @@ function afterInterruption(core: Core, execution: Execution): Transition {
   const { job, extension, terms, cause, stderr } = execution;
   const executor = `executor ${terms.name ?? execution.runtimeId}`;
   if (!terms.excused && execution.isGivenUp && isStepOfOp(core, job)) {
-    // A local retry would run among the files of the interrupted attempt. The op's sender repeats it in an empty
-    // folder.
+    // Do not retry a step of a remote op here, because it would find the files of the interrupted attempt. The op's
+    // sender repeats the op in an empty folder.
     return { to: 'discarded', error: brokerError('executor_lost', `${executor} was stopped while the job ran`) };
   }
   if (terms.excused || execution.isGivenUp) {
-    // A stop that no supervisor announced may be the job's doing, such as a SIGTERM for lack of memory.
+    // If no supervisor announced the stop, requeue the job behind the others. The job may have caused the stop, as with
+    // a SIGTERM for lack of memory.
     if (isRepeatable(execution)) return { to: 'available', behind: !terms.excused };
     const what = execution.isHeldByStop
       ? 'the host stopped while the job waited for jobs that could not start during the stop'

@@ -58,7 +58,7 @@ function waitsBehind(core: Core, job: Job, { jobId, run }: Hold): boolean {
   if (reason === 'slot') return serversOf(core, job).some(({ runtimeId }) => runtimeId === run.runtimeId);
   // Count the executor's resources too, because a resident executor keeps them until this work has stopped.
   const held = mergeNeeds(run.terms.needs, core.policy.executors.get(run.terms.name ?? '')?.needs ?? null);
-  // A job that nobody serves may be for a resident executor, which needs its resources to register its tasks.
+  // A job without an executor may be for a resident executor that needs resources to start and register its tasks.
   const wanted = reason === 'executor' ? resourcesOfFirstStarts(core) : resources;
   return jobs.includes(jobId) || wanted.some((name) => countOf(held?.uses ?? {}, name) > 0);
 }

@@ -51,7 +51,10 @@ function causeView(core: Core, job: Job): WaitingView | undefined {
   return blockerView(core, job);
 }
 
-/** A busy coordinator waits for a whole-host job that had started before, unless that is one of its parts. */
+/**
+ * Reports that a coordinator's own work waits for a running whole-host job. A whole-host job that is one of the
+ * coordinator's parts does not count.
+ */
 function busyView(core: Core, job: Job): WaitingView | undefined {
   if (![...core.coordinators].some((each) => each.job === job && each.isBusy)) return undefined;
   const jobs = [...core.holds.values()]

@@ -21,8 +21,8 @@ export class WithheldJobs {
   ) {}
 
   /**
-   * Withholds the first job of a lane. Returns whether the job has left the lane for this round, so that the next one
-   * can be considered.
+   * Postpones the first job of a lane until its executor has read its earlier messages. Returns whether the job has
+   * left the lane for this round, so that the next one can be considered.
    */
   add(lane: Lane, job: Job, peer: Peer, needs: Needs | null): boolean {
     const { core } = this;

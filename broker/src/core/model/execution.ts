@@ -26,9 +26,7 @@ export class Execution implements StoredExecution {
   isBusy = false;
   /** The `detail` of the last progress update before the timeout, if its stage is `waiting`; not durable. */
   waitDetail: string | null = null;
-  /**
-   * Whether the job was waiting for jobs that could not start when the host's stop reached its executor; not durable.
-   */
+  /** Whether the host's stop found this job waiting for other jobs that could not start; not durable. */
   isHeldByStop = false;
   /** The last job or step that a program of this execution has cancelled, and when, in UTC ms; not durable. */
   lastCancel: { readonly title: string; readonly at: number } | null = null;

@@ -44,12 +44,16 @@ export class Hold {
   /** Whether the execution itself has stopped, and the hold remains only until its steps have stopped too. */
   awaitsSteps = false;
   /**
-   * The session of a leftover hold whose executor is disconnected. It does not count as stopped while the work may run.
+   * The work's session, if the work has outlived its job and its executor is disconnected. The session does not count
+   * as stopped while the work may run.
    */
   sessionId: string | null = null;
   /** The queue in which the work still occupies a slot after it has reported its outcome. See `keepQueueSlot`. */
   turnIn: string | null = null;
-  /** The executor that has reconnected with this work after the broker had given it up. Its report is pending. */
+  /**
+   * The executor that has reconnected and still has this work, which the broker had considered lost. The broker waits
+   * for its report.
+   */
   connection: { inFlight: number } | null = null;
   timer: Timer | null = null;
 

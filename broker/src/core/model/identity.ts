@@ -1,13 +1,14 @@
 /**
  * Computes the identities that distinguish executors. A name and a pid are not enough, because every container may have
- * a `worker-1` with pid 1. Two connections are the same executor only if their runtime ids and their identities are
- * equal. The first of these that an executor has is its identity:
+ * a `worker-1` with pid 1. Two connections are the same executor only if both their identities and the `runtime_id` of
+ * their `hello` are equal. An executor gets the first identity that applies:
  *
- *   i:INSTANCE_ID   the random id that its process sends
- *   p:PID:MARK      its process on this host, if the broker has found it without doubt
- *   n               its runtime id, if that has a random part, as the default of Tay's clients has. Also if it speaks
- *                   the extension and sends no pid, because the extension has always asked for a unique one then
- *   c:PID:NONCE     its connection. A later one takes it over by listing one of its executions, whose ids are secret
+ *   i:INSTANCE_ID   Its process sends a random instance id.
+ *   p:PID:MARK      The broker has found its process on this host without doubt. MARK is the process's fingerprint.
+ *   n               Its `runtime_id` alone is unique. That is assumed if the id has a random part, like Tay's default.
+ *                   `reelhost.1` has also always required a unique id from an executor that sends no pid.
+ *   c:PID:NONCE     Only its connection identifies it. A later connection takes this identity over by listing the
+ *                   secret id of one of its executions.
  */
 
 /**
@@ -50,14 +51,14 @@ export function instanceIdOf(identity: string | null): string | null {
 }
 
 /**
- * Whether two identities prove the same process. The identity `n` does not: a matching runtime id is enough to continue
- * a session, but not to end a job.
+ * Whether two results of {@link identityOf} prove that two executors are the same process. The identity `n` proves
+ * nothing, because it relies on the runtime id alone. That is enough to continue a session, but not to end a job.
  */
 export function isSameProcess(a: string | null, b: string): boolean {
   return a === b && b !== 'n';
 }
 
-/** Whether a connection may take over the identity of an earlier one, once it has shown the id of an execution. */
+/** Whether a connection that resumes an execution may take over the executor identity of an earlier connection. */
 export function mayInherit(identity: string, earlier: string): boolean {
   return identity.startsWith('c:') && earlier.startsWith(identity.slice(0, identity.lastIndexOf(':') + 1));
 }

@@ -15,8 +15,8 @@ import type { Timer } from './timers.js';
 export type JsonText = string;
 
 /**
- * All allowed transitions of a job. `executing → available` is a refusal that cost no attempt. A job that is completed
- * before it executes was skipped.
+ * All allowed transitions of a job. `executing → available` requeues a job without counting the attempt, for example
+ * when its executor refuses it. A job that is completed before it executes was skipped.
  */
 export const JOB_TRANSITIONS: Readonly<Record<JobState, readonly JobState[]>> = {
   scheduled: ['available', 'cancelled', 'discarded', 'completed'],
@@ -28,7 +28,7 @@ export const JOB_TRANSITIONS: Readonly<Record<JobState, readonly JobState[]>> = 
   cancelled: [],
 };
 
-/** Tay's numeric error codes, as `job.errors[].code` shows them. All other errors have the first one. */
+/** Tay's numeric error codes, as `job.errors[].code` shows them. An error that is not listed has `TASK_FAILED`. */
 export const TASK_FAILED = 1;
 export const TAY_ERROR_CODES: Record<string, number> = { timeout: 5, executor_lost: 7, interrupted_too_often: 7 };
 
@@ -63,7 +63,7 @@ export interface ExecutionTerms {
   readonly identity: string | null;
   /** The fingerprint of the executor's process, which distinguishes it from a later one with the same pid. */
   readonly mark: string | null;
-  /** Set if the policy limits its executor's time: the timeout of this run, and how long it may then take to stop. */
+  /** This run's timeout, and how long it may then take to stop. Set only if the owner caps the executor's timeouts. */
   readonly limit?: { readonly timeoutMs: number; readonly stopMs: number } | undefined;
   /** The work can survive its executor, as a container does. */
   readonly outlives: boolean;
@@ -71,7 +71,7 @@ export interface ExecutionTerms {
   readonly units?: ResourceUnits | undefined;
   /** For a step: the executions whose resources it uses, nearest first. See steps/lending.ts. */
   readonly lenders?: readonly string[] | undefined;
-  /** For a step and its parts: the parent's execution, whose hold lasts until this one has stopped. */
+  /** For a step and its parts: the id of the parent's execution. The parent keeps its hold until this run stops. */
   readonly parent?: string | undefined;
   /** Set once the execution has released its resources to wait for other jobs. See sharing/coordinators.ts. */
   readonly hasCoordinated?: true | undefined;
@@ -99,7 +99,7 @@ export interface StoredExecution {
   readonly extension: boolean;
   readonly idempotent: boolean;
   readonly startedAt: number;
-  /** Null in a journal of 0.2.0 or earlier. */
+  /** How much of its timeout the execution has used. Null in a journal of 0.2.0 or earlier. */
   readonly clock: RunClock | null;
   readonly terms: ExecutionTerms;
 }
@@ -114,12 +114,12 @@ export interface JobDefinition {
   readonly task: string;
   readonly queue: string;
   readonly maxAttempts: number;
-  /** The submitter named no retries, and `maxAttempts` comes from those of the task. */
+  /** Whether `maxAttempts` comes from the task's `retries`, because the submitter has set none. */
   readonly hasTaskRetries?: boolean | undefined;
   readonly timeoutMs: number;
-  /** Requested delay in ms, or null. Comparisons use this value, not the resulting moment. */
+  /** The requested delay in ms, or null. A repeated request is compared by this delay, not by the resulting time. */
   readonly delayMs: number | null;
-  /** Requested UTC ms, or null. */
+  /** The start time that the submitter has requested, in UTC ms, or null. */
   readonly runAt: number | null;
   readonly sessionId: string | null;
   readonly priority: number;
@@ -168,7 +168,10 @@ export interface Secrets {
 /** How another user of a shared socket took part in a job. */
 export type ForeignPart = NonNullable<DependencyView['foreign']>;
 
-/** A job's first submitter and its labels. They are not in the definition, so another client may repeat the request. */
+/**
+ * A job's first submitter and its labels. They are kept out of `JobDefinition`, so that the same request from another
+ * client still counts as the same job.
+ */
 export type JobOrigin = AllLabels & { readonly submitter: Submitter };
 
 /**
@@ -213,7 +216,7 @@ export class Job {
   newPriority: number | null = null;
   /** The `cancel_id` of the request that last cancelled the job. A retry keeps the id. */
   cancelId: string | null = null;
-  /** Set if another user has submitted or served the job, or taken part in a dependency. See jobs/ownership.ts. */
+  /** Set if another user has submitted or run this job or one of its dependencies. See jobs/ownership.ts. */
   foreign: ForeignPart | null = null;
   /** The id of the outermost job of the script that has submitted or last retried this job. */
   fromJob: string | null = null;
@@ -225,10 +228,10 @@ export class Job {
   stepCount: number | null = null;
   /** The cached records of this job's steps. Null until first needed, and after the job has ended. */
   stepLedger: StepLedger | null = null;
-  /** The first step of an attempt whose output has not reached the job's script. */
+  /** The first step in an attempt whose output could not be passed to the script that requested the step. */
   undeliveredStep: UndeliveredStep | null = null;
   isInLane = false;
-  /** Set once the job has had a free slot but too few resources. It then keeps them from later jobs until it starts. */
+  /** Set once the job has had a free slot but too few resources. Later jobs must then leave those resources for it. */
   isClaiming = false;
   /**
    * Whether the job waits only for its executor to start. It then counts as started, so no pause or drain blocks it.
@@ -292,8 +295,8 @@ export function runsBefore(a: Job, b: Job): boolean {
 }
 
 /**
- * Whether a job may be crashing its executor, because it was interrupted at least twice. An executor runs one suspect
- * at a time, so that the faulty job does not make the other suspects fail too.
+ * Whether a job is suspected of crashing its executor. That is so after two interruptions. An executor runs one such
+ * job at a time, so that a faulty job does not make the other suspected jobs fail too.
  */
 export function isSuspect(job: Job): boolean {
   return job.interruptions >= 2 && job.definition.sessionId === null;
@@ -304,7 +307,9 @@ export function endsSession(job: Job): boolean {
   return job.op === 'close' && job.definition.sessionId !== null;
 }
 
-/** Changes the state of a job. @throws Error if the table does not allow it: a bug of the core, never of a peer. */
+/**
+ * Changes the state of a job. @throws Error if {@link JOB_TRANSITIONS} forbids the change, which is a bug of the core.
+ */
 export function moveJob(job: Job, to: JobState): void {
   if (!JOB_TRANSITIONS[job.state].includes(to))
     throw new Error(`job ${job.id}: ${job.state} → ${to} is not a transition`);

@@ -6,7 +6,7 @@
 import type { Job, JobError } from './job.js';
 
 interface Outage {
-  /** The jobs that have failed or were held back. The first is the probe. */
+  /** The jobs that need the service, and have failed or wait for it. Only the first keeps retrying. */
   readonly jobs: Set<Job>;
   failedProbes: number;
 }
@@ -15,11 +15,11 @@ export function meansOutage(job: Job, error: JobError | null): boolean {
   return job.definition.availabilityKey !== undefined && error?.type === 'DependencyUnavailable';
 }
 
-/** The outages by key. */
+/** The external services that are down, by `availability_key`. */
 export class Outages {
   readonly #byKey = new Map<string | undefined, Outage>();
 
-  /** Notes a failure that {@link meansOutage}. @returns how many probes have failed */
+  /** Records that a job has found its service down. @returns how often the job that tests the service has failed */
   report(job: Job): number {
     const key = job.definition.availabilityKey;
     const outage = this.#byKey.get(key) ?? { jobs: new Set(), failedProbes: 0 };
@@ -29,25 +29,27 @@ export class Outages {
     return outage.failedProbes;
   }
 
-  /** The probe that a job has to wait for, if there is one. */
+  /**
+   * If the service that `job` needs is down, returns the other job that keeps retrying it. `job` must wait meanwhile.
+   */
   probeBefore(job: Job): Job | undefined {
     const probe = probeOf(this.#of(job));
     return probe === job ? undefined : probe;
   }
 
-  /** Adds a job to the outage of its key, so that it is woken when the outage ends. */
+  /** Adds a job to the outage of the service that it needs, so that it is woken when the outage ends. */
   hold(job: Job): void {
     this.#of(job)?.jobs.add(job);
   }
 
-  /** Ends the outage of a job's key. @returns its jobs */
+  /** Ends the outage of the service that a job needs. @returns the jobs that have waited for that service */
   end(job: Job): Iterable<Job> {
     const jobs = this.#of(job)?.jobs ?? [];
     this.#byKey.delete(job.definition.availabilityKey);
     return jobs;
   }
 
-  /** Removes a job that has ended without success. @returns the probe from now on */
+  /** Removes a job that has ended without success from its outage. @returns the job that now tests the service */
   leave(job: Job): Job | undefined {
     const outage = this.#of(job);
     outage?.jobs.delete(job);

@@ -32,20 +32,20 @@ export type OpLists = readonly { readonly task: string; readonly ops: readonly s
 export interface Standby {
   /** A stand-in peer with the executor's tasks and rules, but no connection. */
   readonly placeholder: Peer;
-  /** The connection of the process that was found idle. Null if none has run yet. */
+  /** The connection of the idle process that was chosen to be stopped. Null if the executor has never run. */
   readonly retired: Peer | null;
   /** The timeout of the executor's start. Null until the start has been requested. */
   startTimer: Timer | null;
 }
 
-/** The fields of the next `jobs_ended`. */
+/** The counts and ids of ended jobs that the next `jobs_ended` message will carry. */
 export type EndTally = Record<'done' | 'failed' | 'cancelled' | 'skipped' | 'last_ended_at', number> &
   Record<'job_ids' | 'session_ids', string[]>;
 
 export class Peer {
   mode: 'new' | 'client' | 'embedded' | 'worker' = 'new';
   runtimeId = '';
-  /** See identity.ts. Empty for a client. */
+  /** Distinguishes executors that have the same `runtimeId`; see identity.ts. Empty for a client. */
   identity = '';
   /**
    * An executor's pid on this host. `mark` is that process's fingerprint. Both are null if the broker has not found it.
@@ -84,16 +84,15 @@ export class Peer {
   readonly quickTasks = new Set<string>();
   readonly tasks = new Map<string, TaskDeclaration>();
   /**
-   * Ids of the finished executions whose reports were pending when the executor reconnected, in the order of `resume`.
+   * The ids of the executions that the executor listed as finished when it reconnected, but had yet to report. They are
+   * in the order of its `resume` list.
    */
   owed: readonly string[] = [];
   /** Jobs whose progress and end the broker reports to this connection. */
   readonly watches = new Set<string>();
-  /**
-   * Bytes of `execute` messages and outcomes that the connection has not confirmed with a receipt. See jobs/pacing.ts.
-   */
+  /** The bytes of `execute` messages and job outcomes whose delivery is not confirmed yet. See jobs/pacing.ts. */
   untakenBytes = 0;
-  /** The part of `untakenBytes` for which no receipt has been requested yet. */
+  /** The part of `untakenBytes` for which the core has not yet requested a confirmation of delivery. */
   bytesSinceReceipt = 0;
   /** The sizes of the outcomes that are pending until the peer has read more, by job id and oldest first. */
   readonly owedOutcomes = new Map<string, number>();
@@ -108,15 +107,13 @@ export class Peer {
   refusingUntil = 0;
   /** If the peer missed a `ping`: monotonic ms of its last message. Otherwise null. */
   silentSince: number | null = null;
-  /** Unanswered pings to a plain executor. See jobs/start-probe.ts. */
+  /** The number of unanswered pings to an executor without `reelhost.1`. See jobs/start-probe.ts. */
   owedPongs = 0;
-  /**
-   * The last execution that was freed because pongs showed that the executor had dropped it. See jobs/start-probe.ts.
-   */
+  /** The id of the last execution that the executor has dropped without starting it. See jobs/start-probe.ts. */
   lastDroppedId: string | null = null;
   /**
-   * Whether the executor has run a job without sending `started` first. Its pongs then cannot prove that it dropped a
-   * job.
+   * Whether the executor has run a job without sending `started` first. A missing `started` then does not prove that it
+   * has dropped a job. See jobs/start-probe.ts.
    */
   worksUnannounced = false;
   /** The broker is closing this connection. */

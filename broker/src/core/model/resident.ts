@@ -5,9 +5,9 @@ import type { Needs } from './needs.js';
 import type { Peer } from './peer.js';
 import type { Timer } from './timers.js';
 
-/** The hold of one process, from before its start until it and its programs have exited. */
+/** The hold of a resident executor's process, from before its start until it and its programs have exited. */
 export interface Load {
-  /** The policy's `start_id` at the time when the broker granted this load. */
+  /** The supervisor's id for this start of the process: the policy's `start_id` when the broker granted the hold. */
   readonly startId: string;
   /** `overdue` means that the process has not registered in time, and must be killed. */
   readonly state: 'loading' | 'loaded' | 'unloading' | 'overdue';
@@ -27,13 +27,13 @@ export interface Registration
   readonly tasks: Readonly<Record<string, Omit<TaskDeclaration, 'attributes'> & { readonly attributes: string }>>;
   /** The names in `tasks` that an earlier process has registered, but the latest one has not yet. */
   readonly lateTasks?: readonly string[];
-  /** A process has run long enough to register all its tasks. */
+  /** Whether a process of the executor has run long enough to register all its tasks. */
   readonly isComplete?: boolean | undefined;
 }
 
 /** The state of a resident executor that the journal stores. */
 export interface ResidentRecord {
-  /** The `resident_id` to which `registration`, `hasFailed` and `failures` apply. */
+  /** The executor's `resident_id` in the policy. A new id resets `registration`, `hasFailed` and `failures`. */
   readonly id: string | undefined;
   readonly registration: Registration | null;
   /** The tasks of the last discarded registration. The executor's next process probably has them too. */
@@ -53,7 +53,8 @@ export class Resident {
   /** Monotonic ms since which the executor has been loaded but disconnected, or null. */
   awaySince: number | null = null;
   /**
-   * Monotonic ms since which the executor could have been loaded to discover further tasks. See dispatch/late-tasks.ts.
+   * Monotonic ms since which the executor has been eligible for a restart to see whether it has further tasks. Null if
+   * it is not eligible. See dispatch/late-tasks.ts.
    */
   needsDiscoverySince: number | null = null;
   /** How often the executor has been loaded to discover further tasks. */

@@ -13,8 +13,8 @@ export function timeoutOf({ job, terms }: { readonly job: Job; readonly terms: E
 }
 
 /**
- * Whether a run has exceeded its timeout plus its grace period for stopping. `stoppingMs` is the time since the run was
- * detached from its job.
+ * Whether a run has exceeded its timeout plus its grace period for stopping. `stoppingMs` is the time since its job
+ * stopped waiting for the run, for example after a cancellation.
  */
 export function isOverdue({ clock, terms: { limit } }: StoredExecution, hostNow: number, stoppingMs = 0): boolean {
   if (limit === undefined || clock === null) return false;

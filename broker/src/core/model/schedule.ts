@@ -33,8 +33,8 @@ export class Schedule {
   /** UTC ms of the next firing, or null if there will be no more. */
   nextAt: number | null = null;
   /**
-   * The next firing, in UTC ms, while the wall clock is set so far back that waiting for `nextAt` would skip firings.
-   * Otherwise null. An `every` schedule keeps it across a restart, and a cron schedule recomputes it.
+   * Replaces `nextAt` after the wall clock was set back so far that waiting for `nextAt` would skip firings. In UTC ms,
+   * or null. An `every` schedule keeps this time across a restart, and a cron schedule recomputes it.
    */
   interimAt: number | null = null;
   lastAt: number | null = null;
@@ -68,7 +68,8 @@ export function sameTimes(a: ScheduleDefinition, b: ScheduleDefinition): boolean
 
 function parts(definition: ScheduleDefinition): readonly unknown[] {
   const { task, args, kind, cron, everyMs, zone, offsetMinutes, overlap, catchUp } = definition;
-  // Ignore the options that journals of earlier releases lack, because a changed `every` schedule would fire at once.
+  // Ignore the options that earlier releases did not store. Otherwise an unchanged `every` schedule would count as
+  // changed after an upgrade, and fire at once.
   const ignored = ['explicit_retries', ...Object.keys(labelsOf({}))];
   const options = Object.entries(definition.options).filter(([key]) => !ignored.includes(key));
   return [task, args, kind, cron, everyMs, zone ?? offsetMinutes, overlap, catchUp, options.sort()];

@@ -7,12 +7,12 @@ import type { Timer } from './timers.js';
 export class Session {
   state: SessionState = 'open';
   closedAt: number | null = null;
-  /** The executor that serves a pinned session since its first job, with the fields of its `Peer`. */
+  /** These four fields identify the executor that a pinned session is bound to. They are copied from its `Peer`. */
   runtimeId: string | null = null;
   runtimeIdentity: string | null = null;
   runtimePid: number | null = null;
   runtimeMark: string | null = null;
-  /** UTC ms at which the broker gave up on the runtime. Null unless the session is lost. */
+  /** UTC ms at which the broker stopped waiting for the session's executor. Null unless the session is lost. */
   lostAt: number | null = null;
   /** The current job. It stays here until its execution has ended too. */
   running: Job | null = null;
@@ -22,7 +22,7 @@ export class Session {
   /** Answers the requests that wait for the end of the session. */
   readonly closers: (() => void)[] = [];
   graceTimer: Timer | null = null;
-  /** When to check for the absent runtime of a pinned session, or when to close a lost session. */
+  /** The timer that polls for the disconnected executor of a pinned session, or that closes a lost session. */
   lossTimer: Timer | null = null;
   /** Ids of finished jobs whose results are kept, oldest first. */
   readonly kept: string[] = [];
@@ -42,7 +42,7 @@ export function isBusy(session: Session): boolean {
   return session.running !== null || session.runningExecution !== null;
 }
 
-/** Frees the session when both its job and the execution have ended. */
+/** Frees the session for its next job, once the current job and that job's execution have both ended. */
 export function release(session: Session): void {
   const { running, runningExecution } = session;
   if (runningExecution === null && running !== null && isFinal(running.state)) session.running = null;

@@ -18,7 +18,7 @@ export interface StepRecord {
   readonly job: string;
   /** The id of the parent's execution that has made the latest request. */
   readonly askedIn: string;
-  /** The job id that the request has proposed. It distinguishes a resent request from a second use of the name. */
+  /** The job id in the latest request for the step. It tells a resent request from a second use of the step's name. */
   readonly askedAs: string;
   readonly course: StepCourse;
 }
@@ -29,27 +29,27 @@ export interface StepCourse {
   readonly asked: number;
   /** The number of the request that has created the step's job. */
   readonly ran: number;
-  /** The root's request count when the step first ended under a running parent. */
+  /** The value of `StepLedger.requests` when the step first ended while its parent was still running. */
   readonly firstEnded?: number | undefined;
   /**
-   * The root's request count when the step's job failed under a running parent. It is cleared for a background server
-   * that its script has stopped.
+   * The value of `StepLedger.requests` when the step's job failed, if its parent was still running. It is cleared if
+   * the step was a background server that its script has stopped.
    */
   readonly failed?: number | undefined;
   /** The process id of the shell that has made the latest request, if a shell has. */
   readonly shell?: number | undefined;
-  /** Set if the step was stopped after its shell had run another step concurrently, as a background server would be. */
+  /** Set if the step may be a background server: its shell ran another step beside it, and it was then stopped. */
   readonly mayBeServer?: true | undefined;
   /**
-   * Set if the parent has continued after this step's failure and has not itself failed since, so the failure is
-   * replayed.
+   * Set if the parent has continued after this step's failure. A later attempt then gets the same failure replayed. The
+   * flag is cleared when the parent itself fails.
    */
   readonly isPassed?: true | undefined;
   /**
    * Set if the step has succeeded after a shutdown had interrupted an earlier step. Its result is then not replayed.
    */
   readonly followsCutOff?: true | undefined;
-  /** The path of an earlier step that had run again when this one was last replayed, so this result may be stale. */
+  /** The path of an earlier step that ran again before this step was replayed. This step's result may then be stale. */
   readonly staleAfter?: string | undefined;
   /** Why the latest request for its name was refused. */
   readonly refused?: 'changed' | 'duplicate' | undefined;
@@ -60,11 +60,11 @@ export interface StepCourse {
 /** A step whose output has not reached its script whole. */
 export interface UndeliveredStep {
   readonly askedIn: string;
-  /** Names the step, and gives the reason. */
+  /** The clause of the job's error message that says which step's output is missing. */
   readonly text: string;
   /**
-   * The names of the steps that could not be stored as jobs, if nothing else is missing. The attempt may request them
-   * again.
+   * The names of the steps that the broker could not store, and that the attempt may request again. Absent if the
+   * attempt can no longer succeed, for example because a step's output was lost.
    */
   readonly unstored?: readonly string[];
 }

@@ -17,7 +17,7 @@ const nothing = (): void => undefined;
 /** A deadline and its callback. */
 export class Timer {
   private readonly bucket: number;
-  /** The same deadline on the other clock. */
+  /** The timer for the same deadline on the wall clock, if this monotonic timer has one. */
   pairedTimer: Timer | null = null;
 
   /** `at`: in the milliseconds of its clock. */

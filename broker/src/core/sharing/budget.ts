@@ -71,7 +71,7 @@ export class Budget {
     for (const [key, waiter] of this.core.holdWaiters) {
       if (this.#passed.has(waiter) || isAhead(job, waiter)) continue;
       this.#passed.add(waiter);
-      // All work of a client shares one hold, which is counted already.
+      // Skip a client that already has a hold. All its work shares that hold, whose resources are already subtracted.
       if (!this.core.holds.has(key)) this.take(awaitedNeeds(this.core, waiter), undefined, waiter);
     }
   }

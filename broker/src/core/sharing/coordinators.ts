@@ -20,7 +20,7 @@ export function coordinate(core: Core, execution: Execution, isBusy: boolean): v
   core.coordinators.add(execution);
   releaseHold(core, execution.executionId);
   execution.terms = { ...execution.terms, needs: null, units: undefined, hasCoordinated: true };
-  // Reset the count, because the job's parts do the work that could crash an executor, and each has its own count.
+  // Reset the count of interruptions. The job's parts do the work that could crash an executor, and count their own.
   execution.job.interruptions = 0;
   core.records.jobs.add(execution.job);
   core.dispatchWanted = true;

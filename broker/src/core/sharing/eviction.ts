@@ -1,6 +1,6 @@
 /**
- * Evicts idle resident executors whose resources other work needs. The budget decides which work is next, and ignores
- * idle executors. That work still starts only when the processes that hold its resources have exited.
+ * Stops (evicts) idle resident executors whose resources other work needs. `Budget` counts their resources as free when
+ * the next work is chosen. That work still starts only when the processes that hold its resources have exited.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { countOf, type Needs, sharedUnits } from '../model/needs.js';
@@ -12,7 +12,7 @@ import { connectionsOf, isBusy, mayUnload, unload } from './residents.js';
 /** The resources that waiting work requests. If `units` is set, the work can use only those units. */
 export type Demand = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
 
-/** The resident executors in `among` that hold resources of which the demand is short. */
+/** The resident executors in `among` that hold resources which the waiting work lacks. */
 export function blockingResidents(
   core: Core,
   { needs, units }: Demand,
@@ -25,17 +25,17 @@ export function blockingResidents(
   return among.filter((resident) => {
     const { name, load } = resident;
     if (load === null || name === needs.shared?.executor) return false;
-    // Whole-host work evicts every idle executor. A busy one blocks it only through its resources, because a whole-host
-    // step may run beside jobs that wait for steps.
+    // Every idle resident executor must exit for whole-host work. A busy one counts only if it holds needed resources,
+    // because its jobs may just be waiting for steps, and a whole-host step may run beside such jobs.
     if (needs.exclusive && !isBusy(core, resident)) return true;
     return scarce.some((each) => countOf(load.uses, each) > 0) || sharedUnits(units, load.units).length > 0;
   });
 }
 
 /**
- * Evicts no more executors than the demand needs. It prefers one whose exit alone suffices, and among those the one
- * that has been idle longest. While the demand must wait for an executor that cannot be unloaded yet, none is evicted,
- * because the others may fit beside the work.
+ * Stops as few idle resident executors as `demand` requires. It prefers one whose exit alone frees enough, and among
+ * those the one that has been idle longest. If stopping all idle executors would not free enough, none is stopped. The
+ * later exit of a busy one may then be sufficient.
  */
 export function evictFor(core: Core, demand: Demand): void {
   const staying = [...core.residents.values()].filter(({ isActive }) => isActive);
@@ -49,7 +49,7 @@ export function evictFor(core: Core, demand: Demand): void {
   if (!freesEnough(idle)) return;
   const alone = idle.find((resident) => freesEnough([resident]));
   let victims = alone === undefined ? idle : [alone];
-  // Keep each victim whose exit is not needed, beginning with the most recently used.
+  // Spare each executor whose exit is not needed, beginning with the most recently used.
   for (const spared of victims.toReversed()) {
     const others = victims.filter((resident) => resident !== spared);
     if (freesEnough(others)) victims = others;

@@ -1,6 +1,7 @@
 /**
- * Keeps the queue positions of a client that waits for a hold. Each piece of its work gets its own position when the
- * client first names it. Only the oldest position blocks jobs, and no later work inherits it.
+ * Keeps the queue positions of a client that waits for a hold. The client may wait for several pieces of work, such as
+ * the model relay's requests. Each gets its own position when the client first lists it. Only the oldest position
+ * blocks jobs, and no later work inherits it.
  */
 import { type HoldWaiter, isAhead, type Position } from '../model/hold.js';
 import { countOf, type Needs } from '../model/needs.js';
@@ -54,7 +55,7 @@ function raisedPosition({ claims, executions }: Core, { priority, order }: Posit
 export function budgetAt(core: Core, position: Position | null, needs: Needs): Budget {
   const budget = new Budget(core);
   for (const claim of core.claims) if (position === null || isAhead(claim.job, position)) budget.take(claim.needs);
-  // Clients and first starts of resident executors wait for each other, and a client wins a tie.
+  // A client and a resident executor that wants to start both wait if the other is ahead. The client wins a tie.
   for (const other of core.holdWaiters.values()) {
     const isClient = other.needs.shared === undefined;
     if (isClient === (needs.shared === undefined)) continue;

@@ -21,8 +21,8 @@ export function recordOps(core: Core, peer: Peer): void {
 }
 
 /**
- * Records a peer's ops after `register_tasks`. A stopping executor never sends that request, so an empty registration
- * confirms that the peer has withdrawn its ops on purpose.
+ * Records which ops an executor lists after `register_tasks`. A stopping executor never sends that request. So if the
+ * executor has no task afterwards, it has given up its ops on purpose, and other executors may take them.
  */
 export function recordRegistration(core: Core, peer: Peer): void {
   if (peer.tasks.size > 0) recordOps(core, peer);
@@ -30,8 +30,8 @@ export function recordRegistration(core: Core, peer: Peer): void {
 }
 
 /**
- * Watches a peer that has withdrawn its last task. If it stays connected and idle for `resumeWindowMs` without
- * draining, it is not stopping, so its ops are released.
+ * Watches an executor that has unregistered its last task, as it does before a stop. If it stays connected and idle for
+ * `resumeWindowMs` without draining, it is not stopping. Other executors may then take the ops that it had listed.
  */
 export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   peer.withdrawalTimer?.cancel();
@@ -43,8 +43,8 @@ export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
 }
 
 /**
- * Call it after `hello`. If a process that had ops reconnects and registers no task, it has withdrawn them while it was
- * disconnected, so {@link awaitStop} applies.
+ * Handles an executor's reconnect; call it after `hello`. A process that had listed ops may have withdrawn them while
+ * it was disconnected. So {@link awaitStop} frees those ops for other executors unless it registers a task again.
  */
 export function recordReturn(core: Core, peer: Peer): void {
   const lists = core.keptOps.get(keeperName(peer) ?? '') ?? [];
@@ -70,8 +70,8 @@ function record(core: Core, name: string | null): void {
 }
 
 /**
- * Updates the kept ops after a change of the policy, because an executor may have registered before its new rules
- * applied.
+ * Records again which ops each connected executor has listed. Call it after a change of the policy, because an executor
+ * may have registered before it got the rule `keeps_ops`.
  */
 export function reconcileKeptOps(core: Core, before: Policy): void {
   for (const name of before.executors.keys()) {
@@ -80,7 +80,7 @@ export function reconcileKeptOps(core: Core, before: Policy): void {
   for (const peer of core.peers.values()) recordOps(core, peer);
 }
 
-/** The name of an executor for which this op is kept. Without `op`, any op of the task counts. */
+/** The name of the executor that keeps this op to itself even while disconnected. Without `op`, any op counts. */
 export function keeperOf(core: Core, task: string, op?: string): string | undefined {
   for (const [name, lists] of core.keptOps) {
     const isListed = lists.some((list) => list.task === task && (op === undefined || list.ops.includes(op)));

@@ -1,11 +1,12 @@
 /**
- * Finds the running jobs that wait for an independent job, as a script does for its plain `reelhost run`. The waiting
- * client reveals this: it names its own job in `within_job`, and watches the other one.
+ * Finds the running jobs that wait for a job which is not their step, as a script does for its plain `reelhost run`.
+ * The waiting client names its own job in `within_job`, and watches the other job.
  *
- * A pause or a stop that lets the waiter finish must let the awaited job start. That does not apply to a job that was
- * only submitted, nor to a wait that the client declares as passive, which may cover a whole queue. Only `stop --drain`
- * also starts the jobs that a passive waiter has submitted, because an interrupted script would submit the finished
- * ones again.
+ * A pause or a stop that lets the waiting job finish must let the awaited job start. A job that was only submitted
+ * stays queued. So do the jobs of a client that sets `passive_wait`, because such a wait may cover a whole queue.
+ *
+ * `stop --drain` makes one exception to `passive_wait`: it starts the jobs that the waiting script itself has
+ * submitted. If that script were interrupted, it would submit the finished jobs again.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
@@ -20,11 +21,11 @@ const MAX_EXAMINED = 1_024;
 
 /** The executions that cannot end while the host takes no new work. */
 export interface HeldWaiters {
-  /** The executions that a stop would block. The set is also computed before a stop has begun. */
+  /** The executions that wait for a job which would not start during a stop. Computed even if no stop has begun. */
   readonly byStop: ReadonlySet<Execution>;
   /** The subset of `byStop` that `stop --drain` would block too. */
   readonly byDrain: ReadonlySet<Execution>;
-  /** The executions that the current pause blocks. Empty unless the host is paused. */
+  /** The executions that wait for a job which the current pause keeps queued. Empty unless the host is paused. */
   readonly byPause: ReadonlySet<Execution>;
 }
 
@@ -37,8 +38,8 @@ export function waitersOf(core: Core, job: Job): Execution[] {
 }
 
 /**
- * The waiters that let a job start during a pause or a stop. A passive waiter always counts if it watches a running
- * job, so that the parts of that job can start.
+ * The executions whose wait for `job` lets it start during a pause or a stop. A client with `passive_wait` normally
+ * lets no job start. It does count if the job that it watches already runs, so that the parts of that job can start.
  */
 export function activeWaitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(
@@ -49,13 +50,19 @@ export function activeWaitersOf(core: Core, job: Job): Execution[] {
   );
 }
 
-/** The outermost job for which a client works, so that a script and its steps own the same jobs. */
+/**
+ * The id of the job on whose behalf a client submits jobs. For a step, this is the id of its outermost ancestor, so
+ * that a script and its steps count as one submitter.
+ */
 export function scriptOf(core: Core, { fromJob, isForeign }: Peer): string | null {
   const job = fromJob === null || isForeign ? undefined : core.jobs.get(fromJob);
   return job?.step?.root ?? job?.id ?? null;
 }
 
-/** Whether a client's wait starts a job that it watches, although the host takes no new work. */
+/**
+ * Whether a job may start during a pause or a stop because this client waits for it. With `withOwn`, a client with
+ * `passive_wait` lets the jobs start that its own script has submitted.
+ */
 function waitStartsJob(core: Core, client: Peer, { fromJob }: Job, withOwn: boolean): boolean {
   return !client.hasPassiveWait || (withOwn && fromJob !== null && fromJob === scriptOf(core, client));
 }
@@ -88,7 +95,10 @@ export function countNeededJobs(core: Core, withOwn: boolean): number {
   return neededJobs(core, withOwn).filter((job) => isQueued(job) && !cannotStart(core, job)).length;
 }
 
-/** The executions that wait passively for a queued job which `isHeld` accepts, and which no other wait would start. */
+/**
+ * The executions whose client has `passive_wait` and watches a job that stays queued during a pause or a stop. `isHeld`
+ * says which jobs the pause or stop blocks. A job that another wait lets start does not count.
+ */
 export function passiveWaiters(core: Core, isHeld: (job: Job) => boolean, withOwn: boolean): Execution[] {
   const needed = new Set(neededJobs(core, withOwn));
   const stays = (job: Job): boolean => isQueued(job) && !needed.has(job) && isHeld(job);
@@ -101,7 +111,9 @@ function neededJobs(core: Core, withOwn: boolean): Job[] {
   return awaitedJobs(core, waitingClients(core), (client, job) => waitStartsJob(core, client, job, withOwn));
 }
 
-/** Whether a job has yet to start. A reserved job counts as started, and so does any job of an open session. */
+/**
+ * Whether a job has yet to start. It counts as started if its executor is starting for it, or if it is in a session.
+ */
 function isQueued({ state, isReserved, definition }: Job): boolean {
   return state !== 'executing' && !isFinal(state) && !isReserved && definition.sessionId === null;
 }
@@ -145,7 +157,7 @@ export function waitsForJobs(core: Core, execution: Execution): boolean {
   return waitingClients(core).some((client) => enclosingRun(core, client) === execution);
 }
 
-/** The executions that cannot end before an awaited job which no executor serves, or whose start time has not come. */
+/** The executions that wait, directly or not, for a job that has no executor or whose start time has not come. */
 export function stalledWaiters(core: Core): Set<Execution> {
   const stalled = awaitedJobs(core).flatMap((job) => (cannotStart(core, job) ? waitersOf(core, job) : []));
   return withEnclosingRuns(core, stalled);
@@ -181,8 +193,8 @@ function waitingClients(core: Core): Peer[] {
 }
 
 /**
- * The execution within which a client runs. Another user's claim is ignored, because it would let any job bypass a
- * pause.
+ * The execution within which a client runs. The `within_job` of another user's client is ignored, because it would let
+ * any job bypass a pause.
  */
 function enclosingRun(core: Core, { withinJob, isForeign }: Peer): Execution | undefined {
   return withinJob === null || isForeign ? undefined : runningExecution(core, withinJob);

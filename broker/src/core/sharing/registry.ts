@@ -15,7 +15,10 @@ import { type HeldWaiters, isRepeatableWithWaiters, stalledWaiters, waitersOf } 
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
-/** UTF-16 units that are reserved for the rest of the message, and for 4,096 executors without their tasks. */
+/**
+ * The space that a message with the list of executors keeps for everything but their tasks, in UTF-16 units. It is
+ * enough for 4,096 executors.
+ */
 const ENVELOPE_UNITS = 1_048_576;
 
 export function watchRegistry(core: Core, peer: Peer, request: RequestOf<'watch_registry'>): void {
@@ -210,7 +213,7 @@ export function serve(core: Core, peer: Peer, task: string, declaration: TaskDec
 export function unregisterTasks(core: Core, peer: Peer, request: RequestOf<'unregister_tasks'>): void {
   if (peer.mode === 'client') return refuseClient(core, peer, request);
   for (const task of request.tasks) withdraw(core, peer, task);
-  // The request counts even if it has removed nothing, because an earlier connection may have registered the tasks.
+  // Treat the executor as stopping even if no task was removed, because an earlier connection may have registered it.
   if (request.tasks.length > 0 && peer.tasks.size === 0) awaitStop(core, peer);
   else recordOps(core, peer);
   registryChanged(core);

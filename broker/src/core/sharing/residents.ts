@@ -55,8 +55,8 @@ export function reconcileResidents(core: Core): void {
 }
 
 /**
- * Enforces the timeout of a load. After an overdue start the next one gets twice as long, if `timeout_ms` allows that,
- * because the executor may be downloading model weights.
+ * Enforces the time within which a resident executor must register. After a start has timed out, the next one gets
+ * twice as long, if `timeout_ms` allows that, because the executor may be downloading model weights.
  */
 function limitLoading(core: Core, resident: Resident, { since }: Load): void {
   const doubledMs = Math.min(2 * (resident.record.overdueMs ?? 0), rulesOf(core, resident).timeout_ms ?? 0);
@@ -87,8 +87,8 @@ function forgetTasks(core: Core, resident: Resident, change: Partial<ResidentRec
 }
 
 /**
- * Drops the tasks that the current process has not registered again within {@link LATE_TASK_MS}. Their jobs would
- * otherwise trigger one load after another.
+ * Forgets a resident executor's old tasks that its current process has not registered within {@link LATE_TASK_MS}.
+ * Their jobs would otherwise start the executor again and again.
  */
 function completeRegistration(core: Core, resident: Resident): void {
   const { load, registration } = resident.record;
@@ -109,7 +109,8 @@ export function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.
 }
 
 /**
- * Whether a job has no executor while this executor's registration may be incomplete, so that it might serve the job.
+ * Whether this resident executor might have the task of a due job that has no executor. That is possible until one of
+ * its processes has run long enough to register all its tasks.
  */
 export function needsDiscovery(core: Core, { record: { registration } }: Resident): boolean {
   return registration !== null && registration.isComplete !== true && hasUnservedJob(core);
@@ -139,8 +140,8 @@ export function residentRegistered(core: Core, peer: Peer): void {
   const resident = core.residents.get(peer.name ?? '');
   if (resident === undefined || peer.rules.resident_id === undefined || peer.tasks.size === 0) return;
   const { load, registration } = resident.record;
-  // A process gets no jobs if it has no active load, or is another user's on the main socket, where it could claim any
-  // name.
+  // Give the process no jobs unless the executor is loading or loaded. Also give none to another user's process on the
+  // main socket, because it could use any executor's name there.
   peer.isRetired ||= !resident.isActive || (peer.isForeign && peer.socket === null);
   if (peer.isRetired || load === null) return;
   const isFirst = load.state === 'loading';

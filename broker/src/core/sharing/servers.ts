@@ -21,8 +21,8 @@ export function hasOwners(core: Core, task: string): boolean {
 }
 
 /**
- * The executors to consider for a job. An op that executors list goes only to them, even if they are busy or
- * restarting. Every other job goes to the executors without a list.
+ * The executors to consider for a job. If executors name the job's op in their `ops`, only they qualify, even if they
+ * are busy or restarting. Every other job goes to the executors that declare no `ops`.
  */
 export function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<Peer> {
   const { task } = job.definition;

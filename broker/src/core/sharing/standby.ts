@@ -11,7 +11,7 @@ import { Peer, PLAIN_DECLARATION, type Standby } from '../model/peer.js';
 import { after, type Core, log } from '../state.js';
 import { endStandby, needsLiveRegistry, registryChanged, serve } from './registry.js';
 
-/** An executor that takes longer to start no longer holds back later jobs, and its tasks count as unserved. */
+/** How long a standby executor may take to start. After that its jobs have no executor, and block no later job. */
 const START_TIMEOUT_MS = 30_000;
 /** The connection id of a placeholder. No real connection has it. */
 const NO_CONNECTION = 0;
@@ -47,7 +47,7 @@ export function timeIdleness(core: Core, peer: Peer): void {
 function mayStop(core: Core, peer: Peer): boolean {
   const { tasks, inFlight, isForeign, rules, silentSince } = peer;
   if (inFlight > 0 || isForeign || rules.draining === true || silentSince !== null) return false;
-  // An executor with a fault keeps running, so that it can notice when the fault is gone.
+  // An executor that reports a fault is not put on standby, so that it can notice when the fault is gone.
   if (hasFault(peer)) return false;
   // The supervisor stops an executor by name, so the name must be unique.
   const isDuplicate = (other: Peer): boolean => other !== peer && other.name === peer.name && other.mode !== 'client';
@@ -89,8 +89,8 @@ export function requestStart(core: Core, { name }: Peer): void {
   const standby = core.standby.get(name ?? '');
   if (standby === undefined || standby.startTimer !== null) return;
   const expire = (): void => {
-    // Stay on standby while the retired process is connected. It gets no more jobs, so a stalled supervisor must still
-    // see that it has to be stopped.
+    // Stay on standby while the executor's old process is connected. That process gets no more jobs, and only the
+    // standby state tells a slow supervisor to stop it.
     if (standby.retired?.closed === false) standby.startTimer = after(core, START_TIMEOUT_MS, expire);
     else endStandby(core, name);
   };
@@ -118,15 +118,15 @@ export function startForSession(core: Core, task: string): void {
 }
 
 /**
- * Ends each standby that the policy no longer allows. Call it when the policy has changed, and when a retired executor
- * has disconnected.
+ * Ends each standby that the policy no longer allows. Call it when the policy has changed, and when an executor that
+ * was stopped for standby has disconnected.
  */
 export function reconcileStandby(core: Core): void {
   for (const [name, standby] of core.standby) if (!isStillValid(core, name, standby)) endStandby(core, name);
 }
 
 function isStillValid(core: Core, name: string, { retired, placeholder }: Standby): boolean {
-  // The retired process gets no more jobs, so the supervisor must still see that it has to be stopped.
+  // The old process gets no more jobs, and only the standby state tells the supervisor to stop it.
   if (retired?.closed === false) return true;
   const rules = core.policy.executors.get(name);
   const isNeeded = [...core.lanes.reserved].some(([job, peer]) => job.isReserved && peer === placeholder);

@@ -8,10 +8,13 @@ import type { Needs } from '../model/needs.js';
 import type { Resident } from '../model/resident.js';
 import { type Core, hostTime } from '../state.js';
 
-/** Without `turn_ms`, a turn lasts this many times as long as the executor took to start. */
+/**
+ * After its start, a resident executor's jobs may overtake earlier work for a while. Without `turn_ms`, that period is
+ * this many times as long as the start took.
+ */
 const TURN_FACTOR = 10;
 
-/** A waiting job, or a request for a hold. If neither is set, the work has started, and cannot be overtaken. */
+/** Work that competes for resources. Without `job` and `request` it has started, and cannot be overtaken. */
 export interface Waiter {
   readonly needs: Needs | null;
   readonly job?: Job | undefined;
@@ -19,9 +22,9 @@ export interface Waiter {
 }
 
 /**
- * Whether a job of a loaded executor overtakes earlier work of the same priority. By default it overtakes only jobs
- * that wait for another resident executor. With `turn_ms` it overtakes all work, except its executor's own jobs and
- * whole-host jobs.
+ * Whether a job of a running resident executor may start before earlier work of the same priority. By default it
+ * overtakes only jobs that wait for another resident executor. With `turn_ms` it overtakes all work, except its
+ * executor's own jobs and whole-host jobs.
  */
 export function overtakes(core: Core, later: Waiter, earlier: Waiter): boolean {
   if (later.job === undefined || later.job.priority !== (earlier.job ?? earlier.request)?.priority) return false;
@@ -40,9 +43,8 @@ export function residentOf(core: Core, needs: Needs | null): Resident | undefine
 }
 
 /**
- * Returns the comparator for one round of dispatching. A job comes first once a resident executor is loading for it.
- * Otherwise urgent jobs could evict that executor after every load. They would wait for each load, and the job would
- * never run.
+ * Returns the order in which the dispatcher considers jobs. A job comes first once a resident executor is starting for
+ * it. Otherwise jobs of higher priority could evict that executor after every start, and the job would never run.
  */
 export function orderOfRound(core: Core): (a: Job, b: Job) => boolean {
   const begun = new Set<Job>();

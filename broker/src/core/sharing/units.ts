@@ -12,7 +12,9 @@ import type { ExecutionTerms } from '../model/job.js';
 import { countOf, type Needs, ownCount, sharedUnits, unitsOf } from '../model/needs.js';
 import type { Core } from '../state.js';
 
-/** Picks free units for needs that the budget has granted. Undefined if none of the resources has names. */
+/**
+ * Picks free units for `needs`, after the caller has checked the capacity. Undefined if no resource has named units.
+ */
 export function pickUnits(core: Core, needs: Needs): ResourceUnits | undefined {
   const picked = Object.keys(needs.uses).flatMap((name) => {
     const shared = unitsOf(residentUnits(core, needs), name);
@@ -26,7 +28,7 @@ function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefin
   return core.residents.get(needs?.shared?.executor ?? '')?.load?.units;
 }
 
-/** Names each resource for which a waiting client wants the same unit that the job's resident executor holds. */
+/** The names of the resources of which a waiting client wants a unit that the resident executor in `needs` holds. */
 export function awaitedOfResident(core: Core, { units }: HoldWaiter, needs: Needs | null): string[] {
   return sharedUnits(units, residentUnits(core, needs));
 }
@@ -61,7 +63,8 @@ export function freeUnits(core: Core, name: string): string[] {
 }
 
 /**
- * The needs that a waiting client claims against later jobs. If it names units, only the free ones among them count.
+ * The resources that later jobs must leave for a client that waits for a hold. If the client asks for particular units,
+ * only the free ones among them count.
  */
 export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Needs {
   const uses = { ...needs.uses };
@@ -72,10 +75,11 @@ export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Nee
 }
 
 /**
- * The id of the nearest lender that still holds the resources which a step borrows. A coordinator has released its own.
+ * The id of the nearest ancestor execution that still holds the resources which a step borrows. An ancestor that has
+ * released its resources to wait for other jobs is skipped.
  */
 export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | undefined {
-  // A coordinator that is stopping has a hold again, but no resources.
+  // Check the hold's resources, because a job that has released them gets an empty hold while it is stopping.
   return lenders?.find((id) => (core.holds.get(id)?.run.terms.needs ?? null) !== null);
 }
 

@@ -41,7 +41,8 @@ export function findDeadlock(core: Core): { readonly wait: Wait; readonly why: s
   if (core.now.mono < core.executorsBackAt) return undefined;
   const waits = allWaits(core);
   const stuck = stuckAmong(core, waits);
-  // One endless wait per waiter is enough. A running step is skipped, because it ends once its own wait is aborted.
+  // Keep one deadlocked wait for each execution. Skip the wait for a running step, because that step is itself waiting,
+  // and ends once its own wait is aborted.
   const found = new Map<Execution, { readonly wait: Wait; readonly why: string }>();
   for (const wait of waits) {
     if (!stuck.has(wait.waiter) || found.has(wait.waiter)) continue;
@@ -76,8 +77,11 @@ function allWaits(core: Core): Wait[] {
 }
 
 /**
- * The executions that may be unable to end before a queued step: those whose steps queue for resources, those that wait
- * for an independent job, which may be behind such a step, and those that cannot end before any of them.
+ * The executions that may be unable to end before a queued step has run:
+ *
+ * - those with steps that must queue for resources, because no ancestor lends any
+ * - those that wait for a job which is not their step, because that job may be queued behind a step
+ * - those that cannot end before any of the above
  */
 export function runsBehindSteps(core: Core): Execution[] {
   const scripts = [...core.executions.values()].filter(
@@ -147,9 +151,11 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
 }
 
 /**
- * Whether a drain aborts a wait for this job, because the job is in no session, is no step, and has no waiter. That
- * affects only another user's client, whose wait `waitersOf` ignores. A passive wait is not aborted, because its script
- * could ignore the failure and succeed; the stop interrupts that script instead.
+ * Whether a job is new work, which a drain does not start: it is in no session, is no step, and no running job waits
+ * for it. A wait for such a job is aborted. That affects only another user's client, because `waitersOf` ignores it.
+ *
+ * A client with `passive_wait` counts as waiting here, because its script could ignore an aborted wait and succeed. The
+ * host's stop interrupts that script instead.
  */
 function isNewWork(core: Core, job: Job): boolean {
   return job.definition.sessionId === null && ancestorsOf(core, job).length + waitersOf(core, job).length === 0;
@@ -191,8 +197,8 @@ export function whyBlocked(
 }
 
 /**
- * Why a job gets no executor, if `runs` hold the resources that a resident executor needs to start and register its
- * task.
+ * Explains that a job has no executor because a resident executor cannot start and register the job's task. Returns
+ * undefined unless `runs` hold the resources for that start.
  */
 function whyNotStarted(core: Core, { definition }: Job, runs: readonly Execution[]): string | undefined {
   const blocked = new Map<string, string>();
@@ -204,7 +210,7 @@ function whyNotStarted(core: Core, { definition }: Job, runs: readonly Execution
     blocked.set(resident.name, why);
   }
   if (blocked.size === 0) return undefined;
-  // The task is unknown, so any other executor that is still to come may have it.
+  // No blocked executor is known to have the job's task, so any other executor that has yet to register may have it.
   const present = listedExecutors(core).flatMap(({ name, tasks }) => (tasks.size > 0 ? name : []));
   if ([...core.policy.executors.keys()].some((name) => !blocked.has(name) && !present.includes(name))) return undefined;
   return `no executor serves ${definition.task}, and ${[...blocked.values()][0]}`;

@@ -13,7 +13,9 @@ import { needsOn } from '../sharing/policy.js';
 import { lenderOf, pickUnits } from '../sharing/units.js';
 import type { Core } from '../state.js';
 
-/** The executions that wait for a step, nearest first. Empty for a job that is placed like any other. */
+/**
+ * The executions of a step's parent and further ancestors, nearest first. Empty unless the job is a step or its part.
+ */
 export type Ancestors = readonly Execution[];
 
 const NONE: Ancestors = [];
@@ -46,8 +48,11 @@ export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): 
 
 /**
  * The job whose queue position `job` inherits, if any. A part inherits from the job that it belongs to. A step inherits
- * from its parent if it borrows resources. It also does so if an ancestor's executor serves it, and either that
- * executor is full or the step needs only a slot. In these cases the jobs ahead wait for that ancestor.
+ * from its parent when the jobs ahead may be waiting for one of its ancestors:
+ *
+ * - The step borrows an ancestor's resources.
+ * - An ancestor's executor has the step's task, and has no free slot.
+ * - An ancestor's executor has the step's task, and the step needs only a slot.
  */
 export function positionSource(core: Core, job: Job): Job | undefined {
   const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');
@@ -61,8 +66,8 @@ export function positionSource(core: Core, job: Job): Job | undefined {
 }
 
 /**
- * Why a step can never get its resources, if so. It must not need more than its lender holds, because two jobs that
- * each hold one resource and wait for another would deadlock.
+ * Why a step can never get its resources, if so. A step must not need more than the ancestor that it borrows from
+ * holds. Otherwise two jobs could each hold one resource and wait for the other's.
  */
 export function loanFault(core: Core, ancestors: Ancestors, needs: Needs | null): string | undefined {
   const held = lendersAmong(ancestors, needs)[0]?.terms.needs?.uses;
@@ -105,7 +110,8 @@ export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, co
 }
 
 /**
- * Returns the shortage that blocks a step, like {@link Budget.lack}, but allows for its ancestors and what they lend.
+ * Returns what running work leaves a step short of: the whole host, a resource, or nothing. Unlike {@link Budget.lack},
+ * it lets the step run beside its ancestors and borrow their resources.
  */
 export function stepShortage(
   core: Core,

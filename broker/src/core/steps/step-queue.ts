@@ -1,6 +1,6 @@
 /**
- * Makes a step that borrows nothing wait behind the jobs and clients that requested its resources earlier. The step
- * overtakes those that cannot start before a script has ended, because that script may be waiting for the step.
+ * Makes a step wait behind the jobs and clients that requested its resources earlier, unless it borrows them from an
+ * ancestor. The step does overtake work that a running script blocks, because that script may be waiting for the step.
  */
 import { isAhead } from '../model/hold.js';
 import { isSuspect, type Job, runsBefore } from '../model/job.js';
@@ -13,8 +13,8 @@ import { among, runsBehindSteps, whyBlocked } from './deadlock.js';
 import { ancestorsOf, lendersAmong } from './lending.js';
 
 /**
- * Returns the shortage that earlier waiters cause for a step, like {@link Budget.lack}. The caller has checked that
- * running work leaves enough.
+ * Returns what a step lacks because earlier jobs and clients wait for it too: the whole host, a resource, or nothing.
+ * The caller has checked that running work leaves enough for the step.
  */
 export function shortageInQueue(
   core: Core,
@@ -22,7 +22,7 @@ export function shortageInQueue(
   needs: Needs | null,
   budget: Budget,
 ): 'host' | 'resource' | null {
-  // The budget counts every earlier waiter, so most steps need no closer check.
+  // `budget` counts all earlier jobs and clients. If the step fits even so, it need not overtake any of them.
   if (core.claims.length + core.holdWaiters.size === 0 || budget.lack(needs, step) === null) return null;
   if (lendersAmong(ancestorsOf(core, step)).length > 0) return null;
   const earlier = needsAhead(core, step, needs);
@@ -35,7 +35,7 @@ export function shortageInQueue(
 /** The needs of the waiters that a step must not overtake. */
 function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
   const runs = runsBehindSteps(core);
-  // This budget counts the resources that `runs` hold, and the claims of the waiters that they block.
+  // This budget counts the resources that `runs` hold, and those wanted by the jobs and clients that `runs` block.
   const blocked = new Budget(core, among(runs));
   const ahead: Needs[] = [];
   const clients = new Map(core.holdWaiters);

@@ -37,8 +37,8 @@ export function recordRefusal(core: Core, record: StepRecord, refused: StepCours
 }
 
 /**
- * Finds the step that may make a replay stale. Of the steps that had ended before this one ran and have run again
- * since, it returns the one whose first end was the latest.
+ * Finds an earlier step whose new result may make this step's recorded result stale. Such a step had ended before this
+ * one ran, and has run again since. Among several, the one with the highest `firstEnded` is returned.
  */
 function lastRepeatedBefore({ records }: StepLedger, { path, course: { ran } }: StepRecord): StepRecord | undefined {
   let found: StepRecord | undefined;
@@ -57,8 +57,8 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
   const ledger = ledgerOf(core, job.step.root);
   const record = ledger.records.get(pathKey(job.step.path));
   if (record?.askedIn !== execution.executionId) return;
-  // Ignore a cancellation during an orderly stop. The signal that stops a script also cancels its step, and a step that
-  // the script's trap then runs would make that cancellation replayable.
+  // Do not record a step that an orderly stop has cancelled together with its script. The script's `trap` may run
+  // another step, and that step's success would make the next attempt replay the cancellation.
   if (job.state === 'cancelled' && execution.terms.excused) return;
   const { firstEnded = ledger.requests } = record.course;
   const mayBeServer = (isStopped(job) && hasSpannedStep(core, ledger, record)) || undefined;
@@ -69,9 +69,11 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
 }
 
 /**
- * Whether a step was requested after a shutdown had interrupted an earlier one. A shutdown may reach a script and its
- * step before the supervisor has closed the host to further steps. The script's executor has then withdrawn its tasks.
- * The script's next step, such as the cleanup in its trap, follows unfinished work, and must not be replayed.
+ * Whether a step was requested after a shutdown had interrupted an earlier step. Such a step, for example the cleanup
+ * in a script's `trap`, follows unfinished work and must not be replayed.
+ *
+ * This happens if a shutdown signals the script before the supervisor has told the broker to drain. The broker
+ * recognises the case because the script's executor has unregistered all its tasks.
  */
 function wasRequestedAfterCutOff(core: Core, script: Execution, { records }: StepLedger, step: StepRecord): boolean {
   if (script.terms.excused || script.connection?.tasks.size !== 0) return false;
@@ -106,8 +108,9 @@ function passFailures(core: Core, { records }: StepLedger, success: StepRecord):
     const { failed, isPassed, mayBeServer, shell } = record.course;
     if (failed === undefined || isPassed === true || record.askedIn !== success.askedIn) continue;
     if (failed >= success.course.asked) continue;
-    // A stopped background server is not replayed, because the next attempt needs it again. The step was a server only
-    // if its own shell has continued. Otherwise the whole shell was stopped, as by `timeout sh`.
+    // A step that ran a background server is not replayed, because the next attempt needs the server again. The step
+    // counts as a server only if its shell went on to request `success`. Otherwise the whole shell was stopped, as by
+    // `timeout sh`.
     const isServer = mayBeServer === true && shell === success.course.shell;
     const course: StepCourse = { ...record.course, ...(isServer ? { failed: undefined } : { isPassed: true }) };
     recordStep(core, { ...record, course });

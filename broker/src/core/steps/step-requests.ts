@@ -34,7 +34,8 @@ function refusal(reason: string, text: string): Refusal {
 }
 
 /**
- * Answers a request for a step. `id` is the id for a new job. The answer `new` changes nothing before {@link addStep}.
+ * Answers a request for a step. `id` is the id for a new job. After the answer `new`, the caller must record the step
+ * with {@link addStep}.
  */
 export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string): StepAnswer {
   const execution = runningParent(core, peer, request, request.options.parent ?? '');
@@ -64,7 +65,7 @@ export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string
     sameArgs(core, old, request.args.text);
   if (!isSame) {
     if (hasFailed(old)) return { ...newStep, old };
-    // Up to 0.8.0, `watch --retry` reads this event, so it must pass every `log_level`.
+    // Log this as an error, so that no `log_level` hides it. `watch --retry` of 0.8.0 and earlier reads the event.
     log(core, 'error', 'step.changed', { jobId: root, step: record.path });
     recordRefusal(core, earlier, 'changed');
     return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);

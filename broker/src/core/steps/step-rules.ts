@@ -5,13 +5,13 @@ import { pathKey } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { ancestorsOf } from './lending.js';
 
-/** Undefined unless the job is a step or a part of one. */
+/** The rules that a step, or a part of a step, inherits from its ancestors. Undefined for any other job. */
 export function stepRulesOf(core: Core, job: Job): Execute['step_rules'] {
   const ancestors = ancestorsOf(core, job);
   if (ancestors.length === 0) return undefined;
   const { tasks, executors } = core.policy;
-  // The nearest task has precedence, but among executors the outermost has, because an inner one, such as the command
-  // executor, only runs a step on behalf of an outer one.
+  // Among the rules of tasks, the innermost job's have precedence. Among the rules of executors, the outermost job's
+  // do, because an inner executor, such as the command executor, only runs a step on behalf of an outer one.
   const rules = [
     tasks.get(job.definition.task),
     ...ancestors.map((each) => tasks.get(each.job.definition.task)),

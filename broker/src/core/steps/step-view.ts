@@ -48,9 +48,11 @@ function isDone(core: Core, id: string): boolean {
   return job !== null && job !== 'expired' && isFinal(job.state) && !hasFailed(job);
 }
 
-/** The step that failed last in a failed job's last attempt, or the innermost failed one inside it. */
+/**
+ * The last step that failed in a failed job's last attempt. If steps nested in it failed too, the innermost of those.
+ */
 function failedStep(core: Core, { id, step, failure, error, startedAt }: Job): JobView['failed_step'] {
-  // A failure that the broker has set, such as a timeout, is not that of a step.
+  // Blame no step if the broker itself has failed the job, for example for a timeout.
   if (failure === null || step !== null || startedAt === null || Object.hasOwn(BROKER_FAILURES, error?.type ?? ''))
     return undefined;
   let found: Job | undefined;

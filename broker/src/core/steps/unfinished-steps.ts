@@ -37,7 +37,7 @@ export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?
   if (execution === undefined) return;
   const { job, executionId: askedIn } = execution;
   const step = named?.step;
-  // A replayed step can be the child of an earlier job of the same script, so only the roots are compared.
+  // Compare only the outermost jobs, because a replayed step may have an earlier job of this script as its parent.
   if (named !== null && step?.root !== (job.step?.root ?? job.id)) return;
   const earlier = job.undeliveredStep?.askedIn === askedIn ? job.undeliveredStep.unstored : [];
   if (earlier === undefined) return;
@@ -62,8 +62,8 @@ function isAccepted(core: Core, { job, executionId }: Execution, name: string): 
 }
 
 /**
- * Records a script's `cancel`, which the command of a step or of a plain `run` sends when it gets a signal. A step
- * counts even if it has ended, because its command was still passing on the output.
+ * Records that a `reelhost` command within a script has cancelled its job or step, as it does when it gets a signal. A
+ * step counts even if it has ended, because the command was still passing on the step's output.
  */
 export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): void {
   const execution = scriptOf(core, peer);
@@ -72,8 +72,8 @@ export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): vo
 }
 
 /**
- * The execution within which a client runs. Another user's claim is trusted only if another user's executor runs that
- * job.
+ * The execution within which a client runs. The `within_job` of another user's client is trusted only if that job also
+ * runs on another user's executor.
  */
 function scriptOf(core: Core, peer: Peer): Execution | undefined {
   const script = core.jobs.get(peer.withinJob ?? '');
@@ -95,7 +95,10 @@ function cutOffWork({ lastCancel }: Execution, { leftovers = [] }: Succeeded): s
     : undefined;
 }
 
-/** Finds a step that still runs, or one that outlived the job's program and then failed or had its command killed. */
+/**
+ * Finds a step that prevents its parent's success. Such a step still runs, or it has outlived the parent's program and
+ * then ended badly: it failed, or its `reelhost` command was killed.
+ */
 function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Succeeded): StepTerms | undefined {
   const { job, executionId } = execution;
   const open = job.steps?.values().next().value?.step;
@@ -107,7 +110,8 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
     // A replayed step has ended before its request, so use the later time.
     const endedAt = Math.max(requestedAt, step.completedAt ?? 0);
     const during = leftovers.filter(({ since, until }) => endedAt > since && requestedAt <= until);
-    // A stop before the executor's first signal is the script's own, as with `kill $!` on its last line.
+    // If the step was stopped before the executor signalled the script's remaining processes, the script itself has
+    // stopped it, as with `kill $!` on its last line.
     const isIntended = ({ since, killed, signalled = since }: LeftoverPeriod): boolean =>
       isStopped(step) ? !killed || endedAt < signalled : !killed && !hasFailed(step);
     if (!during.every(isIntended)) return step.step ?? undefined;
