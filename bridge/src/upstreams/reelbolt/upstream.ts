@@ -132,7 +132,7 @@ function upstreamOf(state: BridgeState, identity: Identity, gateway: URL): Upstr
     step: (input, at, random) =>
       step(state, input.kind === 'linkUpgraded' ? { ...input, auth: authNow() } : input, at, random),
     status: (at) => statusOf(state, at),
-    // A session in teardown counts as owned, because the teardown closes it with its own grace period and reason.
+    // Include the sessions that are being closed, so that each keeps its own grace period and close reason.
     ownsSession: (localId) =>
       state.teardowns.has(localId) ||
       [...state.jobs.values()].some((job) => job.session?.localId === localId && job.ending === null),

@@ -1,5 +1,5 @@
 /**
- * Tracks the offered tasks that `hello` has declared to reelhost's gateway, but that no executor serves now. They stay
+ * Tracks the offered tasks that `hello` has declared to reelhost's gateway, but that have no executor now. They stay
  * listed as blocked while their executor restarts, so their jobs wait as they would for a busy host. See Failures in
  * docs/reference/fleet-tasks.md.
  */

@@ -99,8 +99,8 @@ function errorOf(op: string, { code, message, retryable, notStarted }: Failure):
 }
 
 /**
- * Handles a close for an oversized message. The largest unconfirmed answer is assumed to be the cause, and is never
- * sent again.
+ * Handles close code 1009 (message too big). The largest `op.response` that the gateway has not confirmed is assumed to
+ * be the cause, and is never sent again.
  */
 export function blameOversized(context: StepContext): void {
   const [worst] = [...context.state.jobs.values()].sort(

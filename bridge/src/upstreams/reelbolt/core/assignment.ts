@@ -83,14 +83,14 @@ export type Assignment = {
   readonly specText: string;
   readonly display?: Assign['display'];
   readonly orgId?: string | undefined;
-  /** Identifies the engine's execution and step. A job that replays this one has the same `workId`. */
+  /** Joins the `executionId` and `stepId` of `assign`. A job that replays this one has the same `workId`. */
   readonly workId?: string | undefined;
-  /** Whether a reelhost gateway assigned the job. Absent in rows up to 0.4.0. */
+  /** Whether a reelhost gateway assigned the job. Absent in journal rows written up to 0.4.0. */
   atOwnGateway?: boolean;
   readonly acceptedAt: number;
   /**
-   * The job was held through `pause --now`, or as a Remotion session through any `drain`. Such a job, like one with
-   * `suspendedMs`, may outlast its timeout.
+   * The job may outlast its timeout, because the host kept it during `pause --now`. This is also set for a Remotion
+   * session that the host kept while draining. A job with `suspendedMs` gets the same extension.
    */
   wasSuspended?: boolean;
   /** The job's total suspended time up to `suspendedAt`, which is set only during a suspension. */
@@ -103,10 +103,13 @@ export type Assignment = {
   lastOpAt: number;
   session: Session | null;
   op: RunningOp | null;
-  /** Requests that came while another op was in progress. The broker looks up their ops. */
+  /** Requests that arrived during another op. They wait while the broker checks whether their ops have already run. */
   parked: readonly OpRequest[];
   ending: Ending | null;
-  /** The last unconfirmed `op.response` on the current connection. It is the suspected cause of a close with 1009. */
+  /**
+   * The last unconfirmed `op.response` on the current connection. It is the suspected cause of close code 1009 (message
+   * too big).
+   */
   lastResponse: {
     readonly seq: number;
     readonly messageId: string;
@@ -115,6 +118,6 @@ export type Assignment = {
   } | null;
   /** The ids of ops whose answers were too large for the gateway. Those answers are never sent again. */
   readonly oversized: string[];
-  /** The last answer that was in transit when a connection ended, and how long all its tries took. */
+  /** The last `op.response` that a lost connection interrupted. `lostMs` is the total time spent trying to send it. */
   interrupted?: { readonly opId: string; readonly bytes: number; readonly lostMs: number };
 };

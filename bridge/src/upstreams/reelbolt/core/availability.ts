@@ -1,7 +1,7 @@
 /**
- * Keeps the gateway informed of whether this host can take work. ReelBolt's engine chooses any connected desktop that
- * lists the job type and has not sent `drain`, whatever its free slots, and fails the step if nobody takes it. So a
- * host that cannot work sends `drain`. Only a new connection undoes that or changes the capabilities.
+ * Tells the gateway whether this host can take work. ReelBolt's engine ignores free slots. It chooses any connected
+ * device that lists the job type and has not sent `drain`, and fails the workflow step if no device accepts the job. So
+ * a host that cannot work sends `drain`. Only a new connection undoes a `drain` or changes the capabilities.
  */
 import { absentTaskOps, isRestarting } from './absent-tasks.js';
 import { MAX_BLOCKED_OPS, sameCapabilities } from './capabilities.js';
@@ -15,7 +15,10 @@ import { isBoundToReplica } from './replica.js';
 import type { Blocker, BridgeState, OpenLink } from './state.js';
 import { freeSlots, hasCalls, log, nextId, openLink, type StepContext, send, usedSlots } from './step-context.js';
 
-/** How long a blocker must last before `drain` is sent. A broker's restart or a short exclusive job ends sooner. */
+/**
+ * How long the host must be unable to take work before it sends `drain`, by reason. The delays avoid a `drain` for a
+ * restart of the broker or a short exclusive job.
+ */
 const GRACE_MS: Readonly<Record<Blocker, number>> = {
   paused_by_user: 0,
   update_required: 0,
@@ -24,24 +27,27 @@ const GRACE_MS: Readonly<Record<Blocker, number>> = {
   host_taken: 5_000,
   work_cancelled: 0,
 };
-/** A blocker that returns within this time is flapping. Each consecutive return doubles the stabilization time. */
+/**
+ * A reason for `drain` is flapping if it returns within this time. Each consecutive return doubles how long the reason
+ * must be gone before the bridge reconnects to take work again.
+ */
 const FLAPPING_MS = 60_000;
 const FIRST_STABILIZATION_MS = 2_000;
 const MAX_STABILIZATION_MS = 30_000;
 /**
- * How long a change of capabilities must last before the connection is renewed. A loss waits longer, because the
- * executor may only be restarting.
+ * How long a change of capabilities must last before the bridge reconnects to declare it. The delay is longer for a
+ * lost capability, because its executor may only be restarting.
  */
 const GAIN_DEBOUNCE_MS = 1_000;
 const LOSS_DEBOUNCE_MS = 5_000;
-/** The minimum age of a connection before it is renewed for changed capabilities. */
+/** The minimum age of a connection before the bridge reconnects to declare changed capabilities. */
 const RENEW_MS = 3_000;
-/** If a renewal has waited this long for a gap between relayed requests, it dials during a request. */
+/** How long a planned reconnect waits for the model relay to become idle, before the bridge dials anyway. */
 const EARLY_DIAL_MS = 30_000;
 
 /**
- * Sends `drain` once per connection, when the bridge stops or a blocker has outlasted its grace period. reelhost's own
- * gateway gets another `drain` for each new cause.
+ * Sends `drain` when the bridge shuts down, or when the host has been unable to take work for `GRACE_MS`. It is sent
+ * once per connection, except that reelhost's own gateway gets another `drain` for each new cause.
  */
 export function announceDrain(context: StepContext): void {
   const { state, now } = context;
@@ -71,7 +77,10 @@ export function announceDrain(context: StepContext): void {
   }
 }
 
-/** Busy slots are not a blocker. Nor is a missing executor, because the next `hello` omits its job types. */
+/**
+ * Lists the current reasons to send `drain`. Busy slots are not one. Nor is a missing executor, because the next
+ * `hello` omits its job types.
+ */
 function blockersOf(state: BridgeState): Blocker[] {
   const blockers: Blocker[] = [];
   if (state.paused || state.isPausedByGateway) blockers.push('paused_by_user');
@@ -85,8 +94,8 @@ function blockersOf(state: BridgeState): Blocker[] {
 }
 
 /**
- * Whether the host drains so that work which its owner has cancelled does not come back (hand-back.ts). reelhost's
- * gateway needs no drain, because it offers a rejected job to another host.
+ * Whether the host sends `drain` to avoid being assigned the replay of a job that its owner has cancelled
+ * (hand-back.ts). reelhost's gateway needs no drain, because it offers a rejected job to another host.
  */
 export function drainsForCancel(state: BridgeState): boolean {
   return state.cancelledWork.size > 0 && openLink(state) !== null && !isOwnGateway(state);
@@ -153,7 +162,8 @@ function isRelaying(state: BridgeState): boolean {
 }
 
 /**
- * Sends the number of free slots if the gateway's count is outdated. reelhost's gateway also gets the blocked tasks.
+ * Sends the number of free slots if the gateway's count is outdated. reelhost's gateway also gets the offered tasks
+ * that cannot start now.
  */
 export function announceSlots(context: StepContext): void {
   const link = openLink(context.state);
@@ -162,8 +172,8 @@ export function announceSlots(context: StepContext): void {
   const reported = isOwnGateway(context.state) ? context.state.blockedOps : undefined;
   const blockedOps = absent.length === 0 ? reported : [...absent, ...(reported ?? [])].slice(0, MAX_BLOCKED_OPS);
   if (link === null || (link.announced === free && link.announcedBlocked === blockedOps?.join())) return;
-  // Send a heartbeat instead, because ReelBolt's gateway subtracts from `ready` each job that was accepted since the
-  // last heartbeat, even a closed one.
+  // Declare the free slots in a heartbeat instead of `ready`. ReelBolt's gateway reduces the count in `ready` by every
+  // job accepted since the last heartbeat, even if that job has ended.
   if (free > 0 && link.hasAcceptedSinceHeartbeat && !isOwnGateway(context.state)) return sendHeartbeat(context);
   send(context, {
     type: 'ready',

@@ -42,9 +42,10 @@ export const MAX_BLOCKED_OPS = 64;
 const MAX_LIST_ENTRIES = 2_048;
 
 /**
- * Reads the capabilities from the registry. Any executor of a job type may get the job, so the lowest version and the
- * smallest limit are announced. An executor without `maxOutputBytes` has no limit of its own. A workspace session needs
- * a container runtime (specification: Capabilities, first rule). `named`: further job types that the gateway knows.
+ * Derives the capabilities from the executors registered at the broker. Any executor of a job type may get the job, so
+ * the lowest version and the smallest `maxOutputBytes` are announced. An executor without `maxOutputBytes` has no
+ * limit. `CONTAINER_JOB_TYPE` needs a container engine (specification: Capabilities, first rule). `named` lists further
+ * job types that the gateway knows.
  */
 export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: readonly string[] = []): Capabilities {
   const served = runtimes.flatMap((runtime) =>
@@ -73,7 +74,7 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
     .map((task) => task.attributes['maxOutputBytes'])
     .filter((value): value is number => typeof value === 'number' && Number.isSafeInteger(value) && value >= 0);
   const jobTypes = [...new Set(offered.map((task) => task.jobType))].sort();
-  // Leave out custom job types. Their executors have no ffmpeg, and would empty the lists of common features.
+  // Leave out custom job types. Their executors have no ffmpeg, and would empty the lists of encoders and filters.
   const withFfmpeg = media.filter(({ jobType }) => JOB_TYPES.some((known) => known === jobType));
   const ops = jobTypes.flatMap((jobType) => {
     const own = commonNames(
@@ -140,7 +141,7 @@ function listField(field: keyof typeof LIST_BYTES, names: readonly string[]): Pa
   return kept.length === 0 ? {} : { [field]: kept };
 }
 
-/** The tasks that executors serve and the gateway does not learn of, each with the reason. */
+/** Lists the registered tasks that the bridge does not offer to the gateway, each with the reason. */
 export function unofferedOf(
   runtimes: readonly RegisteredRuntime[],
   { jobTypes }: Capabilities,

@@ -7,20 +7,32 @@ import type { Problem } from './state.js';
 
 /** How long to wait before the next dial, where a close code prescribes it. Milliseconds. */
 export const REDIAL = {
-  /** The longest wait after 1001 or 4408. The wait is random, so that the runners do not all dial at once. */
+  /**
+   * The longest wait after close code 1001 (going away) or 4408 (heartbeat timeout). The wait is random, so that the
+   * runners do not all dial at once.
+   */
   promptMs: 5_000,
-  /** After this many failures in a row, 1001 and 4408 get the ordinary back-off. */
+  /** After this many failures in a row, close codes 1001 and 4408 get the ordinary back-off. */
   promptCount: 5,
-  /** The wait after 4409, which means that another connection has taken over this identity. */
+  /** The wait after close code 4409, which means that another connection has authenticated as this runner. */
   supersededMs: [60_000, 90_000],
-  /** The wait after a second takeover. The other host's first and second waits together fit into `conflictWindowMs`. */
+  /**
+   * The wait after a second close with 4409 (superseded). If two hosts authenticate as one runner, the other host's
+   * first and second waits together fit into `conflictWindowMs`, so the conflict is detected.
+   */
   supersededAgainMs: [420_000, 480_000],
-  /** The wait after 4429. Its upper bound doubles with each consecutive failure, up to `rateLimitedCapMs`. */
+  /**
+   * The wait after close code 4429 (rate limited). Its upper bound doubles with each consecutive failure, up to
+   * `rateLimitedCapMs`.
+   */
   rateLimitedMs: [60_000, 120_000],
   rateLimitedCapMs: 600_000,
-  /** The wait after 4400, 4401 or 4403. It is long, because only a person or an update can change the outcome. */
+  /**
+   * The wait after close code 4400 (bad hello), 4401 (unauthenticated) or 4403 (forbidden). It is long, because only a
+   * person or an update can change the outcome.
+   */
   refusedMs: [300_000, 600_000],
-  /** This many take-overs within the window stop the dialling. */
+  /** The bridge stops dialling after this many closes with 4409 (superseded) within `conflictWindowMs`. */
   conflictCount: 3,
   conflictWindowMs: 600_000,
   /** The wait after a flood of invalid messages, if the bridge holds no lease. */
@@ -97,8 +109,8 @@ export function verdictOf(code: number, facts: CloseFacts): Verdict {
 }
 
 function meaningOf(code: number, { handshakeMs = 0 }: CloseFacts): Meaning {
-  // A gateway also sends 4400 for a late `hello`. The long wait for an incompatible gateway would then cost every
-  // lease.
+  // A gateway also closes with 4400 (bad hello) if `hello` is late. Use the normal back-off then, because every lease
+  // would expire during the long wait that is meant for an incompatible gateway.
   if (code === CLOSE_CODES.badHello && handshakeMs >= HELLO_TIMEOUT_MS) {
     return [() => null, 'unreachable', 'the handshake with the gateway took too long'];
   }

@@ -33,7 +33,7 @@ export const DIAL_MS = 10_000;
 const DIAL_HELD_MS = 5_000;
 /** Limit for the answer to `hello`. */
 export const WELCOME_MS = 10_000;
-/** Limit for the answer to our close. After it the socket is destroyed. */
+/** How long the gateway may take to answer the bridge's close frame, before the socket is destroyed. */
 const CLOSE_MS = 2_000;
 /** Longest heartbeat interval that keeps a lease of 45 s alive. */
 const MAX_HEARTBEAT_MS = 30_000;
@@ -42,7 +42,7 @@ const MAX_HEARTBEAT_MS = 30_000;
  * The minimum timeout for a silent connection, so that a gateway's settings cannot make the bridge redial constantly.
  */
 const MIN_SILENCE_MS = 15_000;
-/** The lease time that must remain to resume a job at another gateway. */
+/** The time reserved at the end of a lease for reconnecting and resuming the job at another gateway. */
 const MOVE_MS = 15_000;
 
 export function dialWhenDue(context: StepContext): void {
@@ -153,14 +153,16 @@ function factsOf({ state, random }: StepContext, attempt: number): CloseFacts {
 }
 
 /**
- * Waits after another connection has taken over this identity. Repeated takeovers halt the bridge, because they mean
- * that two hosts share the identity, and each dial would only disconnect the other host.
+ * Delays the next dial after another connection has authenticated as this runner and replaced this one. If that keeps
+ * happening, two hosts share the credentials. The bridge then stops dialling, because each dial would only disconnect
+ * the other host.
  */
 function backOffAfterTakeover(context: StepContext, firstPauseMs: number): void {
   const { state, now } = context;
   const recent = [...state.supersededAt.filter((at) => at > now - REDIAL.conflictWindowMs), now];
   const pauseMs = recent.length === 1 ? firstPauseMs : between(REDIAL.supersededAgainMs, context.random);
-  // Shift the times so that the pause does not count towards the window: only a connected bridge can be taken over.
+  // Shift the times so that the wait before the next dial does not count towards `conflictWindowMs`. Another host can
+  // replace this bridge's connection only while the bridge is connected.
   state.supersededAt = recent.map((at) => at + pauseMs);
   goDown(context, pauseMs);
   if (recent.length < REDIAL.conflictCount) return;
@@ -174,9 +176,10 @@ function backOffAfterTakeover(context: StepContext, firstPauseMs: number): void 
 }
 
 /**
- * Returns when a silent connection is given up. With jobs that is after two heartbeat intervals, so that their leases
- * leave time to resume at another gateway. Other messages renew no lease, so with an unanswered heartbeat the bridge
- * also disconnects when the first lease is about to end. A large message gets more time (pacing.ts).
+ * Returns when to drop a connection on which the gateway is silent. With jobs, that is after two heartbeat intervals,
+ * so that their leases leave time to resume at another gateway. Only a heartbeat's reply renews a lease. So while a
+ * reply is missing, the connection may be dropped sooner, before the first lease expires. A large message in transit
+ * extends the time (pacing.ts).
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
   const { deadAfterMs, lastSeenAt } = link;
@@ -313,7 +316,10 @@ function goDown(context: StepContext, waitMs: number | null): void {
   log(context, 'info', 'link.redial', { waitMs: wait, attempt: attempt + 1 });
 }
 
-/** Drops the connection's offers and handover, and marks its unconfirmed terminal messages as unsent. */
+/**
+ * Cleans up when a connection ends. Drops its unanswered job offers and any connection that was being opened to replace
+ * it. Marks each unconfirmed `complete` or `fail` as unsent.
+ */
 export function detach(context: StepContext): void {
   const successor = openLink(context.state)?.successor;
   if (successor != null) context.effects.push({ kind: 'destroyLink', generation: successor.generation });

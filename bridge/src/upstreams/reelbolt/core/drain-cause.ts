@@ -8,7 +8,7 @@ import type { StepContext } from './step-context.js';
 
 type DrainDetails = { cause?: string; ageSec?: number; remainingSec?: number; note?: string };
 
-/** Records when each cause began. The times are kept across connections. */
+/** Records when each reason for refusing work began. The times are kept across connections. */
 export function trackCauses({ state, now }: StepContext, blockers: readonly Blocker[]): void {
   const { availability } = state;
   if (blockers.length === 0 && availability.causes.size === 0) return;

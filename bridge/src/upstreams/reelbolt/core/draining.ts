@@ -1,10 +1,10 @@
 /**
- * Drains the runner, so that it takes no new work. A signal ends the process, and so does a gateway's `drain` to a pool
- * worker. For a desktop, the gateway's drain ends with the connection, and at its deadline the jobs move to a new one.
+ * Drains the runner, so that it takes no new work. A signal shuts the bridge down. A gateway's `drain` also shuts down
+ * a pool worker. For a device it lasts only as long as the connection, and at its deadline the jobs move to a new one.
  *
  * A shutdown has these steps: send `drain`, and `ready` with 0 slots → end idle sessions soon, and running ones at the
- * limit → send the terminal messages → wait briefly for their confirmation → `bye` → close with 1000 → exit with 0. A
- * second signal skips all waiting, and exits with 75.
+ * deadline → send each job's `complete` or `fail` → wait briefly for their confirmation → `bye` → close with 1000 →
+ * exit with 0. A second signal skips all waiting, and exits with 75.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { backoffMs } from '../../../core/back-off.js';
@@ -18,20 +18,20 @@ import { cannotBeRebuilt, isReplayed } from './phase.js';
 import type { Assignment, Drain, OpenLink } from './state.js';
 import { hasCalls, holdsLease, log, openLink, type StepContext, usedSlots } from './step-context.js';
 
-/** How long `bye` waits for the answer to the last heartbeat. */
+/** How long a shutdown waits for the reply to its last heartbeat before it sends `bye`. */
 const CONFIRM_MS = 3_000;
 /** A drain without a connection ends after this time at the latest, because the leases end anyway. */
 const OFFLINE_MS = 20_000;
-/** After its limit a drain ends within this time, even if something hangs. */
+/** A shutdown ends within this time after its deadline, even if something hangs. */
 const EXIT_TIMEOUT_MS = 20_000;
 /** Replaces `EXIT_TIMEOUT_MS` after a second signal. */
 const FORCED_EXIT_TIMEOUT_MS = 8_000;
-/** How long after its limit a drain waits for the model to be unloaded. `up` allows a bridge 10 s. */
+/** How long after its deadline a shutdown waits for the relay's model to unload. `reelhost up` allows 10 s. */
 const UNLOAD_MS = 8_000;
-/** The minimum wait before a desktop without jobs redials a gateway that has drained it. */
+/** The minimum wait before a device without jobs redials a gateway that has drained it. */
 const MIN_DISCONNECTED_MS = 5_000;
 
-/** Begins a drain: after a signal, or when the gateway drains a pool worker. The second request ends all waiting. */
+/** Begins a shutdown, after a signal or a gateway's `drain` to a pool worker. A second call stops all jobs at once. */
 export function stopRequested(context: StepContext, reason: string, limitMs: number): void {
   const { state, now } = context;
   if (state.drain === null) {
@@ -64,7 +64,7 @@ export function gatewayDrained(
   stopRequested(context, 'gateway', Math.min(context.state.settings.drainLimitMs, withinMs));
 }
 
-/** Continues a drain, a pause or a due renewal. Runs at the end of every step. */
+/** Sends `drain` if necessary, and advances a shutdown, a gateway's drain or a planned reconnect, after every input. */
 export function advanceDrain(context: StepContext): void {
   announceDrain(context);
   const { drain } = context.state;
@@ -79,8 +79,8 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
   const open = [...context.state.jobs.values()].filter(({ ending }) => ending === null);
   const lastAt = Math.max(...open.map((job) => abandonAt(context, drain, job)));
   for (const job of open) {
-    // Keep a session that cannot be rebuilt until the last job ends. Ending it sooner would lose its workspace without
-    // shortening the drain.
+    // If the engine could not replay a session on this host, keep it until the last job ends. Ending it sooner would
+    // lose its files without shortening the shutdown.
     if (context.now < (cannotBeRebuilt(context.state, job) ? lastAt : abandonAt(context, drain, job))) continue;
     if (drain.fast) endForOwner(context, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
     else
@@ -117,7 +117,7 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
 }
 
 /**
- * Whether the model server still works on an abandoned call or has its model loaded. A shutdown waits for both to end,
+ * Whether the model server still works on an ended request or has its model loaded. A shutdown waits for both to end,
  * because the relay's hold ends with this process.
  */
 function holdsModel({ state: { relay } }: StepContext): boolean {
@@ -125,8 +125,8 @@ function holdsModel({ state: { relay } }: StepContext): boolean {
 }
 
 /**
- * Returns when a drain ends the job. By default an idle media session of ReelBolt has until the deadline, because the
- * engine closes it with its step, so it is idle only while the engine does its own part of the work.
+ * Returns when a shutdown ends the job. By default, an idle media session of ReelBolt is kept until the shutdown's
+ * deadline. ReelBolt's engine closes such a session when its workflow step ends, so an idle one is still needed.
  */
 function abandonAt(context: StepContext, drain: Drain, job: Assignment): number {
   const { drainIdleMs, unreplayedIdleMs } = context.state.settings;

@@ -1,13 +1,14 @@
 /**
- * Ends jobs (phase.ts lists the phases). A job gets exactly one terminal message. The message is committed first, sent
- * when the local work has stopped or at a deadline, and kept until a later heartbeat is answered (leases.ts).
+ * Ends jobs (phase.ts lists the phases). A job gets exactly one terminal message, `complete` or `fail`. The message is
+ * journaled first, and sent when the local work has stopped or at a deadline. It is kept until a later heartbeat is
+ * answered (leases.ts).
  *
  * The engine's `close` ends a job as succeeded, a cancel ends it as cancelled, and anything else ends it with `fail`.
  *
- * A gateway stops waiting for an op at a cancel, but ReelBolt's does not at `fail`. So the bridge answers such ops with
- * `op_expired`, on which an engine rebuilds the session. It does so right before the `fail`, so that the op has stopped
- * here, and the job is over before the engine opens the next. The gateway discards an answer after the `fail`, so if a
- * busy session has no open op, its `fail` waits briefly for the next op.
+ * After a cancel, a gateway stops waiting for the job's ops. After `fail`, ReelBolt's gateway keeps waiting. So the
+ * bridge answers those ops with `op_expired`, which makes an engine replay the session. It answers right before the
+ * `fail`, so that the op has stopped and the job is over before the engine opens a new session. The gateway discards
+ * answers after the `fail`. So if a busy session is between two ops, its `fail` waits briefly for the next op.
  */
 import { CANCEL_GRACE_SEC, type Cancel, CONTAINER_JOB_TYPE, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
@@ -34,7 +35,7 @@ const ANSWER_MARGIN_MS = 800;
 const CLEAN_MARGIN_MS = 1_200;
 /** After a cancel, a process that ignores SIGTERM is killed after this time at the latest. */
 const MAX_KILL_GRACE_MS = 8_000;
-/** After a resume the gateway has this time to ask again for unanswered ops. */
+/** How long the bridge waits for the gateway to resend unanswered ops, after a job is resumed on a new connection. */
 const REPLAY_MS = 2_000;
 /**
  * The delay of `complete` after the answer to `close`. ReelBolt's gateway takes up to 5 s to end the job, and then
@@ -43,9 +44,9 @@ const REPLAY_MS = 2_000;
 const LATE_COMPLETE_MS = 6_000;
 /** A session whose last op was answered this recently counts as busy, because its next op may be in transit. */
 const NEXT_OP_MS = 2_000;
-/** How long ReelBolt's engine remembers that a desktop is online for a job type. */
+/** How long ReelBolt's engine remembers that a device is online for a job type. */
 const CHOICE_CACHE_MS = 5_000;
-/** The most ops whose answers wait for a job's `fail`. Further ops are answered at once. */
+/** How many ops of a failing job may wait to be answered right before its `fail`. Further ops are answered at once. */
 const MAX_CUT_OFF = 16;
 /** After this many requests to close a session, its slot is given back with an error in the log. */
 const TEARDOWN_TRIES = 12;
@@ -63,7 +64,7 @@ export function failure(code: string, message: string, retryable: boolean): Term
   return { type: 'fail', failClass, code, message: printable(message), retryable: retryable && failClass !== 'input' };
 }
 
-/** Ends the job. No more ops start, its session is closed, and the message follows within `answerMs`. */
+/** Ends the job. No more ops start, its session is closed, and `terminal` is sent within `answerMs`. */
 export function endJob(
   context: StepContext,
   job: Assignment,
@@ -96,8 +97,8 @@ function openOps({ session, op, parked }: Assignment): RequestedOp[] {
 }
 
 /**
- * Handles an op of an ending job without running it. The op gets `op_expired`, now or right before the `fail`, unless
- * the job was cancelled or not resumed.
+ * Answers an op of an ending job with `op_expired`, either now or right before the job's `fail`. The op gets no answer
+ * if the gateway has cancelled the job, or has not resumed it after a reconnect.
  */
 export function opCutOff(context: StepContext, job: Assignment, requested: RequestedOp): void {
   const { ending } = job;
@@ -131,8 +132,9 @@ function stopOps(job: Assignment, ending: Ending): void {
 }
 
 /**
- * Handles the gateway's `cancel`. It has no epoch, so it applies to the current assignment. But `lease_lost` may also
- * answer a late message of an earlier epoch, so for a job that was just reassigned, a heartbeat's reply decides.
+ * Handles the gateway's `cancel`. The message has no epoch, so it applies to the job's current assignment. However, a
+ * cancel with the reason `lease_lost` may be the reply to a late message of an earlier epoch. If the job was just
+ * reassigned, the bridge therefore checks the lease with a heartbeat instead of obeying such a cancel.
  */
 export function cancelled(context: StepContext, jobId: string, cancel: Cancel): void {
   const answerMs = Math.max(0, Math.min(CANCEL_GRACE_SEC, cancel.graceSec) * 1_000 - ANSWER_MARGIN_MS);
@@ -194,8 +196,8 @@ function nextOpBy({ state }: StepContext, { ending, lastOpAt }: Assignment): num
 }
 
 /**
- * Returns the time until which ReelBolt's engine may still queue a replay for this host in spite of its `drain`. The
- * engine cached its choice of a host before it assigned the job.
+ * Returns the time until which ReelBolt's engine may still queue a replay for this host, although the host has sent
+ * `drain`. Before it assigned a job, the engine cached that this host is available.
  */
 function choiceCachedUntil({ state }: StepContext): number {
   if (state.drain?.fast === true) return 0;
@@ -222,7 +224,8 @@ export function resumed(context: StepContext, link: OpenLink, kept: ReadonlyMap<
       log(context, 'info', 'job.resumed', { jobId: job.jobId, epoch: job.epoch });
       job.atOwnGateway ??= isOwnGateway(context.state);
       link.resendsUntil = context.now + REPLAY_MS;
-      // Another of ReelBolt's replicas may still be ending the job for the answer to `close`.
+      // Keep the delay of `complete` at ReelBolt. Another replica of its gateway may have received the answer to
+      // `close`, and may still be ending the job.
       if (job.ending?.closeOpId != null)
         job.ending.sendBy = Math.max(link.resendsUntil, job.atOwnGateway ? 0 : job.ending.sendBy);
     } else {

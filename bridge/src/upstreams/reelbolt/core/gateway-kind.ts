@@ -1,10 +1,11 @@
 /**
- * Distinguishes reelhost's own gateway from others. Up to 0.2.0, reelhost's waits for `complete` after `close`, while
- * at ReelBolt's the same message stores a result that its engine cannot read.
+ * Distinguishes reelhost's own gateway from others, because they end a job differently. Up to 0.2.0, reelhost's gateway
+ * waits for `complete` after the `close` op. At ReelBolt's gateway, that `complete` stores a result that its engine
+ * cannot read.
  *
  * Since 0.4.0, reelhost's gateway names itself in `welcome.software`. Its earlier releases are recognised by two signs:
- * they write `welcome.serverTime` with milliseconds, and never name the session in `assign`. ReelBolt's does the
- * opposite of both.
+ * they write `welcome.serverTime` with milliseconds, and never name the session in `assign`. ReelBolt's gateway does
+ * the opposite of both.
  */
 import type { Welcome } from '@reelhost/reelbolt-protocol';
 import { GATEWAY_SOFTWARE } from '@reelhost/reelbolt-protocol/internal';

@@ -6,7 +6,7 @@ import type { StepContext } from './step-context.js';
 const OP_MARGIN_MS = 3_000;
 /** A job token lasts 300 s longer than the job's timeout. The last 15 s are left for ending the job. */
 const TOKEN_GRACE_MS = 285_000;
-/** The bridge ends old and idle sessions this much later than the gateway should. */
+/** The gateway should end a session at its age or idle timeout. If it does not, the bridge does so this much later. */
 export const BACKSTOP_MS = 15_000;
 
 /** Returns when the bridge times out a job that was never suspended. */

@@ -2,12 +2,12 @@
  * Ends a job when the host's owner wants the machine back. The job's session is closed at once, and `fail` follows when
  * its work has stopped.
  *
- * That is a hand-back only if the engine replays the session. reelhost's engine client does so for every job,
- * ReelBolt's only for Remotion, and only if it finds another machine at that moment. So a pause keeps all of ReelBolt's
- * jobs (suspension.ts).
+ * That is a hand-back only if the engine client replays the session. reelhost's engine client replays every job.
+ * ReelBolt's engine replays only Remotion sessions, and only if it finds another host at that moment. So a pause keeps
+ * all of ReelBolt's jobs (suspension.ts).
  *
- * ReelBolt's engine queues a replay for the desktops while one has not sent `drain`, and waits only 120 s for it. So
- * the host drains there for as long as it rejects cancelled work (availability.ts).
+ * ReelBolt's engine queues a replay for the devices if any device has not sent `drain`. It waits only 120 s for one to
+ * accept. So a host of ReelBolt drains for as long as it would reject the replay of a cancelled job (availability.ts).
  */
 import { announceDrain } from './availability.js';
 import { endJob, failure } from './endings.js';
@@ -22,7 +22,9 @@ import { dropRow, type StepContext } from './step-context.js';
 const STOP_LIMITS = { answerMs: 30_000, killMs: 2_000 };
 /** How long the replay of cancelled work is rejected here. */
 const REJECT_CANCELLED_MS = 120_000;
-/** The close reason of a session whose workflow run fails with it. */
+/**
+ * The close reason of a session that the owner has stopped and that is not replayed, so its ReelBolt workflow fails.
+ */
 export const OWNER_STOPPED = 'owner_stopped';
 
 /** Handles `reelhost cancel` for a whole remote job. A broker client that cancels one op ends only that op. */

@@ -1,13 +1,13 @@
 /**
- * Moves to a new connection without a gap, because ReelBolt's gateway reports a session as lost, or fails a model
- * request, when it finds the runner disconnected.
+ * Replaces the connection while the runner stays connected, which is called a handover. ReelBolt's gateway reports a
+ * session as lost, or fails a model request, when it finds the runner disconnected.
  *
- * The steps are: dial while the old connection stays in use → retire the old one when the new one is upgraded → `hello`
- * → destroy the old one at the next `welcome`. A retired connection stays open and unread. The gateway repeats its ops
- * after the resume, and its close with 4409 does not count as a takeover by another host.
+ * The steps are: dial while the old connection stays in use → send `hello` on the new one and retire the old one →
+ * destroy the old one at `welcome`. A retired connection stays open, but its events are ignored, including a close with
+ * 4409 (superseded). The gateway repeats the unanswered ops on the new connection.
  *
- * A relayed request cannot be resumed, and the `hello` ends it. So the `hello` waits for a gap between requests. While
- * a job of ReelBolt is held, the old connection is retired only at the `welcome` (replica.ts).
+ * The `hello` ends any relayed request, which cannot be resumed. So the `hello` waits for a gap between requests. While
+ * a job of ReelBolt runs, the old connection is retired only at the `welcome` (replica.ts).
  */
 import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
 import { backoffMs } from '../../../core/back-off.js';
@@ -23,7 +23,10 @@ import { hasCalls, log, openLink, type StepContext } from './step-context.js';
 const MIN_RETRY_MS = 1_000;
 /** How long a new connection waits for a gap between relayed requests. A gateway requires `hello` within 10 s. */
 const GAP_TIMEOUT_MS = 7_000;
-/** After this time without a relayed request, `hello` is sent at once, because waiting would not make it safer. */
+/**
+ * If the model relay has been idle for this long, a new connection sends `hello` at once. Waiting longer would not
+ * lower the risk that the `hello` interrupts a relayed request.
+ */
 const QUIET_MS = 2_000;
 
 export function beginHandover(context: StepContext, link: OpenLink, isOptional: boolean): void {
@@ -71,7 +74,10 @@ export function handOverWhenDue(context: StepContext): void {
   if (!isBoundToReplica(state)) retire(context, link);
 }
 
-/** Chooses between the two connections after the new one's `hello`. Runs before the input is applied. */
+/**
+ * While a connection is being replaced, decides whether to switch to the new one or to keep the old one. Acts only
+ * after the new connection has sent `hello`, and runs before the state machine handles `input`.
+ */
 export function chooseConnection(context: StepContext, input: UpstreamInput): void {
   const { state, effects } = context;
   const link = openLink(state);
@@ -106,8 +112,8 @@ function retire(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * Whether now is a good moment for `hello`, which loses any relayed request in transit. A request is least likely right
- * after a response, once a pong shows that the gateway has read it.
+ * Whether the new connection should send `hello` now. A `hello` loses any relayed request in transit. Such a request is
+ * least likely right after a pong has shown that the gateway has read the previous response.
  */
 function isGap({ state, now, effects }: StepContext, successor: Successor, upgradedAt: number): boolean {
   const { relay, generation } = state;
@@ -126,7 +132,8 @@ export function successorFailed(context: StepContext, link: OpenLink, reason: st
   if (link.successor === null) return;
   log(context, 'warn', 'link.failed', { reason });
   link.failedHandovers += 1;
-  // Restart the wait after which relayed requests are rejected, because they did not cause this failure.
+  // Relayed requests are rejected once they have delayed a reconnect for too long. Reset that timer, because they did
+  // not cause this failure.
   link.renewalWaitsSince = null;
   const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, backoffMs(link.failedHandovers, context.random, false));
   dropSuccessor(context, link, waitMs);

@@ -11,7 +11,7 @@ export function declaredOf({ capabilities, relay }: BridgeState): Declared {
   return { capabilities, models: relay?.list ?? null };
 }
 
-/** Sends `hello`, and returns null or why that failed. `auth` is null if the identity file is no longer readable. */
+/** Sends `hello`, and returns null or why that failed. `auth` is null if the runner's credentials cannot be read. */
 export function sayHello(context: StepContext, auth: Auth | null, generation: number): string | null {
   if (auth === null) return 'the identity file cannot be read any more';
   const { settings, supersededAt, relay } = context.state;

@@ -31,7 +31,7 @@ export type Declared = { readonly capabilities: typeof NO_CAPABILITIES; readonly
 /** A connection that is to replace the open one. See handover.ts. */
 export type Successor = {
   readonly generation: number;
-  /** The handover is not worth the risk of losing a relayed request, so it is abandoned if one arrives. */
+  /** This connection would only update the list of models, so it is dropped rather than risk a relayed request. */
   readonly isOptional: boolean;
   giveUpAt: number;
   /** Set once the WebSocket is open. Its `hello` then waits for a gap between relayed requests. */
@@ -56,11 +56,11 @@ export class OpenLink {
   announced: number | null = null;
   /** The sequence number of the message that last declared the free slots. */
   announcedSeq = 0;
-  /** The blocked tasks in the latest `ready`, joined by commas. */
+  /** The `blockedOps` (offered tasks that cannot start now) of the latest `ready`, joined by commas. */
   announcedBlocked: string | undefined;
   /**
-   * A job was rejected because its task had no executor. The gateway does not offer it on this connection for 15 s, so
-   * the bridge reconnects when the task returns.
+   * The bridge has rejected a job because its task had no executor. The gateway does not offer that job on this
+   * connection for 15 s, so the bridge reconnects as soon as the task has an executor again.
    */
   hasRejectedTask = false;
   hasAcceptedSinceHeartbeat = false;
@@ -71,7 +71,7 @@ export class OpenLink {
   isPausedByOperator = false;
   /** The gateway sent `drain`: no new work on this connection. */
   gatewayDrains = false;
-  /** The deadline of the gateway's drain, or Infinity if it named none. Held jobs then move to another connection. */
+  /** The deadline of the gateway's drain, or Infinity if it named none. Its jobs then move to another connection. */
   leaveBy = Number.POSITIVE_INFINITY;
   /**
    * The connection is stable, which resets the back-off: the gateway has answered a heartbeat that was sent at least
@@ -90,21 +90,24 @@ export class OpenLink {
   receivingSince: number | null = null;
   /** Whether the gateway is reelhost's own, judging by its `welcome`. See gateway-kind.ts. */
   gatewayKind: 'own' | 'maybeOwn' | 'other' = 'other';
-  /** The replica that this connection has reached. */
+  /** The replica of the gateway that this connection has reached. */
   gatewayInstance = '';
   /** The time until which the gateway may still resend the ops of resumed jobs. */
   resendsUntil = 0;
   successor: Successor | null = null;
   /**
    * The number of replacement connections whose `hello` got no `welcome`. Any of them may still make the gateway close
-   * this connection with 4409.
+   * this connection with 4409 (superseded).
    */
   unansweredHellos = 0;
-  /** The last handover reached another replica, so `renewAfter` applies only while a job needs the current replica. */
+  /**
+   * The last attempt to replace this connection reached another replica of the gateway. The next attempt waits for
+   * `renewAfter` only while a job still needs the current replica.
+   */
   hasMissedReplica = false;
   failedHandovers = 0;
   renewAfter = 0;
-  /** When a due renewal of the connection began to wait for a gap between relayed requests. */
+  /** When a planned reconnect began to wait for a gap between relayed requests. */
   renewalWaitsSince: number | null = null;
 
   /**
@@ -129,5 +132,5 @@ export type Link =
   | { readonly phase: 'dialling' | 'greeting'; readonly giveUpAt: number }
   | OpenLink
   | { readonly phase: 'closing'; readonly giveUpAt: number; readonly redialAt: number }
-  /** The bridge has stopped dialling, because two hosts share one identity. */
+  /** The bridge has stopped dialling, because two hosts authenticate as the same runner. */
   | { readonly phase: 'halted' };

@@ -1,17 +1,17 @@
 /**
- * Rate-limits the logging of useless messages, such as those that are malformed or name a job that is not held. The
- * first few of each kind in a minute are logged, and the rest are only counted. The bridge disconnects from a gateway
- * that floods it with them (connection.ts).
+ * Rate-limits the logging of gateway messages that could flood the log, such as those that are malformed or name an
+ * unknown job. The first few of each kind in a minute are logged, and the rest are only counted. The bridge disconnects
+ * from a gateway that sends too many of them (connection.ts).
  */
 import type { LogFields } from '../../../core/upstream.js';
 import { log, type StepContext } from './step-context.js';
 
 const WINDOW_MS = 60_000;
 const MAX_LINES = 5;
-/** This many messages in a window end the connection. */
+/** The bridge disconnects once `recordNoise` has counted this many messages within `WINDOW_MS`. */
 export const MAX_NOISE = 10_000;
 
-/** Counts a useless message, and logs it if it is among the first of its kind. */
+/** Counts a gateway message that could flood the log. Logs only the first `MAX_LINES` of each `event` per minute. */
 export function recordNoise(
   context: StepContext,
   level: 'debug' | 'info' | 'warn',
@@ -26,7 +26,7 @@ export function recordNoise(
   received.byEvent.set(event, seen);
 }
 
-/** Once a window has ended, logs how many lines it suppressed, and begins the next window. */
+/** After each `WINDOW_MS`, logs how many log lines the rate limit has suppressed, and resets the counts. */
 export function logNoiseSummary(context: StepContext): void {
   const { since, count, byEvent } = context.state.noise;
   if (count === 0 || context.now < since + WINDOW_MS) return;

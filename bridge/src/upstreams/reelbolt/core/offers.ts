@@ -30,10 +30,11 @@ import {
 } from './step-context.js';
 
 /**
- * Limit for the probe of the broker; well within the 10 s of an assign (specification: Job lifecycle, transition 3).
+ * How long the broker may take to answer the liveness probe before a job is accepted. This is well within the 10 s in
+ * which an `assign` must be answered (specification: Job lifecycle, transition 3).
  */
 const PROBE_MS = 6_000;
-/** If an offer's slot is still being cleaned up after this time, the offer is rejected as `busy`. */
+/** How long an offered job may wait for an earlier session to close and free a slot. It is then rejected as `busy`. */
 const SLOT_MS = 8_500;
 /** After this time the gateway treats an unanswered offer as rejected, so the bridge sends no answer. */
 const ANSWER_MS = ASSIGN_ANSWER_SEC * 1_000;
@@ -41,7 +42,7 @@ const MAX_WORK_ID_LENGTH = 1_024;
 
 type AssignMessage = Extract<GatewayMessage, { type: 'assign' }>;
 
-/** Answers an assign, or keeps it as an offer until the broker has answered. */
+/** Handles `assign`. Answers it at once, or stores it as an offer until the broker has answered a liveness probe. */
 export function assigned(context: StepContext, message: AssignMessage): void {
   const { state, now } = context;
   const { jobId, payload } = message;
@@ -64,7 +65,7 @@ export function assigned(context: StepContext, message: AssignMessage): void {
   if (refusal !== null) return reject(context, message.id, job, refusal);
   const link = openLink(state);
   const required: unknown[] = [payload.requires['ops']].flat();
-  // A blocked task may still be assigned, because a gateway before 0.7.0 ignores `blockedOps`.
+  // A task without an executor may still be assigned, because a gateway before 0.7.0 ignores `blockedOps`.
   if (link !== null && absentTaskOps(state).some((op) => required.includes(op))) {
     link.hasRejectedTask = true;
     return reject(context, message.id, job, { reason: 'busy', message: 'no executor serves the task now' });
@@ -85,8 +86,8 @@ export function probed(context: StepContext, jobId: string, epoch: number, alive
 }
 
 /**
- * Accepts each offer that has passed the broker's probe and has a free slot. The slot may be late, because a gateway
- * can assign the next job as soon as it reads `complete`.
+ * Accepts each offered job once the broker has answered the liveness probe and a slot is free. The previous job's
+ * session may still occupy the slot, because a gateway can assign the next job as soon as it reads `complete`.
  */
 export function acceptProven(context: StepContext): void {
   const { offers, settings } = context.state;
@@ -116,7 +117,7 @@ export function acceptProven(context: StepContext): void {
   }
 }
 
-/** Rejects the offers whose probe or slot took too long. */
+/** Rejects the offered jobs that have waited too long for the broker's reply or for a free slot. */
 export function expireOffers(context: StepContext): void {
   for (const offer of context.state.offers.values()) {
     if (context.now < offer.answerBy) continue;
@@ -144,8 +145,8 @@ function decline(context: StepContext, offer: Offer, refusal: Refusal): void {
 }
 
 /**
- * Returns why the offer must be rejected, or null. `replaces` means that the job is held with a lower epoch, whose slot
- * the new assignment takes over while the old work stops.
+ * Returns why the offer must be rejected, or null. `replaces` means that the bridge already had this job with a lower
+ * epoch. The new assignment then takes over the old one's slot while the old work stops.
  */
 function refusalOf(context: StepContext, payload: Assign, replaces: boolean): Refusal | null {
   const stop = stopReasonOf(context.state);
@@ -163,8 +164,8 @@ function accept(context: StepContext, assignId: string, job: Assignment): void {
 }
 
 /**
- * Mirrors the gateway's own count of free slots, in which an assign takes one and a reject returns it. So neither needs
- * a `ready`, and the gateway does not offer a rejected job again at once.
+ * Updates the bridge's copy of the gateway's count of free slots. The gateway subtracts one for an `assign` and adds
+ * one for a `reject`, so neither needs a `ready`. Without a `ready`, it does not offer a rejected job again at once.
  */
 function expectSlots(context: StepContext, change: number): void {
   const link = openLink(context.state);

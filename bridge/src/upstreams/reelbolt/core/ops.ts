@@ -21,32 +21,36 @@ import { hasStandbyExecutor } from './standby.js';
 import type { Assignment, OpRequest, RunningOp, Session } from './state.js';
 import { fenceOf, keepJob, log, nextId, openLink, type StepContext, send } from './step-context.js';
 
-/** The broker settles an op within 10 s of its timeout. After this time the bridge answers `timeout` itself. */
+/** How long after an op's timeout the bridge answers `timeout` itself. The broker normally ends the op within 10 s. */
 export const TIMEOUT_BACKSTOP_MS = 15_000;
 /**
- * The backstop is this much later if the executor is on standby, because an op's timeout counts only from its start.
+ * Added to the bridge's own deadline for an op if the executor is on standby and must start first. The op's timeout
+ * counts only from the start of the op.
  */
 const WAKE_MS = 45_000;
 /** The longest timeout of a `close` op. It is short, because that op computes nothing. */
 const CLOSE_TIMEOUT_MS = 30_000;
-/** How long the answer to `close` waits for a new connection. */
+/** The longest time for which the answer to a `close` op is delayed while the bridge reconnects (replica.ts). */
 const DEFER_CLOSE_MS = 10_000;
 /** Shortest time between two progress messages of an op. */
 const PROGRESS_INTERVAL_MS = 250;
-/** Longest stage and detail of a progress message, in characters. */
+/** The maximum lengths of the fields `stage` and `detail` of a progress message, in characters. */
 const STAGE_LENGTH = 256;
 const DETAIL_LENGTH = 4_096;
 
 /**
- * The most requests of a job that may wait for the broker to look up their ops. It covers all that a gateway can repeat
- * after a reconnect. A gateway should send one at a time, so the total characters of their arguments are limited too.
+ * How many requests of a job may wait while the broker checks whether their ops have already run. The limit covers
+ * every op that a gateway can repeat after a reconnect. A gateway should send one request at a time, so
+ * `MAX_PARKED_LENGTH` also limits the total characters of their arguments.
  */
 const MAX_PARKED = OP_CACHE_SIZE;
 const MAX_PARKED_LENGTH = 4 * MAX_PAYLOAD_BYTES;
-/** Most `op_in_flight` answers while one op runs. */
+/** Limits how many other requests are rejected with `op_in_flight` while one op runs. Further ones get no answer. */
 const MAX_REFUSED = 1_000;
 
-/** Starts an op, joins the running one, or answers at once. */
+/**
+ * Handles `op.request` by starting, queuing or answering the op. A repeat of the running op shares that op's answer.
+ */
 export function opRequested(context: StepContext, message: OpRequest): void {
   const { jobId, sessionId, payload } = message;
   const { opId, op } = payload;
@@ -109,7 +113,8 @@ function refuseBusy(context: StepContext, job: Assignment, message: OpRequest): 
 }
 
 /**
- * Handles the broker's lookup of a queued op. Without a stored outcome, the op starts unless another is in progress.
+ * Handles the broker's reply about whether a queued op has already run. A stored outcome is sent as the answer.
+ * Otherwise the op starts, or is rejected if another op is running.
  */
 export function opRecalled(context: StepContext, ref: OpRef, outcome: OpOutcome | null): void {
   const job = context.state.jobs.get(ref.jobId);
@@ -197,7 +202,10 @@ export function opSettled(context: StepContext, ref: OpRef, local: OpOutcome, co
   } else finish(context, job, session, op, outcome);
 }
 
-/** Answers each deferred `close` that no longer needs to wait for a new connection or, with `all`, every one. */
+/**
+ * Sends the answers to `close` ops that were delayed for a reconnect (replica.ts), once their wait is over. With `all`,
+ * sends every delayed answer at once.
+ */
 export function answerDeferred(context: StepContext, all: boolean): void {
   const isOver = all || (openLink(context.state) !== null && !isDrainOutdated(context.state));
   for (const job of context.state.jobs.values()) {
@@ -242,7 +250,7 @@ export function opProgressed(context: StepContext, ref: OpRef, progress: Progres
   const job = context.state.jobs.get(ref.jobId);
   if (job === undefined || job.epoch !== ref.epoch || job.op?.opId !== ref.opId) return;
   job.op.pending = progress;
-  // Progress proves that the job is served: a stopping executor withdraws its tasks, but still finishes this op.
+  // Progress proves that the job still has an executor. A stopping executor withdraws its tasks, but finishes its op.
   context.state.unserved.delete(job);
 }
 

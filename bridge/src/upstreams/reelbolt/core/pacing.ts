@@ -1,6 +1,7 @@
 /**
  * Keeps the leases alive while large messages cross a slow connection. No lease is renewed during such a message, in
- * either direction. So each one starts with fresh leases, and the largest may use nearly all of their time.
+ * either direction. So the bridge renews the leases before each large message, which may then take almost a whole lease
+ * period.
  *
  * A receipt is the pong or heartbeat reply which proves that the gateway has read a large answer.
  */
@@ -16,15 +17,13 @@ import { keepJob, log, openLink, type StepContext } from './step-context.js';
 
 /** Around large messages, `refreshLeases` sends at most this many heartbeats per normal interval. */
 const HEARTBEATS_PER_INTERVAL = 4;
-/** The lease time that must remain to renew the lease on a new connection. */
+/** The time reserved at the end of a lease for reconnecting and renewing the lease. */
 const RECONNECT_MS = 5_000;
-/** The rate assumed for timeouts. At 0.8 Mbit/s, it leaves a margin on the slowest supported connection. */
+/** The transfer rate assumed for the timeouts of large answers: 0.8 Mbit/s, below the slowest supported connection. */
 const SLOW_LINE_BYTES_PER_MS = 100;
 /** Only a request that takes longer than this to arrive counts as delaying the gateway's acknowledgements. */
 const SLOW_ARRIVAL_MS = 500;
-/**
- * How many answers of the largest size may be queued beyond one per slot, for a gateway that also repeats earlier ops.
- */
+/** The send queue has room for one maximum-size answer per slot, plus this many for ops that the gateway repeats. */
 const SPARE_ANSWERS = 8;
 const MAX_WAITING_PER_SLOT = 2_000;
 
@@ -55,8 +54,8 @@ export function pace(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * Asks the gateway to acknowledge a large answer. ReelBolt's gets a heartbeat instead of a ping, because it drops the
- * connection if a pong waits 5 s behind a large request, while a heartbeat's reply may wait.
+ * Asks the gateway to acknowledge a large answer. ReelBolt's gateway gets a heartbeat instead of a ping. It drops the
+ * connection if its pong waits 5 s behind a large request, but has no such limit for its reply to a heartbeat.
  */
 function requestReceipt(context: StepContext, sequenceNumber: number): void {
   if (isOwnGateway(context.state))
@@ -65,9 +64,9 @@ function requestReceipt(context: StepContext, sequenceNumber: number): void {
 }
 
 /**
- * Records whether a job's request was large and came from a gateway that does not pace its requests. The answer must
- * then not overtake queued ones, because each answer can trigger the next large request, which delays every
- * acknowledgement.
+ * Records whether a job's latest request was large and came from a gateway other than reelhost's. Such a gateway may
+ * send the next large request as soon as it has the answer, which delays all its acknowledgements. The job's answer
+ * must therefore not overtake the queued answers.
  */
 export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, bytes: number): void {
   const job = state.jobs.get(jobId);
@@ -77,9 +76,9 @@ export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, b
 }
 
 /**
- * Whether acknowledgements are stuck behind a large incoming request, so that a limited amount of further answers may
- * be sent without them. This ends after one heartbeat interval, because further answers would delay the lease renewal
- * that must follow.
+ * Whether the gateway's acknowledgements are stuck behind a large incoming request. The bridge may then send a limited
+ * amount of answers without waiting for them. The result is false again after one heartbeat interval, because more
+ * answers would delay the next lease renewal.
  */
 function areReceiptsHeld({ receivingSince, heartbeatMs }: OpenLink, now: number): boolean {
   return receivingSince !== null && now >= receivingSince + SLOW_ARRIVAL_MS && now <= receivingSince + heartbeatMs;
@@ -91,9 +90,9 @@ function refreshLeases(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * Returns the extra silence to tolerate for the large messages in transit. In two cases only {@link transferDeadline}
- * limits it: an incoming request has an unknown size, and an answer that was interrupted before may be on an even
- * slower line.
+ * Returns how much longer the gateway may stay silent because large messages are in transit. The result is Infinity for
+ * an incoming request, whose size is unknown. It is also Infinity for an answer that was interrupted before, because
+ * the connection may be slower than assumed. {@link transferDeadline} still applies in both cases.
  */
 export function transferAllowanceMs({ answers: { unread }, receivingSince }: OpenLink): number {
   const isRepeat = unread.some(({ message }) => message.job.interrupted?.opId === message.opId);
@@ -101,7 +100,7 @@ export function transferAllowanceMs({ answers: { unread }, receivingSince }: Ope
   return unread.reduce((sum, { message }) => sum + message.bytes, 0) / SLOW_LINE_BYTES_PER_MS;
 }
 
-/** When a silent connection is given up at the latest during a large message. Null without such a message. */
+/** Returns the latest time to drop a silent connection while a large message is in transit, or null if none is. */
 export function transferDeadline(state: BridgeState, link: OpenLink): number | null {
   const since = Math.min(link.answers.crossing?.since ?? Infinity, link.receivingSince ?? Infinity);
   if (since === Infinity) return null;

@@ -41,7 +41,7 @@ export function hasWorkLeft({ ending, op }: Assignment): boolean {
   return ending === null && op?.op !== 'close';
 }
 
-/** Whether this is a Remotion session that ReelBolt's engine would not rebuild on this host if it ended now. */
+/** Whether this is a Remotion session that ReelBolt's engine would not replay on this host if it ended now. */
 export function cannotBeRebuilt({ link, paused, availability }: BridgeState, job: Assignment): boolean {
   const isDraining = paused || availability.blocker !== null || (link.phase === 'open' && link.drainSent);
   return isDraining && job.jobType === CONTAINER_JOB_TYPE && job.atOwnGateway === false;

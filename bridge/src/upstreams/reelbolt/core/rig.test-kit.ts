@@ -19,7 +19,7 @@ export const SESSION = '00000000-0000-4000-8000-00000000000b';
 export const TOKEN = 'FIXTURE.job.token';
 const TICK_MS = 50;
 
-/** An op of the held job as the broker names it. */
+/** Returns the broker's reference to an op of the test job `JOB`. */
 export function refOf(opId: string, epoch = 1): OpRef {
   return { jobId: JOB, epoch, localId: SESSION, opId };
 }
@@ -298,7 +298,7 @@ export class Rig {
   #mark = 0;
   #effectMark = 0;
 
-  /** Effects of one kind since `mark`. */
+  /** The effects of one kind since the test last called `mark()`. */
   did<K extends UpstreamEffect['kind']>(kind: K): Extract<UpstreamEffect, { kind: K }>[] {
     return this.effects
       .slice(this.#effectMark)

@@ -82,12 +82,14 @@ export function sessionRefused(context: StepContext, { ref, why, message }: Sess
   loseSession(context, job, message);
 }
 
-/** The workspace is lost. The running op and then the job fail. */
+/** Fails the running op and then the job, because the job's session at the broker is lost or cannot be opened. */
 export function loseSession(context: StepContext, job: Assignment, message: string): void {
   endJob(context, job, failure('session_lost', message, true), { answerMs: CLOSE_GRACE_MS, killMs: 0 });
 }
 
-/** Repeats all unsettled effects after the broker has reconnected. They are idempotent. */
+/**
+ * After a reconnect to the broker, repeats each pending request to open a session or run an op. Both are idempotent.
+ */
 export function resubmit(context: StepContext): void {
   for (const job of context.state.jobs.values()) {
     if (job.ending !== null || job.session === null || job.op === null) continue;

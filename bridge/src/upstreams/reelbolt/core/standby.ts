@@ -7,9 +7,11 @@ import type { RegisteredRuntime } from '../../../core/work.js';
 export interface StandbyExecutor {
   readonly name: string | undefined;
   readonly jobTypes: readonly string[];
-  /** The phase becomes `failed` only after a second failed start, because one probe can time out on a busy host. */
+  /**
+   * The phase becomes `failed` only after a second failed start, because a startup check can time out on a busy host.
+   */
   readonly phase: 'standby' | 'retrying' | 'failed';
-  /** The time of the executor's first failed start. It reports a new `triedAt` after each attempt. */
+  /** The `triedAt` that the executor reported for its first failed start. Another value means a second failure. */
   readonly firstTriedAt?: unknown;
 }
 

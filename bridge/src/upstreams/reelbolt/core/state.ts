@@ -28,13 +28,13 @@ export type Settings = {
   readonly labels: readonly string[];
   /** After the gateway's `drain`, a pool worker exits, while a device keeps running. */
   readonly kind: 'device' | 'pool';
-  /** A description of the identity, which the owner can compare with the gateway's records. */
+  /** Names the device and its public key, or the pool worker, for comparison with the gateway's records. */
   readonly identity: string;
   /** After this time a drain ends running work. */
   readonly drainLimitMs: number;
   /** After this time a drain ends an idle session that the engine did not close. */
   readonly drainIdleMs: number;
-  /** Replaces `drainIdleMs` for a job that is not replayed. If undefined, such a job has until the drain's limit. */
+  /** Replaces `drainIdleMs` for a job that is not replayed. If undefined, such a job has until the drain's deadline. */
   readonly unreplayedIdleMs?: number | undefined;
   /** Random UUID of this process. Message ids are made from it. */
   readonly instance: string;
@@ -53,7 +53,7 @@ export const DEFAULT_SETTINGS = {
 /** Work that the owner has cancelled. See hand-back.ts. */
 export type CancelledWork = { readonly workId: string; readonly rejectUntil: number };
 
-/** An assign that waits for a reply of the broker, and then for its slot if that is still being cleaned. */
+/** An unanswered `assign`. It waits for the broker to answer a liveness probe, and then for a free slot. */
 export type Offer = {
   readonly assignId: string;
   /** The number of messages that had been sent on the connection when the offer arrived. */
@@ -115,14 +115,14 @@ export type Blocker =
 
 export type Availability = {
   blocker: Blocker | null;
-  /** When the host last became blocked or unblocked. */
+  /** When the host last changed between being able and unable to take work. */
   since: number;
-  /** When each current cause began. That includes unannounced ones, such as a full disk during a pause. */
+  /** When each current reason for refusing work began, even an unannounced one such as a full disk during a pause. */
   causes: ReadonlyMap<string, number>;
   pause: PauseDetails | undefined;
   /**
-   * The last blocker that was announced. It must be gone for `stabilizationMs` before the connection is renewed.
-   * `overAt` is when that renewal began.
+   * The last reason for which the host began to drain. It must be gone for `stabilizationMs` before the bridge
+   * reconnects to take work again. `overAt` is when that reconnect began.
    */
   last: { readonly blocker: Blocker; readonly stabilizationMs: number; overAt: number } | null;
 };
@@ -155,7 +155,10 @@ export class BridgeState {
   attempt = 0;
   /** Local clock minus the gateway's. Null when unknown. */
   skewMs: number | null = null;
-  /** When other connections took over this identity in the last ten minutes, not counting the waits after them. */
+  /**
+   * The recent times at which another connection authenticated as this runner (close code 4409). Each is shifted by the
+   * later waits before redialling, so that those waits do not count towards the ten minutes for which it is kept.
+   */
   supersededAt: readonly number[] = [];
   problem: Problem | null = null;
   broker: 'absent' | 'ready' | 'wedged' | 'full' = 'absent';
@@ -167,7 +170,7 @@ export class BridgeState {
   declared = NO_CAPABILITIES;
   capabilitiesSince: number;
   standbyExecutors: readonly StandbyExecutor[] = [];
-  /** Held jobs that nothing serves now. See unserved.ts. */
+  /** The accepted jobs whose broker or executor is unavailable now. See unserved.ts. */
   readonly unserved = new WeakMap<
     Assignment,
     { readonly since: number; readonly broker: 'ready' | 'wedged' | 'away' }
@@ -185,7 +188,7 @@ export class BridgeState {
   /** Null unless the owner shares a model server. */
   readonly relay: Relay | null;
   messages = 0;
-  /** Useless messages since the beginning of this minute. See noise.ts. */
+  /** Counts the gateway messages whose logging is rate-limited, for the current minute. See noise.ts. */
   noise = { since: 0, count: 0, byEvent: new Map<string, number>() };
 
   /** `rows` are the journal's rows from an earlier process. */

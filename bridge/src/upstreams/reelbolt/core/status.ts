@@ -84,7 +84,8 @@ function nameOf(state: BridgeState): [StatusName, string | null] {
   if (state.lowSpace !== null) return ['disk_low', lowSpaceText(state.lowSpace)];
   if (state.paused) return ['paused', 'this host takes no new work now'];
   if (state.isPausedByGateway) return ['paused', 'paused at the gateway: resume it there, or restart this host'];
-  // The state stays `connected`, as released programs expect during this pause. `pausedByGateway` reports it.
+  // During a pause by the gateway's operator, the state stays `connected`, because released readers of the status file
+  // expect that. The field `pausedByGateway` reports the pause.
   if (link.isPausedByOperator) return ['connected', "paused by the gateway's operator"];
   if (drainsForCancel(state)) return ['connected', 'takes no jobs for 2 minutes after a cancel'];
   if (isDrainOutdated(state) && isBoundToReplica(state))

@@ -30,7 +30,7 @@ import { log, openLink, type StepContext } from './step-context.js';
 import { trackSuspensions } from './suspension.js';
 import { endUnserved } from './unserved.js';
 
-/** A longer gap between two steps means that the process has stalled or the host has slept. */
+/** A longer gap between two inputs means that the process has stalled or the host has slept. */
 const STALL_MS = 10_000;
 
 type Upgraded = Extract<UpstreamInput, { kind: 'linkUpgraded' }>;

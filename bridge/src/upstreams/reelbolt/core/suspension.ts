@@ -1,15 +1,16 @@
 /**
  * Decides how long `pause --now` or a `[guest]` rule may suspend a job. The executors read the decision from the status
- * file. The host's own timeouts stop during a suspension, but two clocks of ReelBolt's gateway run on:
+ * file. The host's own timeouts stop during a suspension, but ReelBolt's gateway still enforces two deadlines.
  *
- * - The op's timeout. The op continues just before it. The engine then repeats the request once, so the op still has
- *   all the time that it was given.
- * - The job token. The gateway discards every later message, so the job must end within it (endings.ts). The owner is
- *   told that time. A `[guest]` rule acts unattended, so it suspends a job only for the time by which the token
- *   outlasts the job's timeout.
+ * The first is the op's timeout. The host resumes the op just before that timeout. The engine then repeats the request
+ * once, so the op still gets its full running time.
  *
- * A Remotion session is never suspended, but the engine cannot rebuild it on a host that has sent `drain`. So it too is
- * kept until its token ends.
+ * The second is the expiry of the job token, after which the gateway discards the job's messages. The job must end
+ * before then (endings.ts), and the owner is shown that time. A `[guest]` rule acts unattended, so it suspends a job
+ * only for the time by which the token outlasts the job's timeout.
+ *
+ * A Remotion session is never suspended, but the engine cannot replay it on a host that has sent `drain`. So such a
+ * session is also kept until its token expires.
  */
 import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
 import type { JobView } from '../../../core/upstream.js';
@@ -29,7 +30,7 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
   const { op, wait, suspendedMs = 0 } = job;
   // Remotion's own timers do not survive a suspension.
   if (job.jobType === CONTAINER_JOB_TYPE) return true;
-  // Keep running during a shutdown or `reelhost leave`, because a suspended job would fail at the drain's limit.
+  // Keep running during a shutdown or `reelhost leave`, because a suspended job would fail at the drain's deadline.
   if (state.drain !== null || now < state.leavesBy) return true;
   if (op === null || wait === undefined) return false;
   if (LIGHT_OPS.has(op.op)) return true;
@@ -41,7 +42,10 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
   return isByRule && suspendedMs >= tokenLimitOf(job) - ageLimitOf(job);
 }
 
-/** Returns when the job must finish and when its op continues, if the host keeps the job through `pause --now`. */
+/**
+ * Returns two times for a job that the host keeps during `pause --now`. The job must end by `finishBy`. Its suspended
+ * op resumes at `continuesAt`, even if the pause is not over.
+ */
 export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number): JobView['pauseLimits'] {
   if (job.atOwnGateway !== false || !hasWorkLeft(job)) return undefined;
   const finishBy = Math.min(tokenLimitOf(job), state.drain?.deadline ?? Number.POSITIVE_INFINITY);
@@ -49,14 +53,17 @@ export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number):
   return { finishBy, ...(until < finishBy && { continuesAt: until }) };
 }
 
-/** Adds up each job's suspended time, and extends its limits. It runs in every step, before the bridge's timeouts. */
+/**
+ * Adds up each job's suspended time, and postpones the timeouts of the job and its op. Runs for every input, before
+ * those timeouts are checked.
+ */
 export function trackSuspensions(context: StepContext): void {
   const { state, now } = context;
   for (const job of state.jobs.values()) {
     const { op, suspendedAt } = job;
     if (suspendedAt !== undefined) job.suspendedMs = (job.suspendedMs ?? 0) + now - suspendedAt;
     job.suspendedAt = undefined;
-    // Extend the job to its token's end even if no op is suspended, because the owner is shown that time.
+    // Let the job run until its job token expires, even if no op is suspended, because the owner is shown that time.
     const isExtended = state.isPausedNow || cannotBeRebuilt(state, job);
     if (isExtended && job.wasSuspended !== true && pauseLimitsOf(state, job, now) !== undefined) {
       job.wasSuspended = true;

@@ -1,4 +1,6 @@
-/** Gives up held jobs that nothing on this host can serve. Otherwise their leases would be renewed for hours. */
+/**
+ * Fails accepted jobs whose broker or executor stays unavailable. Otherwise their leases would be renewed for hours.
+ */
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { problem } from './answers.js';
 import { endJob, failure } from './endings.js';
@@ -23,17 +25,17 @@ export function endUnserved(context: StepContext): void {
       continue;
     }
     const known = state.unserved.get(job);
-    // Restart the wait when the broker's state changes: executors need time to register again, and the replacement of a
-    // wedged broker needs time to start.
+    // Restart the wait when the broker's state changes: executors need time to register again, and the replacement of
+    // an unresponsive broker needs time to start.
     if (known?.broker !== broker) state.unserved.set(job, { since: now, broker });
     else if (now >= known.since + limitOf(context, job).ms) giveUp(context, job);
   }
 }
 
-/** How long an unserved job waits, and its error after that. */
+/** Returns how long a job waits for a missing broker or executor, and the error with which it then fails. */
 function limitOf({ state }: StepContext, { jobType }: Assignment): { ms: number; code: string; what: string } {
   if (state.broker !== 'ready') {
-    // A wedged broker has its own limit, because it may only be waiting for its disk.
+    // An unresponsive (`wedged`) broker has its own timeout, because it may only be waiting for its disk.
     const ms = state.broker === 'wedged' ? MAX_DISK_WAIT_MS : BROKER_RECONNECT_MS;
     const what = `the broker has been ${state.broker} for ${ms / 1_000} s`;
     return { ms, code: 'broker_unavailable', what };

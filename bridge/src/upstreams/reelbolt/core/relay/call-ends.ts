@@ -6,21 +6,24 @@ import type { LlmErrorCode } from '@reelhost/reelbolt-protocol/internal';
 import { log, nextId, type StepContext, send } from '../step-context.js';
 import { type Call, callsIn, hasUses, type Relay } from './relay-state.js';
 
-/** Neither text quotes the model server. `cause` may name files of this host, so only the log gets it. */
+/**
+ * The error of a relayed request. Neither `message` nor `cause` quotes the model server. `cause` may name files of this
+ * host, so it is only logged.
+ */
 export type Fault = { readonly code: LlmErrorCode; readonly message: string; readonly cause?: string };
 
 /**
- * How long the hold is kept after an abort. A server works on until its next token or check reveals the closed
- * connection.
+ * How long the relay keeps its hold after aborting a request. The model server keeps working until it notices the
+ * closed connection, when it next writes a token or checks the socket.
  */
 const ABORT_HOLD_MS = 1_000;
 /**
- * The longest wait for the first output of an abandoned call. While a server still reads the prompt, it might keep
- * working after the connection is closed.
+ * How long the abort of an ended request waits for the model server's first output. A server that is still reading the
+ * prompt might keep working after its connection is closed.
  */
 export const SERVER_STOP_MS = 120_000;
 
-/** Answers a request that has not reached the server. */
+/** Sends `llm.error` for a relayed request that has not reached the model server. */
 export function refuseRequest(context: StepContext, requestId: string, fault: Fault): void {
   if (context.state.relay !== null) context.state.relay.counts.refused += 1;
   log(context, 'debug', 'model.refused', { requestId: printable(requestId), code: fault.code, reason: fault.message });
@@ -43,9 +46,11 @@ export function failCall(context: StepContext, relay: Relay, call: Call, fault: 
 }
 
 /**
- * Aborts the call at the server, now or at its first output. Before that output, the server might keep working after an
- * abort, and the bridge could not tell when it stops. Without a stream the output is the whole answer, which is worth
- * waiting for only if jobs share a resource with the server.
+ * Aborts a request at the model server. If the server has produced no output yet, the abort waits for the first output.
+ * An earlier abort might leave the server working, and the bridge could not tell for how long.
+ *
+ * A response that is not streamed has no output until it is complete. Its abort therefore waits only if jobs share a
+ * resource with the server.
  */
 function stopServer(context: StepContext, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
   if (route.method === 'GET') context.effects.push({ kind: 'abortCall', call: number });
@@ -53,14 +58,14 @@ function stopServer(context: StepContext, relay: Relay, { number, route, isStrea
   else relay.abandoned.set(number, context.now + SERVER_STOP_MS);
 }
 
-/** Closes the connection to the server. */
+/** Closes a request's connection to the model server, and keeps the relay's hold for another `ABORT_HOLD_MS`. */
 export function closeCall({ now, effects }: StepContext, relay: Relay, call: number): void {
   effects.push({ kind: 'abortCall', call });
   relay.abandoned.delete(call);
   relay.hold.keepUntil = now + ABORT_HOLD_MS;
 }
 
-/** Closes the abandoned calls whose deadline is at or before `until`, or by default all of them. */
+/** Aborts the ended requests that the model server still works on, if their deadline is at or before `until`. */
 export function closeAbandoned(context: StepContext, relay: Relay, until = Number.POSITIVE_INFINITY): void {
   for (const [call, limit] of relay.abandoned) if (limit <= until) closeCall(context, relay, call);
 }

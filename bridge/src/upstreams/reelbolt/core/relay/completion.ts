@@ -6,7 +6,7 @@ import { isJsonObject } from '@reelhost/reelbolt-protocol';
 
 type Choice = { readonly index?: unknown; readonly finish_reason?: unknown };
 
-/** vLLM ends an answer that it has given up with one of these, and then sends `[DONE]`. */
+/** The values of `finish_reason` with which vLLM ends a failed answer. It still sends `[DONE]` afterwards. */
 const FAILED: readonly unknown[] = ['abort', 'error'];
 
 export class Completion {
@@ -16,7 +16,7 @@ export class Completion {
   #pending = '';
   #isDone = false;
   #hasError = false;
-  /** Whether each choice that has begun has finished, by its index. */
+  /** Whether each entry of the response's `choices` has had a `finish_reason`, by its `index`. */
   readonly #isFinished = new Map<unknown, boolean>();
 
   /** `isKnown`: the body must be JSON or an event stream. */

@@ -1,8 +1,8 @@
 /**
  * Manages the relay's hold at the broker. All requests share one hold, but each has its own position in the broker's
  * queue from its arrival, even while the server is full. The broker's reply applies only to the oldest request, which
- * must wait if an earlier job does. So requests and jobs start in the order of arrival. Without `uses`, the hold still
- * prevents an overlap with exclusive jobs.
+ * must wait if an earlier job does. So requests and jobs start in the order of arrival. If the relay uses no resources,
+ * the hold still prevents an overlap with exclusive jobs.
  *
  * The broker pushes no updates, so the relay polls while a request waits. With an unload command it also keeps the hold
  * and polls while the model may be loaded, and runs the command before it releases the hold.
@@ -44,7 +44,10 @@ export function reconcileHold(context: StepContext, relay: Relay): void {
   if (state.broker === 'ready' && (isUrgent || isDue)) requestHold(context, relay);
 }
 
-/** Abandoned calls do not count, because `startCall` closes one when it needs the capacity. */
+/**
+ * Whether the model server can take another request. Ended requests that it still works on do not count, because
+ * `startCall` aborts one when it needs the capacity.
+ */
 function hasCapacity(relay: Relay): boolean {
   return relay.model !== 'unloading' && modelCalls(relay).length < relay.settings.concurrency;
 }
@@ -81,8 +84,8 @@ export function holdAnswered(
   hold.question = null;
   hold.isWanted = state === 'wanted' || state === 'refused';
   hold.blocker = isGranted ? null : message;
-  // If calls were waiting, another hold request must follow, because the broker keeps a call's queue position until a
-  // request omits that call.
+  // If relayed requests were waiting, ask for the hold once more. The broker keeps each of them in its queue until a
+  // later hold request no longer lists it.
   if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
   if (state === 'refused') {
     // End the running calls, because the bridge has no hold and a job may be using the resources.
@@ -119,7 +122,10 @@ export function startCall(context: StepContext, relay: Relay, call: Call): void 
   if (route.method === 'POST' && relay.settings.canUnload) relay.model = 'loaded';
 }
 
-/** Counts the model as unloaded even if the command failed, because a waiting job may still fit beside the model. */
+/**
+ * Handles the end of the unload command. The model counts as unloaded even after a failure, because there may still be
+ * enough memory for a waiting job.
+ */
 export function unloaded(context: StepContext, relay: Relay, problem: string | null): void {
   relay.model = 'unloaded';
   relay.unloadProblem = problem;
@@ -128,8 +134,8 @@ export function unloaded(context: StepContext, relay: Relay, problem: string | n
 }
 
 /**
- * Makes the relay renew or release its hold after a reconnect. A restarted broker counts the hold until then, whether
- * or not the relay still had it.
+ * Makes the relay renew or release its hold after reconnecting to the broker. Until then, a restarted broker treats the
+ * resources as in use, even if the relay had already released them.
  */
 export function brokerReturned(relay: Relay): void {
   const { hold } = relay;

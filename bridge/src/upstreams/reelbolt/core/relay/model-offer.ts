@@ -1,7 +1,7 @@
 /**
- * Maintains the list of models that `hello` declares. The server is asked in the background, so it never delays a
- * connection: until it answers, the relay is offered without names. A changed list needs a new connection; a server
- * that is down changes nothing.
+ * Maintains the list of models that `hello` declares. The model server is queried in the background, so it never delays
+ * a connection. Until it answers, `hello` declares the relay with an empty list. Declaring a changed list needs a new
+ * connection. While the server is down, the last list is kept.
  */
 import { printable } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
@@ -10,11 +10,11 @@ import { log, type StepContextOf } from '../../../../core/step-context.js';
 import type { Relay } from './relay-state.js';
 
 const LIST_EVERY_MS = 30_000;
-/** The interval between listings while the server is down or has no model. */
+/** The interval between requests for the list of models while the model server is down or has no model. */
 const RETRY_MS = 3_000;
 /**
- * A changed list is announced only after this long without a request. It can wait, as the gateway relays any model
- * name.
+ * How long the relay must be idle before the bridge reconnects to declare a changed list of models. That is not urgent,
+ * because the gateway also relays requests for models that were not declared.
  */
 const QUIET_MS = 60_000;
 
@@ -36,7 +36,8 @@ export function listed(context: StepContextOf<unknown>, relay: Relay, { serverKi
   const list = { serverKind, models: [...new Set(models.filter(isOfferable))].sort().slice(0, LLM_LIMITS.models) };
   const isNew = JSON.stringify(list) !== JSON.stringify(relay.list);
   if (isNew || relay.problem !== null) log(context, 'info', 'model.listed', { serverKind, models: list.models.length });
-  // Clear only a key error that came from a listing, because some servers list their models without a key.
+  // Clear `isKeyRejected` only if the previous request for the list had failed. Some servers list their models without
+  // an API key, so a success does not prove that the key is valid.
   if (relay.problem !== null) relay.isKeyRejected = false;
   relay.problem = null;
   relay.listAt = context.now + (models.length === 0 ? RETRY_MS : LIST_EVERY_MS);
@@ -68,7 +69,7 @@ export function declareModels(relay: Relay) {
   return { enabled: true, models: [], ...relay.list, maxConcurrent: relay.settings.concurrency };
 }
 
-/** Returns when the connection should be renewed to declare a changed list, or Infinity if the list is unchanged. */
+/** Returns when to reconnect to declare a changed list of models, or Infinity if the list is unchanged. */
 export function modelsChangedAt({ list, declared, listedAt, activeAt }: Relay): number {
   return list === declared ? Number.POSITIVE_INFINITY : Math.max(listedAt, activeAt + QUIET_MS);
 }

@@ -6,7 +6,7 @@ import type { HoldRequest } from '../../../../core/work.js';
 import type { Completion } from './completion.js';
 
 export type RelaySettings = Pick<HoldRequest, 'uses' | 'units'> & {
-  /** For `status` only. */
+  /** The model server's URL, which the state machine uses only to report its status. */
   readonly url: string;
   readonly concurrency: number;
   /** The owner has named an unload command. */
@@ -48,11 +48,11 @@ class Hold {
   /** The broker may have a hold on record for this bridge. */
   mayExist = false;
   keepUntil = 0;
-  /** The last answer was that a job has the resources or waits for them. */
+  /** The broker's last reply said that a job uses the relay's resources or waits for them. */
   isWanted = false;
-  /** Why the broker did not grant the last request, or null if it did. */
+  /** Why the broker did not grant the last hold request, or null if it did. */
   blocker: string | null = null;
-  /** The number of hold requests so far, which is also the ticket of the latest. */
+  /** The number of hold requests so far. It also identifies the latest request, so that older replies are ignored. */
   tickets = 0;
   /** The hold request in flight, with the numbers of the calls that were waiting when it was sent. */
   question: { readonly waiters: readonly number[] } | null = null;
@@ -68,21 +68,21 @@ export class Relay {
   lastNumber = 0;
   /** The last time at which a call was in progress. */
   activeAt = Number.NEGATIVE_INFINITY;
-  /** The numbers of ended calls that the server still works on, each with the time at which it is closed anyway. */
+  /** Ended requests that the model server still works on. Maps each `Call.number` to the latest time for its abort. */
   readonly abandoned = new Map<number, number>();
   readonly hold = new Hold();
-  /** Always `unloaded` without an unload command. */
+  /** Whether the model may be in the server's memory. Always `unloaded` if the owner has set no unload command. */
   model: 'unloaded' | 'loaded' | 'unloading' = 'unloaded';
   /** Why the last unload command failed. */
   unloadProblem: string | null = null;
-  /** The server's last list. It stays while the server is down. */
+  /** The model server's latest list of models. It is kept while the server is down. */
   list: ModelList | null = null;
   listedAt = 0;
-  /** The list that the last `hello` declared. */
+  /** The list of models that the last `hello` declared. */
   declared: ModelList | null = null;
-  /** When the list is next requested. Infinity while a request is in flight. */
+  /** When the list of models is next requested. Infinity while a request is in flight. */
   listAt = 0;
-  /** Why the last listing failed. */
+  /** Why the last request for the list of models failed. */
   problem: string | null = null;
   /** The server has reported a wrong or missing API key, and has not accepted one since. */
   isKeyRejected = false;
@@ -106,7 +106,7 @@ export function modelCalls(relay: Relay): Call[] {
   return callsIn(relay, 'running').filter(({ route }) => route.method === 'POST');
 }
 
-/** The requests that the server works on. */
+/** Counts the requests that use the model now, including ended ones that the model server still works on. */
 export function serverLoad(relay: Relay): number {
   return relay.abandoned.size + modelCalls(relay).length;
 }

@@ -59,7 +59,7 @@ export function relayInput(context: StepContext, relay: Relay, input: UpstreamIn
   }
 }
 
-/** Runs at the end of every step, after heartbeats and the messages of jobs. */
+/** Advances the relayed requests. Runs after every input, once heartbeats and the messages of jobs have been sent. */
 export function advanceRelay(context: StepContext, relay: Relay): void {
   const { state, now } = context;
   if (relay.calls.size > 0) relay.activeAt = now;

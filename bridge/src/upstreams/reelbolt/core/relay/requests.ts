@@ -7,9 +7,11 @@ import { type Fault, failCall, refuseRequest } from './call-ends.js';
 import { startCall } from './hold.js';
 import type { Call, Relay } from './relay-state.js';
 
-/** How long a due renewal of the connection waits for a gap between requests, before it refuses some to make one. */
+/** How long a planned reconnect waits for the model relay to become idle. After that, new requests are rejected. */
 const RENEWAL_TIMEOUT_MS = 300_000;
-/** Requests that may wait, each with its prompt in memory. ReelBolt's gateway has at most 16 in flight. */
+/**
+ * How many relayed requests may wait, each with its prompt in memory. ReelBolt's gateway sends at most 16 at a time.
+ */
 const MAX_WAITING = 64;
 
 const DRAINING: Fault = { code: 'disabled', message: 'this runner is draining' };

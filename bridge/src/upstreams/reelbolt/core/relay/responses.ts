@@ -11,12 +11,15 @@ import { completeCall, failCall } from './call-ends.js';
 import { Completion } from './completion.js';
 import type { Call, Relay } from './relay-state.js';
 
-/** With more unsent characters than this, a call stops reading. */
+/** A relayed request stops reading from the model server while it has more unsent characters than this. */
 const MAX_UNSENT_CHARS = 64 * 1024;
-/** The bounds for a chunk's maximum size as JSON text. The minimum keeps the overhead low when the window is small. */
+/**
+ * The bounds for the size limit of the JSON text in one `llm.response.chunk`. The minimum keeps the overhead low when
+ * the send window is small.
+ */
 const MIN_PIECE_BYTES = 1024;
 const MAX_PIECE_BYTES = 32 * 1024;
-/** The largest size of a chunk's payload without its text, even if every byte of the request id is escaped. */
+/** The maximum size of an `llm.response.chunk` payload without its text, even with a fully escaped request id. */
 const MAX_FIELDS_BYTES = 1024;
 
 export function headReceived(
@@ -58,9 +61,9 @@ function failTooLarge(context: StepContext, relay: Relay, call: Call): void {
   failCall(context, relay, call, { code: 'too_large', message });
 }
 
-/** Sends what the window allows, and ends the calls that have nothing left. */
+/** Sends as much buffered response text as the send window allows, and ends the requests that are fully sent. */
 export function flush(context: StepContext, relay: Relay, link: OpenLink): void {
-  // A call that has sent goes to the end of the map, where this loop meets it again.
+  // Round-robin: a request that sends text moves to the end of the map, so this loop visits it again after the others.
   for (const call of relay.calls.values()) {
     if (call.unsent === '') continue;
     const capacity = link.relayWindow.room(context.now);
@@ -120,8 +123,9 @@ function sendCounted(context: StepContext, link: OpenLink, draft: RunnerDraft): 
 }
 
 /**
- * Sends the send window's next ping, unless a large request is arriving: ReelBolt's gateway drops the connection if a
- * pong waits 5 s behind one. Heartbeats cannot replace these frequent pings, because each causes work in its database.
+ * Sends a due ping, which measures how much relayed text the gateway has read. No ping is sent while a large request
+ * arrives, because ReelBolt's gateway drops the connection if its pong waits 5 s behind that request. Heartbeats cannot
+ * replace these frequent pings, because each heartbeat causes work in the gateway's database.
  */
 function pingWhenDue({ state, now, effects }: StepContext, link: OpenLink): void {
   if (link.receivingSince !== null) return;

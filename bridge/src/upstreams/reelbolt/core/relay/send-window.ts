@@ -27,8 +27,8 @@ export class SendWindow {
   #pings: Ping[] = [];
   #shortestMs = Number.POSITIVE_INFINITY;
   /**
-   * The bytes sent when the window last shrank. Earlier pings measured the same queue, so they must not shrink it
-   * again.
+   * The count of sent bytes when the send window last shrank. Pings from before then measured the same congestion, so
+   * they must not shrink the window again.
    */
   #shrunkAt = 0;
 
@@ -48,7 +48,8 @@ export class SendWindow {
   }
 
   /**
-   * Returns the sequence number of a due ping, or null. The first follows a small message, to measure the idle link.
+   * Returns the sequence number of the ping to send now, or null. The first ping follows a small message, so that it
+   * measures the round-trip time of the idle connection.
    */
   duePing(now: number): number | null {
     const isFirst = this.#pings.length === 0 && this.#shortestMs === Number.POSITIVE_INFINITY;
