@@ -1,6 +1,6 @@
 /**
- * Wires the components of a bridge together, and runs them until the upstream exits. They start in this order: journal
- * → work gate → upstream → broker → gateway.
+ * Wires the modules of a bridge together, and runs them until the protocol's core asks to exit. They start in this
+ * order: journal → watcher of the host's pauses → core → connection to the broker → connection to the gateway.
  */
 import { join } from 'node:path';
 import { eventLog } from '@reelhost/daemon/bounded-log';
@@ -38,7 +38,7 @@ export async function serve(options: BridgeOptions): Promise<number> {
   let driver: Driver | undefined;
   const emit = (input: UpstreamInput): void => driver?.input(input);
   const emitPause = (state: WorkGate): void => {
-    // A closed gate calls this function before the driver exists. The call is repeated once the driver has started.
+    // On a paused host, `watchGate` calls this before `driver` is set. The call is repeated once `driver` has started.
     if (driver === undefined) return;
     const details = pauseDetails(stateDir, state, clock.now());
     emit({
@@ -92,7 +92,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
       driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, poll, afterTick, onExit });
       driver.input({ kind: 'timePassed' });
       emitPause(gate.current());
-      // A job that was cancelled while no bridge ran must be handed back before its op is answered.
+      // Read the owner's cancels before connecting to the broker. A job that was cancelled while no bridge ran must be
+      // handed back before the gateway gets the outcome of its op.
       for (const input of poll()) driver.input(input);
       work.start();
     });

@@ -52,7 +52,7 @@ export class Driver {
   #ticksSinceInput = 0;
   #unlogged: LogEffect[] = [];
   #isOver = false;
-  /** A step whose rows must be durable and could not be written. Inputs wait behind it. */
+  /** The rows and effects of an input whose permanent journal rows could not be written. Later inputs wait for them. */
   #held: UpstreamStep | null = null;
 
   constructor(private readonly parts: DriverParts) {}
@@ -109,8 +109,8 @@ export class Driver {
       this.parts.journal.commit(step.rows);
     } catch (error) {
       if (this.#held === null) this.parts.log('error', 'journal.failed', { code: codeOf(error) });
-      // The disk is probably full. A step with leased rows can go on, because the leases still fence its jobs, and only
-      // a restart would forget them. A step with permanent rows must wait.
+      // The disk is probably full. Rows that expire with a lease may stay unwritten, because only a restarted bridge
+      // reads them, and the lease still fences the job. If a row is permanent, the effects must wait for its commit.
       if (step.rows.some((row) => row.validUntil === FOREVER)) {
         this.#held = step;
         return;

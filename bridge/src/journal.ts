@@ -1,7 +1,7 @@
 /**
- * Stores the bridge's journal in a small SQLite file with mode 0600. It has a row for each remote job that is held or
- * has an undelivered message. It holds no URL and no op arguments. A row may hold a lease's token or an unacknowledged
- * result, because a restart needs them.
+ * Stores the bridge's journal in a small SQLite file with mode 0600. It has a row for each remote job that is in
+ * progress or has an undelivered message. It holds no URL and no op arguments. A row may hold a lease's token or an
+ * unacknowledged result, because a restart needs them.
  */
 
 import { chmodSync, closeSync, existsSync, openSync, renameSync, statSync } from 'node:fs';
@@ -85,7 +85,7 @@ function journalOf(path: string, bootId: string, rowsOutliveBoot: boolean) {
         .run(bootId, FOREVER, now + RESTART_MARGIN_MS);
       return database.prepare<[], string>('SELECT job FROM jobs').pluck().all();
     },
-    /** Commits all rows of one step together. */
+    /** Commits all rows in one transaction. */
     commit: (rows: readonly JournalRow[]): void => {
       if (rows.length > 0) write.immediate(rows);
     },

@@ -1,5 +1,6 @@
 /**
- * Reads `bridge.cancel.json`. An epoch is never used twice, so an old entry matches nothing and need not be removed.
+ * Reads `bridge.cancel.json`, which lists by id and epoch the remote jobs that the owner has cancelled. An epoch is
+ * never used twice, so an old entry matches no job and need not be removed.
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -25,7 +25,7 @@ function requestedAt(stateDir: string): string | undefined {
   try {
     return (JSON.parse(readHostFile(stateDir, 'bridgeControl')) as Partial<BridgeControlFile>).requestedAt;
   } catch {
-    // The gate has logged an unreadable file. The pause then counts from now.
+    // If the owner's pause file cannot be read, the start of the pause is unknown.
     return undefined;
   }
 }

@@ -9,7 +9,7 @@ import type { StatusView } from './core/upstream.js';
 const REFRESH_MS = 5_000;
 
 export interface StatusFile {
-  /** Writes the file if it has changed or is getting old. @returns the present view */
+  /** Writes the file if the status has changed or `REFRESH_MS` has passed. @returns the current status */
   update(): StatusView;
   /** Writes the file for the last time. */
   close(): void;

@@ -3,7 +3,7 @@
  * header. A `reason` is the bridge's own text, and quotes nothing that the server sent.
  */
 
-/** An upstream numbers its calls. A call emits no event after it has ended, failed or been aborted. */
+/** `call` numbers a request to the model server. A request emits no event after its end, failure or abort. */
 export type ModelEffect =
   | { readonly kind: 'listModels' }
   | { readonly kind: 'unloadModel'; readonly timeoutMs: number }

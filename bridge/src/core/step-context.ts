@@ -9,7 +9,7 @@ export type StepContextOf<State> = {
   readonly effects: UpstreamEffect[];
 };
 
-/** `lowSpace` is the free bytes while they are below the host's reserve. */
+/** `lowSpace` is the number of free bytes on the disk while the broker reports low disk space, and otherwise null. */
 export type HostState = { broker: StatusView['broker']; lowSpace: number | null; paused: boolean };
 
 export function log(

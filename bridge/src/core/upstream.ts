@@ -9,7 +9,7 @@ import type { WorkEffect, WorkEvent } from './work.js';
 
 /** Why the host is paused. Times are those of the core's clock, or null if unknown. */
 export type PauseDetails = {
-  /** `owner`, or a `[guest]` rule. */
+  /** `owner` if the owner has paused the host. Otherwise it names the `[guest]` rule that has. */
   readonly code: string;
   readonly note: string | null;
   readonly since: number | null;
@@ -21,9 +21,9 @@ export type UpstreamInput =
   | LinkEvent
   | WorkEvent
   | ModelEvent
-  /** The driver's tick. It comes several times a second, or once a second while the bridge is idle. */
+  /** A timer tick. It comes several times a second, or once a second while the bridge is idle. */
   | { readonly kind: 'timePassed' }
-  /** `holdsRunning`: running work must stop too. `isPausedNow`: the owner asked for that, with `pause --now`. */
+  /** `holdsRunning` means that running jobs must stop too. `isPausedNow` means that `pause --now` is the cause. */
   | {
       readonly kind: 'pauseChanged';
       readonly paused: boolean;
@@ -47,7 +47,7 @@ export type LogEffect = {
   readonly fields: LogFields;
 };
 
-/** The driver carries out a step's effects in order, after it has committed the step's rows. */
+/** The effects of one input are carried out in order, after its rows have been committed to the bridge's journal. */
 export type UpstreamEffect =
   | LinkEffect
   | WorkEffect
@@ -55,10 +55,10 @@ export type UpstreamEffect =
   | LogEffect
   | { readonly kind: 'exit'; readonly code: number };
 
-/** The largest difference between the clocks of two processes of one boot. */
+/** The most that a restarted bridge's clock can differ from that of the previous process, within one boot. */
 export const RESTART_MARGIN_MS = 1_000;
 
-/** A row with this `validUntil` outlives a reboot, and the effects of its step wait until it is on the disk. */
+/** A journal row with this `validUntil` outlives a reboot. The accompanying effects wait until it is on the disk. */
 export const FOREVER = Number.MAX_SAFE_INTEGER;
 
 /** A row of the journal, which expires at `validUntil` or at a reboot. A null `text` removes the row. */
@@ -66,7 +66,10 @@ export type JournalRow = { readonly id: string; readonly validUntil: number; rea
 
 export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly effects: readonly UpstreamEffect[] };
 
-/** `pauseLimits` holds the job's `finishBy` and `continuesAt` as times of the core's clock. */
+/**
+ * A job for the status file. It fails unless it ends by `finishBy`. At `continuesAt`, its op continues in spite of
+ * `pause --now`. In `pauseLimits`, both are times of the core's monotonic clock.
+ */
 export type JobView = BridgeJob & {
   readonly pauseLimits?: { readonly finishBy: number; readonly continuesAt?: number } | undefined;
 };
@@ -83,6 +86,6 @@ export type Upstream = {
   /** `random` is in [0, 1). */
   readonly step: (input: UpstreamInput, now: number, random: number) => UpstreamStep;
   readonly status: (now: number) => StatusView;
-  /** Whether a job that is held now owns this session. The broker link closes all others. */
+  /** Whether a current remote job uses this session. The bridge closes its other sessions at the broker. */
   readonly ownsSession: (localId: string) => boolean;
 };

@@ -1,9 +1,9 @@
 /** Declares the effects that an upstream sends to the broker, and the events that come back. Effects are idempotent. */
 
-/** The close reason of a session whose lease was lost, if the bridge does not know what becomes of the work. */
+/** The reason for closing a session whose lease was lost. It leaves open whether the job will run again elsewhere. */
 export const LEASE_LOST = 'lease_lost';
 
-/** A session at the broker. `jobId` and `epoch` name the assignment, and come back with each event. */
+/** A session at the broker. `jobId` and `epoch` identify the gateway's job and its lease. Events echo them. */
 export type SessionRef = { readonly jobId: string; readonly epoch: number; readonly localId: string };
 
 /** The name and organisation of a remote job, for display only. */
@@ -26,7 +26,7 @@ export type OpOutcome =
 
 export type Progress = { readonly stage: string; readonly percent?: number; readonly detail?: string };
 
-/** An executor that is connected to the broker: its task keys with their attributes, and the ops if it lists them. */
+/** An executor that is connected to the broker. `tasks` has each task's attributes and, if declared, its ops. */
 export type RegisteredRuntime = {
   readonly name?: string | undefined;
   /** Set while the executor is on standby. */
@@ -53,8 +53,8 @@ export type HoldRequest = {
   readonly units: Readonly<Record<string, readonly string[]>>;
   readonly timeoutMs: number;
   /**
-   * The numbers of the calls that wait for the hold, oldest first. Later jobs queue behind each of them. The broker's
-   * reply applies only to the first.
+   * The sequence numbers of the model requests that wait for the hold, oldest first. Each request keeps its place ahead
+   * of jobs that arrive later. The broker's reply applies only to the first request.
    */
   readonly waiters: readonly number[];
 };
@@ -70,15 +70,18 @@ export type HoldRequest = {
 export type HoldState = 'held' | 'wanted' | 'refused' | 'unsupported' | 'unknown';
 
 export type WorkEffect =
-  /** Takes or extends the bridge's one hold. `ticket` comes back with the answer. */
+  /** Takes or extends the bridge's only hold on resources. The event `holdAnswered` echoes `ticket`. */
   | { readonly kind: 'takeHold'; readonly ticket: number; readonly request: HoldRequest }
   | { readonly kind: 'releaseHold' }
-  /** `id` is the job's id at the broker. Without a request nothing starts, and an unknown job fails as `not_found`. */
+  /**
+   * Runs the broker job `id` and reports its outcome. If `request` is null, the effect only waits for an existing job,
+   * and fails with `not_found` if there is none.
+   */
   | { readonly kind: 'followTask'; readonly id: string; readonly request: TaskRequest | null }
   | { readonly kind: 'cancelTask'; readonly id: string }
   /** Asks whether the whole host is free. */
   | { readonly kind: 'probeHost' }
-  /** Checks that the broker responds, before this assignment is accepted. */
+  /** Checks that the broker responds, before the bridge accepts this job from the gateway. */
   | { readonly kind: 'probeBroker'; readonly jobId: string; readonly epoch: number }
   | { readonly kind: 'openSession'; readonly ref: SessionRef; readonly task: string; readonly names: JobNames }
   | {
@@ -97,7 +100,9 @@ export type WorkEffect =
       readonly timeoutMs: number;
     }
   | { readonly kind: 'cancelOp'; readonly ref: OpRef }
-  /** Looks up the outcome of an earlier op, and starts nothing. The reply follows that of an enqueue in flight. */
+  /**
+   * Looks up the outcome of an earlier op, and starts nothing. It first waits for the session's pending `enqueueOp`.
+   */
   | { readonly kind: 'recallOp'; readonly ref: OpRef };
 
 export type WorkEvent =
@@ -108,7 +113,7 @@ export type WorkEvent =
   | { readonly kind: 'brokerLost' }
   /** The broker does not reply or, with `isFull`, cannot write its journal because the disk is full. */
   | { readonly kind: 'brokerWedged'; readonly isFull: boolean }
-  /** Free bytes while they are below the host's reserve, else null. */
+  /** `lowSpace` is the number of free bytes on the disk while the broker reports low disk space, and otherwise null. */
   | { readonly kind: 'spaceChanged'; readonly lowSpace: number | null }
   /** `isHostTaken` is true while a job holds the whole host or waits for it. */
   | { readonly kind: 'hostChanged'; readonly isHostTaken: boolean }

@@ -14,7 +14,7 @@ export async function httpGet(server: RouteOptions, path: string, signal: AbortS
     const url = new URL(path, server.url.href.replace(/^ws/, 'http'));
     const get = url.protocol === 'https:' ? getHttps : getHttp;
     const request = get(url, { agent: false, ...routeOf(server, signal).options, headers: USER_AGENT, signal });
-    // After the response has begun, its stream reports the error.
+    // Prevent an unhandled `error` event. Once the response has begun, its stream reports the same error.
     request.on('error', () => undefined);
     const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
     return await read(response);

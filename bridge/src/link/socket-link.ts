@@ -17,8 +17,8 @@ import { type RouteOptions, routeOf } from './route.js';
 /** With more unsent data than this, the link reports backpressure, and the upstream delays progress messages. */
 const BACKPRESSURE_BYTES = 1024 * 1024;
 /**
- * With more unsent data than this, the link stops reading. Paced answers stay below the limit, so the gateway's
- * acknowledgements of them are still read.
+ * With more unsent data than this, the bridge stops reading from the socket. Large op results are throttled (pacing.ts)
+ * and stay below this limit, so the gateway's acknowledgements of them are still read.
  */
 const PAUSE_BYTES = 10 * 1024 * 1024;
 /** If more data than this is still unsent, `send` ends the connection. */

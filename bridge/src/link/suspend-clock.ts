@@ -11,18 +11,21 @@ import { readFileSync } from 'node:fs';
 import { release, uptime } from 'node:os';
 import { wslUptime } from './wsl-uptime.js';
 
-/** The coarse clock must be this far ahead to count as a suspend. A smaller gap is a rounding error. */
+/** The uptime must gain this much on `performance.now` to count as a suspend. A smaller gap is a rounding error. */
 const SUSPEND_MS = 1_500;
-/** If the wall clock moves by more than this against the fine clock, the host has slept or its clock was set. */
+/** If the wall clock jumps by more than this against `performance.now`, the host has slept or its clock was set. */
 const JUMP_MS = 100;
-/** The coarse clock is read at least this often, in case a suspend and a changed wall clock hide each other. */
+/**
+ * The longest time between reads of the uptime. A suspend usually shows at once as a jump of the wall clock, but
+ * setting that clock back can cancel the jump out.
+ */
 const COARSE_POLL_MS = 1_000;
 
 const SYSTEM = { fineMs: () => performance.now(), coarseMs: () => uptime() * 1_000, wallMs: () => Date.now() };
 
 /** The clocks of this host. Under WSL the file `sleepPath` keeps the time that it has slept. */
 export function systemClocks(sleepPath: string): typeof SYSTEM {
-  // A container on Docker Desktop has the same kernel, and sleeps in the same way.
+  // This also matches a container on Docker Desktop, which runs on WSL's kernel and sleeps in the same way.
   if (!/microsoft/i.test(release())) return SYSTEM;
   return { ...SYSTEM, coarseMs: wslUptime(sleepPath, bootIdOf(SYSTEM), SYSTEM.coarseMs, SYSTEM.wallMs) };
 }
@@ -54,7 +57,7 @@ function bootIdOf(sources: typeof SYSTEM): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
   } catch {
-    // Only Linux has that file. Elsewhere the minute of the boot is precise enough, because a lease lasts 45 s.
+    // Only Linux has a `boot_id`. Elsewhere the minute of the boot is precise enough, because a lease lasts 45 s.
     return `boot-${Math.round((sources.wallMs() - sources.coarseMs()) / 60_000)}`;
   }
 }

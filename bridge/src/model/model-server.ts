@@ -1,4 +1,4 @@
-/** Carries out effects at the owner's model server. It passes the text on, and neither interprets nor logs it. */
+/** Makes the model relay's requests to the owner's model server. Their bodies are neither interpreted nor logged. */
 import type { IncomingMessage } from 'node:http';
 import { StringDecoder } from 'node:string_decoder';
 import type { ModelEffect, ModelEvent } from '../core/model-server.js';

@@ -7,7 +7,8 @@ import { TRANSIENT_CODES, within } from './broker-replies.js';
 const PROBE_TIMEOUT_MS = 4_000;
 
 /**
- * A `full` broker cannot write its journal. `lowSpace` is the free bytes while they are below the reserve, else null.
+ * A `full` broker cannot write its journal. `lowSpace` is the number of free bytes on the disk while the broker reports
+ * low disk space, and otherwise null.
  */
 export type BrokerHealth = {
   readonly state: 'alive' | 'full' | 'silent';
@@ -45,7 +46,10 @@ export async function probeBroker(client: BrokerClient | null): Promise<BrokerHe
   }
 }
 
-/** Closes the open sessions of `owners` that `isHeld` does not know. Returns their number. @throws BrokerError */
+/**
+ * Closes each open session that is labelled with one of `owners`, unless `isHeld` says that a job still uses it.
+ * @returns the number of closed sessions @throws BrokerError
+ */
 export async function sweepSessions(
   client: BrokerClient,
   owners: readonly unknown[],

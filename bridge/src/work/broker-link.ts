@@ -1,10 +1,10 @@
 /**
  * Carries out effects at the broker, with a session per remote job and a durable job per op. Effects are idempotent, so
- * all unsettled ones are repeated after a reconnect. A broker that accepts connections but does not answer counts as
- * wedged within seconds.
+ * all unfinished ones are repeated after a reconnect. A broker that accepts connections but does not answer is reported
+ * as unresponsive (`brokerWedged`) within seconds.
  *
- * On each connection, the link watches the registry, closes this bridge's sessions that no held job owns, and then
- * reports the broker as connected.
+ * On each connection, this module subscribes to the broker's list of executors, closes this bridge's sessions that no
+ * current job uses, and then reports the broker as connected.
  */
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import { redactLine } from '@reelhost/protocol';
@@ -41,7 +41,7 @@ const SWEEP_TIMEOUT_MS = 10_000;
 
 export type BrokerLinkOptions = {
   readonly socketPath: string | undefined;
-  /** Names our sessions and ops at the broker. The same after a restart, different for another bridge. */
+  /** Labels this bridge's sessions and ops at the broker. The value survives a restart, and is unique to the bridge. */
   readonly owner: string;
   /**
    * The value of `owner` in release 0.1.0 (d1403b0). After an upgrade, this bridge adopts the sessions that have it.
@@ -73,11 +73,11 @@ export class BrokerLink {
   /** The ops that wait for their outcome, each with a token that identifies its newest enqueue. */
   readonly #awaited = new Map<string, symbol>();
   /**
-   * The newest enqueue of each session. It resolves at the broker's reply or, if the op had already ended, once the
-   * outcome is reported.
+   * A promise for the latest `enqueue` request of each session. The promise resolves when the broker replies. If the op
+   * had already ended, it resolves only after the op's outcome has been emitted.
    */
   readonly #enqueuing = new Map<string, Promise<void>>();
-  /** Open sessions with the label `earlierOwner`. */
+  /** The open sessions that a bridge of release 0.1.0 created, and labelled with `earlierOwner`. */
   readonly #inherited = new Set<string>();
   readonly #owners: readonly unknown[];
   readonly #tasks: TaskFollower;
@@ -197,8 +197,8 @@ export class BrokerLink {
   }
 
   /**
-   * Returns whether the broker can take work. It emits any change first, because the upstream would otherwise announce
-   * free slots that it does not have, or miss the broker's recovery.
+   * Returns whether the broker can take work. Changes of the broker's health are emitted first. The bridge would
+   * otherwise announce free slots that it does not have, or miss the broker's recovery.
    */
   async #probe(): Promise<boolean> {
     // Concurrent callers share one probe.
@@ -214,7 +214,7 @@ export class BrokerLink {
       this.#lowSpace = lowSpace;
       this.options.emit({ kind: 'spaceChanged', lowSpace });
     }
-    // Also report a wedged broker that turns out to be full, because jobs wait less long for a full one.
+    // Report again if an unresponsive broker turns out to have a full disk, because jobs then give up sooner.
     if (this.#isReady ? state !== 'alive' : this.#isWedged && state === 'full') {
       this.#isReady = false;
       this.#isWedged = state === 'silent';
@@ -260,7 +260,7 @@ export class BrokerLink {
     let gone = false;
     try {
       const { data } = await this.#client.inspect('session', { id: localId });
-      // If the session with this id belongs to another bridge, leave it open and report this bridge's as gone.
+      // If another bridge owns the session with this id, leave it open, and report that our own session is gone.
       gone =
         !this.#owners.includes((data as Inspected)?.labels?.owner) ||
         (await this.#client.closeSession(localId, { graceMs, reason })).stopped;
@@ -291,7 +291,7 @@ export class BrokerLink {
     this.#enqueuing.set(localId, done);
   }
 
-  /** `taken` is called when the broker has begun to run the op. */
+  /** Submits an op, and emits its outcome. `taken` is called when the broker has accepted an op that has not ended. */
   async #enqueue(effect: EnqueueEffect, taken: () => void, busyFor = 0): Promise<void> {
     const { ref, task, argsText, timeoutMs, secrets } = effect;
     if (this.#client === null) return;
@@ -328,7 +328,7 @@ export class BrokerLink {
       }
       if (LOST.has(code)) fail('session_lost', `the workspace is gone (${code})`, true);
       else if (error instanceof BrokerError) fail(code, `the broker refused the op (${code})`, code === 'disk_full');
-      // The client rejected the arguments itself, for a repeated key, too deep nesting or a number out of range.
+      // The SDK rejected the arguments before sending, for a repeated key, too deep nesting or a number out of range.
       else fail('invalid_args', `the arguments cannot be read: ${redactLine((error as Error).message)}`, false);
       return;
     }
@@ -346,7 +346,7 @@ export class BrokerLink {
     }
   }
 
-  /** Retries a request to a slow broker. If the broker is lost or wedged, the upstream repeats its effects instead. */
+  /** Retries a request to a slow broker. If the broker is lost or unresponsive by then, the core repeats it later. */
   #retrySoon(request: () => Promise<void>, waitMs = RETRY_MS): void {
     const timer = setTimeout(() => {
       if (!this.#isStopped && this.#isReady) void request();

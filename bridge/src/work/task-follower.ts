@@ -33,7 +33,7 @@ export class TaskFollower {
       const code = codeOf(error);
       if (TRANSIENT_CODES.has(code)) {
         await wait(RETRY_MS, undefined, { ref: false });
-        // After a lost connection the upstream repeats the effect.
+        // Retry only while connected, because the core sends `followTask` again after a reconnect.
         if (isNewest() && client.isConnected) void this.follow(client, id, request);
         return;
       }

@@ -6,7 +6,10 @@ import { REFUSAL, REFUSAL_FIX } from './core/index.js';
 const ANSWER_WITHIN_MS = 8_000;
 const CODE = 'runner_key';
 
-/** Connects and pings. It sends no `ready`, so it claims no job, and the server allows it beside a running bridge. */
+/**
+ * Tests the runner's key by connecting and pinging. The check sends no `ready`, so it gets no job, and the server
+ * allows its connection beside that of a running bridge.
+ */
 export function checkKey(dial: () => DialOptions): Promise<CheckResult> {
   return new Promise<CheckResult>((resolve) => {
     const fix = 'the host must be the API server, not the console, and a proxy must pass WebSockets';

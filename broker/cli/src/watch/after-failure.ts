@@ -1,7 +1,7 @@
 /** Decides what a watch does next when a file's job did not succeed. */
 import { fieldsOf } from '../client/json-fields.js';
 
-/** How the job has ended. */
+/** Describes how a watched file's job has failed. */
 export interface Failure {
   /** The error code of the job. */
   readonly type: string;
@@ -35,8 +35,8 @@ const MAX_DISK_ERRORS = 3;
 /** Retries are limited, because a file may always need more memory than the host has. */
 const MAX_SHORTAGES = 3;
 /**
- * For other external causes, the file gets this many attempts. Then it gets a cooldown (`rest`), or fails under
- * `--once`.
+ * How often a file is tried after failures that it did not cause, other than disk errors and memory shortages. The file
+ * then waits for a long time (`rest`), or fails under `--once`.
  */
 const MAX_ATTEMPTS = 3;
 /** Error codes whose cause is not the watched file. All retryable errors are treated likewise. */

@@ -64,7 +64,7 @@ export class Backlog {
   readonly #outNames: OutNames | undefined;
   readonly #identities: FileIdentities;
   readonly #encodes: EncodeAttempts;
-  /** When a file may be tried again, by its identity. */
+  /** When a file may be tried again. The key identifies the file's version, see identity.ts. */
   readonly #cooldowns = new Map<string, number>();
   /** The complete files of the last listing that have no outcome yet, by name and oldest first. */
   #due = new Map<string, WatchedFile>();
@@ -137,8 +137,8 @@ export class Backlog {
   }
 
   /**
-   * If the file's only change counts as the task's own edit, records the last job's outcome for the changed file, so
-   * that it gets no new job. Returns whether it did so.
+   * Avoids a new job for a file that only the task itself seems to have changed. The last job's outcome is then stored
+   * for the changed file. Returns whether that happened.
    */
   #acceptOwnEdit(file: WatchedFile): boolean {
     const memo = this.#memory.of(file.name);
@@ -228,7 +228,9 @@ export class Backlog {
     return { name, identity, birth, inode, mark, begunAt: Date.now(), ...history, ...fingerprints };
   }
 
-  /** Records that an earlier job runs again, so that a restarted watch takes its outcome instead of retrying it. */
+  /**
+   * Records that the file's earlier job is running again, so that a restarted watch awaits it and does not retry it.
+   */
   returnTo(memo: Attempt): void {
     this.#memory.add({ ...memo, state: 'again' });
   }

@@ -42,8 +42,8 @@ export class CurrentJobs {
   ) {}
 
   /**
-   * Prepares an attempt to follow the earlier jobs of its file name. It stores nothing, so a call after an
-   * interruption finds the same jobs.
+   * Completes `next` with the results and attempt numbers of earlier jobs for the same file name. Nothing is stored, so
+   * a call after an interruption finds the same jobs.
    * @returns the attempt to begin, or the job of the file's earlier version, which must end first
    * @throws UnrecordedJobError
    */
@@ -121,21 +121,23 @@ export class CurrentJobs {
   }
 
   /**
-   * Chooses the first attempt number for this version of the file. The old jobs of a restored version are skipped,
-   * because their results were replaced since. A job newer than `supersededUpTo` is another watch's, and is shared.
+   * Chooses the first attempt number, and thereby the job id, for this version of the file. If the file had this
+   * version before, the jobs of that time are skipped, because their results were replaced since. A job created after
+   * `supersededUpTo` comes from a concurrent watch, and is reused.
    */
   async #firstAttempt(client: BrokerClient, { name, identity }: Attempt, supersededUpTo: number): Promise<number> {
     for (let attempt = 0; ; attempt += 1) {
       const id = jobIdOf(identity, attempt);
       const job = await findJob(client, id);
       if (job === 'not_found' || (job !== 'job_expired' && job.createdAt > supersededUpTo)) return attempt;
-      // Prefer another watch's record, because a removed job has no creation time, and the clock may have been set
-      // back.
+      // Use the attempt number that a concurrent watch has stored. The job's creation time is less reliable, because a
+      // removed job has none, and the clock may have been set back.
       const stored = this.memory.readStored(name);
       const isRemoved = job === 'job_expired';
       if (stored?.identity === identity && (isRemoved || (stored.supersededUpTo ?? 0) >= supersededUpTo))
         return stored.firstAttempt ?? 0;
-      // An earlier release wrote no record, so only the `awaited` marker shows that the removed job is current.
+      // An earlier release stored no record of a running job. Only the job's marker file in `awaited/` then shows that
+      // a watch still expects its outcome.
       if (isRemoved && isAwaited(this.stateDir, id)) return attempt;
     }
   }
@@ -147,9 +149,9 @@ function isSameFile(last: Attempt, next: Attempt): boolean {
 }
 
 /**
- * Whether `next` is a new copy of the last version. Such a copy can reuse the inode number of an earlier copy, and then
- * looks like a file that was moved back, but a moved file would be older than the last version's job. `begunAt` gives
- * that job's time if the broker has removed the job.
+ * Whether `next` is a fresh copy of the file `last`, with the same size and mtime. A fresh copy can reuse an old inode
+ * number, and then looks like an old file that was moved back. The creation time tells them apart, because only a fresh
+ * copy is newer than the job of `last`. `begunAt` gives that job's time if the broker has removed the job.
  */
 function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): boolean {
   const hasCreationTime = next.birth !== next.inode;

@@ -45,7 +45,7 @@ export interface Arrival {
 
 export interface Feed {
   readonly title: string;
-  /** Part of the stored identity of the watch. */
+  /** Describes the command or task. With the two folders, it identifies the watch's stored state (`commandKey`). */
   readonly key: string | readonly string[];
   /** Whether a job would overwrite the result of another file with the same `{out}`. */
   readonly overwrites: boolean;
@@ -154,7 +154,10 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
   };
 }
 
-/** A task in a sandbox or on a fleet changes files only through `out`, and the folder of `{out}` is not watched. */
+/**
+ * Whether the task can change its input file. A task in a sandbox or on a fleet can write only to its argument `out`.
+ * If that begins with `{out}`, it lies in the output folder, which is not watched.
+ */
 async function mayEdit(client: BrokerClient, task: string, out: unknown): Promise<boolean> {
   if (out !== undefined && !String(out).startsWith('{out}')) return true;
   const answer = await inspect(client, 'runtimes').catch(() => undefined);

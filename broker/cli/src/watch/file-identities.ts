@@ -1,7 +1,7 @@
 /**
- * Chooses between a file's two identities, with and without its inode number. For a new file, the type of the file
- * system decides. A known file keeps its stored identity, because earlier releases included the inode on FAT and on a
- * share that was mounted late.
+ * Decides whether the hash that identifies a file's version includes the inode number. For a new file, the type of the
+ * file system decides. For a known file, a stored hash of either form is accepted, because earlier releases included
+ * the inode even on FAT and on a share that was mounted late.
  */
 import type { WatchedFile } from './folder.js';
 import { identityOf } from './identity.js';

@@ -40,7 +40,7 @@ export async function continueSteps(
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
     if (job === undefined) continue;
     if (attempt === memo.attempt || !(await readSteps(client, job)).some(({ state }) => state === 'done')) break;
-    // A retry keeps the job's timeout, within which a long step may never finish.
+    // A retried job keeps its old timeout. So use a new job if a longer timeout is requested or needed.
     const { data } = await inspect(client, 'job', { id: job.id });
     const isTooShort = timeoutOf(client, timeout) > (data.timeout_ms ?? 0);
     if (isTooShort && (timeout !== undefined || data.error?.type === 'timeout')) break;
@@ -56,13 +56,13 @@ export async function continueSteps(
 export async function hasChangedStep(client: BrokerClient, id: string): Promise<boolean> {
   const steps = await readStepViews(client, id);
   if (steps.some(({ changed }) => changed !== undefined)) return steps.some(({ changed }) => changed);
-  // A running broker of 0.6.0 to 0.8.0 lacks the field `changed`, and states the fact only in its log.
+  // A broker of 0.6.0 to 0.8.0 lacks the field `changed`, and records a step's changed arguments only in its log.
   return (await readJobLog(requireStateDir(client), id, ['step.changed'])).length > 0;
 }
 
 /**
- * Whether the job has already succeeded, see `Memo.wasDone`. Undefined if it exists and has not succeeded, because a
- * later attempt may have.
+ * Returns true if the job has succeeded, and false if it does not exist, see `Memo.wasDone`. Otherwise the answer is
+ * undefined, because a later job for the same file may have succeeded.
  */
 export async function wasDone(client: BrokerClient, id: string): Promise<boolean | undefined> {
   const [job] = await findEntries(client, id);

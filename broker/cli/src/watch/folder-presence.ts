@@ -34,8 +34,8 @@ export class FolderPresence {
    */
   findMissing({ folder, out }: WatchPaths, create?: string): MissingFolder | undefined {
     const missingOut = out === '' ? undefined : this.#checkOut(out, create);
-    // Keep the advice to mount the output folder's share. The watched folder may be on that share too, and creating it
-    // would write into the empty mount point.
+    // If both folders are missing, keep the `reason` that tells the user to mount the output folder's disk. The watched
+    // folder may be on that disk too, and a user who created it anew would write into the empty mount point.
     return isReachable(folder) ? missingOut : { ...missingOut, which: 'folder' };
   }
 
@@ -44,7 +44,7 @@ export class FolderPresence {
     const wasThere = isReachable(out);
     const mount = new OutMount(this.#stateFolder, out, this.#namedOut ?? out);
     const unmounted = mount.unmounted();
-    // If the mount point is no longer empty, the owner has followed the advice below and retired the disk.
+    // The owner declares that the unmounted disk is no longer used by putting a file into its empty mount point.
     const isRetired = this.#waitsForMount && unmounted !== undefined;
     this.#waitsForMount = unmounted?.isEmpty === true;
     if (unmounted?.isEmpty === true) {

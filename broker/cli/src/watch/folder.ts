@@ -253,9 +253,9 @@ function entries(folder: string): string[] {
   }
 }
 
-/** Compares device and inode, because lsof escapes names according to its locale. */
+/** Finds the files that are open for writing. It compares device and inode, because lsof escapes names by locale. */
 export async function writtenByLsof(files: readonly WatchedFile[]): Promise<Set<string>> {
-  // The PATH of cron lacks this folder, and a missing lsof would find no writer.
+  // Also search /usr/sbin, which the PATH of cron lacks. Without lsof, no file would seem open for writing.
   const lsof = systemProgram('lsof', ['/usr/sbin']) ?? 'lsof';
   const written = new Set<string>();
   for (let at = 0; at < files.length; at += LSOF_BATCH) {

@@ -25,7 +25,10 @@ export function outdatedCheck({ files, sources }: Scan, listedAt: number): () =>
     !recent.every(isAsListed);
 }
 
-/** A network share caches the times of its folders, and FAT does not store all of them. Either may be a subfolder. */
+/**
+ * Whether the folders' timestamps will reveal every change. A network share caches them, and FAT does not store all of
+ * them. Each subfolder counts, because such a file system may be mounted on it.
+ */
 function areTimesReliable(sources: Scan['sources'], listedAt: number): boolean {
   const byDevice = new Map<bigint, string>();
   for (const [path, { dev, ctimeMs }] of sources) {

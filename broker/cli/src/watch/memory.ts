@@ -21,9 +21,9 @@ export interface Memo {
   readonly name: string;
   /** Identifies the version of the file that was processed, see identity.ts. */
   readonly identity: string;
-  /** See `WatchedFile`. Since 0.9.0. */
+  /** The file's creation time, or else its inode number, see `WatchedFile`. Since 0.9.0. */
   readonly birth?: string;
-  /** See `WatchedFile`. Since 0.12.0. */
+  /** The file's inode number. Since 0.12.0. */
   readonly inode?: string;
   /** The file's fingerprint, see `WatchedFile`. Since 0.13.0. */
   readonly mark?: string;
@@ -37,7 +37,7 @@ export interface Memo {
   readonly firstAttempt?: number | undefined;
   /** When the broker created the last job of this name's earlier versions, in Unix milliseconds. Since 0.12.0. */
   readonly supersededUpTo?: number | undefined;
-  /** This file was moved back over another one, whose results need a backup. Since 0.12.0. */
+  /** This file was moved back into the folder, over another file whose results now need a backup. Since 0.12.0. */
   readonly displaces?: boolean | undefined;
   /** The fingerprints of the file's results. */
   readonly results: readonly string[];
@@ -55,9 +55,10 @@ export interface Memo {
   /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
   readonly lostFolder?: boolean;
   /**
-   * Whether the file's job was already done when the file reappeared in the folder, so that another file may have
-   * replaced the results meanwhile. Since 0.11.0. From 0.12.0 it is false for a new job, which a restarted watch could
-   * otherwise mistake for an old one.
+   * True if the file has reappeared in the folder and its job had succeeded before that. Another file's job may have
+   * replaced the results meanwhile. Since 0.11.0.
+   *
+   * Since 0.12.0 a new job stores false, so that a restarted watch does not mistake its success for an earlier one.
    */
   readonly wasDone?: boolean | undefined;
 }
@@ -70,14 +71,15 @@ export function triesBefore({ attempt, firstAttempt = 0 }: Omit<Memo, 'state'>):
 /** A change of a file during its job. No file system records whether the task has made it, or a person. */
 export interface Edit {
   readonly job: string;
-  /** The file's identity at the end of the job. */
+  /** Identifies the version of the file that existed at the end of the job, see identity.ts. */
   readonly identity: string;
   /** During how many successive jobs the file has changed. Release 0.8.0 did not count. */
   readonly count?: number;
   /** Whether the change is attributed to the task, so that it triggers no new job. */
   readonly isOwn: boolean;
   /**
-   * Whether any earlier job has left its file unchanged. Each edit repeats this, as only a file's last line is kept.
+   * Whether any earlier job of this watch has left its file unchanged. Every `Edit` stores this fact again, because the
+   * state file keeps only the latest record of each watched file.
    */
   readonly isUnusual: boolean;
 }

@@ -19,11 +19,11 @@ import { removeAbandonedCopies } from './unfinished-copies.js';
 export class OldResults {
   #hasListed = false;
   /**
-   * The names that were missing at the start. They are stored only by the first listing, because a listing is retried
-   * on a full disk, whereas an error at the start ends the watch.
+   * The known files that were missing when the watch started. The first listing of the folder writes them to the state
+   * file. A full disk then only causes a retry, whereas it would end a watch that is still starting.
    */
   #goneAtStart: readonly string[] = [];
-  /** The records of files whose name another file had taken when this watch began. */
+  /** The stored records of files that were replaced by another file of the same name while no watch ran. */
   readonly #replacedUnseen = new WeakSet<Memo>();
 
   constructor(
@@ -102,7 +102,7 @@ export class OldResults {
     // Check an unlisted file with `stat`, because a listing omits files that are briefly empty or excluded by `--ext`.
     const hasLeft = (name: string): boolean => {
       const file = listed.get(name) ?? statFile(folder, name);
-      // A file that a disk error hides counts as gone, which costs at most a needless backup.
+      // A file that is unreadable through a disk error counts as gone, which costs at most a needless backup.
       return file === undefined || this.#wasExchanged(file);
     };
     const gone = known.filter((name) => !this.memory.hasGone(name) && hasLeft(name));

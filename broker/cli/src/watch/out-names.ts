@@ -13,7 +13,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 export interface Claim {
   readonly file: string;
   readonly out: string;
-  /** The `WatchedFile.birth` of the source when the claim was made. Since 0.9.0. */
+  /** The `WatchedFile.birth` (creation time or inode) of `file` when it got its `{out}`. Since 0.9.0. */
   readonly birth?: string | undefined;
 }
 
@@ -41,14 +41,17 @@ export class OutNames {
     }
   }
 
-  /** Claims the plain stems that releases up to 0.2.0 used as `{out}`. If files share a stem, the first gets it. */
+  /**
+   * Gives each file the `{out}` that it had in releases up to 0.2.0, which is its name without the extension. If
+   * several files would get the same `{out}`, only the first does.
+   */
   adopt(files: readonly { readonly file: string; readonly name: string }[]): void {
     this.#readNewClaims();
     const claims = files.map(({ file, name }) => ({ file, out: stemOf(name) })).filter((claim) => this.#isFree(claim));
     if (claims.length > 0) this.#append(claims);
   }
 
-  /** The files within a folder that have a claim, relative to that folder. */
+  /** Lists the files within `folder` that have been given an `{out}`. The paths are relative to `folder`. */
   namesIn(folder: string): string[] {
     const start = join(folder, '/');
     return [...this.#byFile.keys()].filter((file) => file.startsWith(start)).map((file) => file.slice(start.length));
@@ -96,7 +99,7 @@ export function stemOf(name: string): string {
   return name.slice(0, name.length - extname(name).length);
 }
 
-/** Some file systems ignore case and Unicode normalisation. */
+/** Normalises an `{out}` for comparison, because some file systems ignore case and Unicode normalisation. */
 function keyOf(out: string): string {
   return out.normalize('NFC').toLowerCase();
 }

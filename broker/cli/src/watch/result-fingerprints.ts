@@ -19,10 +19,10 @@ export function outputsOf(result: unknown): { readonly path: string; readonly by
 }
 
 /**
- * Returns the fingerprints of the job's outputs that are still as the executor left them. If the executor has stored no
- * fingerprints, only the size is compared.
- * @param known the fingerprints of this name's results so far. They count too, because a file that returns keeps its
- *   old job, whose outputs another file's job may have replaced
+ * Returns the fingerprints of the job's outputs that nobody has edited since an executor wrote them. If the executor
+ * has stored no fingerprints, only the size is compared.
+ * @param known the fingerprints of earlier results for this file name, which also count as unedited. A file that is put
+ *   back into the folder reuses its old job, and another file's job may have rewritten the outputs since
  */
 export function resultFingerprints(stateDir: string, job: string, result: unknown, known: readonly string[]): string[] {
   const noted = readOutputMarks(stateDir, job);
@@ -35,9 +35,9 @@ export function resultFingerprints(stateDir: string, job: string, result: unknow
 }
 
 /**
- * The fingerprints for a file name after its job has succeeded. A shorter version of a playlist leaves segments behind,
- * which a longer one must replace, so their fingerprints stay for as long as the files do.
- * @param wasOfAnother the earlier results belong to another file, so what remains of them still needs a backup
+ * Returns the fingerprints of results to store after a file's job has succeeded. They include the old segments that a
+ * shorter playlist has left on the disk, because a later, longer playlist must be allowed to overwrite those.
+ * @param wasOfAnother the earlier results came from another file of this name, so their segments still need a backup
  */
 export function fingerprintsAfter(
   earlier: Fingerprints,
@@ -82,7 +82,7 @@ function fingerprintsBeside(outputs: readonly string[], fingerprints: readonly s
   }
 }
 
-/** Returns undefined for a result that a disk error hides, so no later job replaces that result. */
+/** Returns undefined if a disk error prevents reading the result's metadata. No later job then replaces the result. */
 function currentFingerprint(path: string): string | undefined {
   try {
     return fileMark(path);

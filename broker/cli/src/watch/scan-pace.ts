@@ -3,8 +3,8 @@
 /** Scanning takes at most this part of the time, however many files there are. */
 const SCAN_SHARE = 0.05;
 /**
- * Caps the pause after a scan, unless the previous listing was slow too, because a single slow scan may only have
- * waited for a hung share.
+ * The longest pause after a single slow scan, which may only have waited for a hung network share. A longer pause
+ * requires that the previous listing of the folder was slow too.
  */
 const MAX_FIRST_PAUSE_MS = 60_000;
 
@@ -29,9 +29,11 @@ export class ScanPace {
 }
 
 /**
- * Measures how long `writtenNow` waits for a CPU. On Linux that function only computes, so the wait is its elapsed time
- * minus its CPU time. If the wait counted as scanning, each second of it would delay the next scan by twenty. On other
- * systems a child process does the work, and the result is 0.
+ * Measures how long the search for a file's writers (`writtenNow`) waits for a CPU. The wait must not count as
+ * scanning, because each second of scanning delays the next scan by twenty seconds.
+ *
+ * On Linux the search only computes, so the wait is the elapsed time minus the CPU time. On other systems a child
+ * process searches, and the result is 0.
  * @returns a function that returns the milliseconds of waiting since this call
  */
 export function cpuWait(): () => number {

@@ -63,7 +63,8 @@ export async function resolvePaths(
   for (let reported = ''; ; await wait(RETRY_MS)) {
     const missing = presence.findMissing(currentPaths(), to === from ? undefined : to);
     if (missing === undefined) break;
-    // Record the files as gone now, because this watch may exit before another disk or memory card is mounted.
+    // Record now that all watched files are missing. This watch may exit before another disk or memory card is mounted,
+    // whose files may have the same names.
     if (missing.which === 'folder' && !wasMissing) noteAllGone({ ...currentPaths(), feed, options });
     wasMissing ||= missing.which === 'folder';
     const reason = missing.reason ?? `${missing.which === 'out' ? to : from} is not a folder; create it first`;
@@ -72,7 +73,8 @@ export async function resolvePaths(
     reported = reason;
   }
   const paths = currentPaths();
-  // Record the files as gone again, because a link on the new disk may change the paths that name the state file.
+  // Record again that all watched files were missing. The state file is named after the folders' real paths, which a
+  // symbolic link on the newly mounted disk may have changed.
   if (wasMissing) noteAllGone({ ...paths, feed, options });
   if (paths.out !== '' && isSameFile(paths.folder, paths.out)) {
     throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
@@ -80,7 +82,10 @@ export async function resolvePaths(
   return paths;
 }
 
-/** The real path, or the one that a missing folder will have. A link may lead to a disk that is not mounted. */
+/**
+ * Returns the real path that the folder has, or will have once it exists. Dangling symbolic links are followed too,
+ * because they may lead to a disk that is not mounted yet.
+ */
 function expectedPath(path: string): string {
   let [existing, rest, links] = [path, '', 0];
   while (!existsSync(existing)) {

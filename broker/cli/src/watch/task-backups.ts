@@ -96,11 +96,11 @@ async function copyChanged(
   for (const result of results) {
     const stem = backupStem(`.${result}`);
     const hidden = byStem.get(stem) ?? [];
-    // The task may remove a backup that has no leading dot, so such a backup only affects the next number.
+    // Do not rely on a backup without a leading dot, because the task may remove it. Only avoid reusing its number.
     const numbers = [hidden, byStem.get(backupStem(result))].map((names) => backupNumber(names?.[0] ?? ''));
     const number = Math.max(...numbers, taken.get(result) ?? 0) + 1;
     const earlier = hidden.map((name) => Buffer.from(join(folder, name)));
-    // Do not compare with the backups of a truncated name, because they may belong to another result.
+    // If the result's name was truncated for its backups, ignore them, because another result may share that name.
     const change = await changeOf(Buffer.from(join(folder, result)), stem === `.${result}` ? earlier : []);
     if (change === undefined) continue;
     const path = newPath();
@@ -128,7 +128,8 @@ async function changeOf(path: Buffer, earlier: readonly Buffer[]): Promise<Chang
     const change = await changeOf(below(path, name), backups.get(innerStem(name)) ?? []);
     if (change !== undefined) within.set(name, change);
   }
-  // Creating and removing a temporary file updates the folder's ctime, which must not cause an empty backup.
+  // A newer ctime alone does not make a folder with contents count as changed. Any temporary file updates the ctime,
+  // and the backup would be empty.
   const isKept =
     latest?.stats.isDirectory() === true &&
     (isNewer(latest, entry) || (names.length > 0 && latest.stats.mode === entry.stats.mode));
@@ -140,7 +141,7 @@ async function isUnchanged(file: Entry, backup: Entry): Promise<boolean> {
   const gapNs = ours.mtimeNs - theirs.mtimeNs;
   const hasSameTime = -TIME_STEP_NS < gapNs && gapNs < TIME_STEP_NS;
   if (ours.size !== theirs.size || !hasSameTime) return false;
-  // FAT and exFAT report the mtime as the ctime, so no backup would ever be newer.
+  // Compare the bytes on FAT and exFAT. They report the mtime as the ctime, so `isNewer` would always be false.
   if (ours.isFile() && theirs.ino !== ours.ino && theirs.ctimeNs === theirs.mtimeNs)
     return haveSameBytes(file.path, backup.path);
   if (!isNewer(backup, file)) return false;
@@ -150,8 +151,8 @@ async function isUnchanged(file: Entry, backup: Entry): Promise<boolean> {
     );
     return target === kept;
   }
-  // An mtime before the file's creation was set explicitly, as by unpacking an archive. Compare the bytes then, because
-  // renaming a folder can put another file with the same mtime and an old ctime at this path.
+  // If the mtime precedes the file's creation, a program such as tar has set it, and other files may have the same one.
+  // Compare the bytes then, because renaming a folder can put such a file at this path without updating its ctime.
   return theirs.isFile() && (ours.mtimeNs >= ours.birthtimeNs || (await haveSameBytes(file.path, backup.path)));
 }
 
@@ -163,7 +164,10 @@ function isNewer({ stats: { birthtimeNs, mtimeNs, ctimeNs } }: Entry, original: 
   return madeAtNs > original.stats.ctimeNs;
 }
 
-/** The entries of a folder's backups, by `innerStem` and latest first. In those of 0.9.0, files have no number. */
+/**
+ * Lists the entries in all backups of one folder, latest first. The key is an entry's original name, shortened by
+ * `innerStem`. In a backup made by release 0.9.0, the file names have no suffix `.~N~`.
+ */
 async function backupsWithin(folders: readonly Buffer[]): Promise<Map<string, Buffer[]>> {
   const backups = new Map<string, Buffer[]>();
   for (const folder of folders) {

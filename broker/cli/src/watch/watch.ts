@@ -71,9 +71,9 @@ class Watcher {
   #isStopped = false;
   readonly #stopping = new AbortController();
   #isOpening = false;
-  /** Set if this watch runs within a job that keeps a file's job from starting. The file's job stays queued. */
+  /** Set if this watch itself runs as part of a job that blocks a watched file's job. The blocked job stays queued. */
   #deadlockError: CommandError | undefined;
-  /** Whether something happened since the last pause began. */
+  /** Set when a job ends or the watch stops, so that the poll loop skips its next sleep. */
   #isWoken = false;
   #endPause: () => void = () => undefined;
 
@@ -106,10 +106,10 @@ class Watcher {
     if (options.attached !== true && !this.#isStopped) await this.#host();
     let wasBusy = false;
     while (!this.#isStopped) {
-      // Count the running jobs before the scan, because its result excludes their files even if a job ends meanwhile.
+      // Count the running jobs first. The scan omits their files, even if a job ends during the scan.
       const inWork = this.#running.size;
       const { ready, waiting, growing } = await this.#scan(this.#isHeld() ? 0 : options.atOnce - inWork);
-      // The empty mount point of a removed memory card would look like a finished batch.
+      // Check the mount, because the empty mount point of a removed memory card would look as if all files were done.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
       for (const [at, file] of (this.#isHeld() ? [] : ready).entries()) {
@@ -167,7 +167,7 @@ class Watcher {
     let memo = this.#backlog.attemptAt(file);
     try {
       const client = await this.#host();
-      // The host may have taken long to start. The next poll reports the missing folder.
+      // Check the folders again, because the host may have taken long to start. The next poll reports a missing one.
       if (this.#checkFolders() !== undefined) return;
       const takeover = await this.#backlog.currentJobs.takeOver(client, memo);
       if ('waitFor' in takeover) return this.#waitForEarlier(client, takeover.waitFor, name);
@@ -294,7 +294,7 @@ class Watcher {
     if (outcome.state === 'discarded') this.#checkFolders();
     this.#open.delete(memo);
     this.#backlog.record(memo, job.jobId, outcome, mayEdit);
-    // A paused host may have started its executor only after the job was submitted.
+    // Check ffmpeg's sandbox again, because a paused host may have started its executor only after the submission.
     await this.#reportConfinement(client);
   }
 

@@ -49,7 +49,7 @@ function acked(context: StepContext, link: OpenLink, job: string | undefined): v
 
 function canceled(context: StepContext, link: OpenLink): void {
   if (link.phase !== 'executing') return;
-  // The server is idle after a cancel. Of the messages in flight, it acknowledges only a terminal one.
+  // After cancelling a job, the server is idle, and no longer acknowledges a `running` or `heartbeat` in flight.
   link.phase = 'idle';
   link.pending = link.pending.filter(({ kind }) => kind !== 'liveness');
   stop(context, { event: 'canceled', job: link.claimedJob }, true);

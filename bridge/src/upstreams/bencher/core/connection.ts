@@ -13,7 +13,7 @@ const SILENCE_MS = 30_000;
  * new connection cannot resume a job.
  */
 const REPLY_MS = 90_000;
-/** Bencher Cloud allows 16 connections a minute, 256 an hour and 4,096 a day. */
+/** Limits how often the runner connects. Bencher Cloud allows 16 times a minute, 256 an hour and 4,096 a day. */
 const BUDGET = { burst: 10, everyMs: 22_000 };
 const REFUSED_MS = { first: 5_000, last: 300_000 };
 const UPDATE_MS = 300_000;

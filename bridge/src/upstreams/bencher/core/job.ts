@@ -64,7 +64,7 @@ export function settled(context: StepContext, id: string, outcome: OpOutcome): v
   cancelling.delete(id);
   if (job === null || id !== taskIdOf(job)) return;
   if (outcome.ok && job.stage !== 'pulling' && job.stop?.isFinal !== true) {
-    // The progress may have been missed, and the server rejects a `completed` without `running`.
+    // Report `running` in case the executor's progress report was missed. The server rejects `completed` without it.
     progressed(context, id, RUNNING_STAGE);
     return finish(context, job, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
   }
@@ -75,7 +75,10 @@ export function settled(context: StepContext, id: string, outcome: OpOutcome): v
   submit(context);
 }
 
-/** Cancels the job at the broker. It ends with `terminal`, unless the result comes first and the stop is not final. */
+/**
+ * Cancels the current job at the broker. The server then gets the message `terminal`. If the benchmark's result arrives
+ * first, the server gets that instead, unless `isFinal` is set.
+ */
 export function stop(context: StepContext, terminal: Terminal, isFinal = false): void {
   const { job, cancelling } = context.state;
   if (job === null || job.stop !== null) return;
@@ -106,7 +109,10 @@ function interrupt(context: StepContext, job: Job): void {
   stop(context, failed(job.uuid, error), !isRestored);
 }
 
-/** Fails a job that waits too long. A server with a deadline of its own would soon cancel it without a reason. */
+/**
+ * Fails a job that has waited too long for its start. Some servers cancel such a job without giving a reason, so the
+ * runner fails it shortly before their deadline.
+ */
 function limitWait(context: StepContext, job: Job): void {
   const { state, now } = context;
   job.hasClaimDeadline = openLink(state)?.server?.hasClaimDeadline ?? job.hasClaimDeadline;

@@ -15,21 +15,28 @@ import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type
  */
 const UNSTARTED_MS = { usual: 95_000, longest: 905_000 };
 /**
- * `UNSTARTED_MS.longest` applies only until this long before the job's timeout, so that a `failed` can still give the
- * reason.
+ * This long before the job's timeout, the runner switches from `UNSTARTED_MS.longest` to `UNSTARTED_MS.usual`. That
+ * leaves time to send a `failed` message, which explains why the result does not arrive.
  */
 const EXPLAIN_MARGIN_MS = 120_000;
-/** The longest gap between resends during `UNSTARTED_MS`. It is short, because the job's deadline may soon follow. */
+/**
+ * The longest wait between resends of a `completed` whose `running` the server may have missed. It is short, because
+ * the job may be close to its deadline when the server accepts the message.
+ */
 const UNSTARTED_RESEND_MS = 15_000;
 /** The wait before a resend, indexed by `Delivery.drops`. */
 const RESEND_MS = [0, 2_000, 4_000, 8_000, 15_000, 30_000, 30_000, 30_000];
-/** Once `RESEND_MS` is used up, a message no longer delays new jobs, and its wait doubles between these bounds. */
+/**
+ * The first and the longest wait between the resends that follow those of `RESEND_MS`. The wait doubles each time, and
+ * the unacknowledged message no longer delays new jobs.
+ */
 const PARKED_MS = { first: 300_000, last: 86_400_000 };
 /** After this many dropped connections, the cause is probably the message and not the network. */
 const SUSPECT_DROPS = 3;
 /**
- * After this many drops, a `failed` is sent in place of a large result. If the server may treat that as final, the
- * runner tries for about a minute, because the server's problem may be temporary.
+ * After this many dropped connections, the runner sends a `failed` message in place of a large result. `replaceable`
+ * applies if the server is known to accept the result after that message. Otherwise `final` applies, which gives a
+ * temporary problem of the server about a minute to pass.
  */
 const EXPLAIN_DROPS = { replaceable: 4, final: 6 };
 /** How long a new connection waits for the server's version before it resends a repeatedly dropped message. */
@@ -47,7 +54,7 @@ export function addToOutbox(context: StepContext, terminal: Terminal, timeoutAt?
   log(context, 'info', 'job.ending', { jobId: terminal.job, how });
 }
 
-/** Whether a message must be delivered before the next poll, during which the server would discard it. */
+/** Whether an undelivered message must delay the next poll for a job. The server discards messages during a poll. */
 export function isDelivering({ outbox }: State): boolean {
   return [...outbox.values()].some(({ drops }) => drops <= RESEND_MS.length);
 }
@@ -113,7 +120,8 @@ export function dropped(context: StepContext, delivery: Delivery, afterMs: numbe
   delivery.firstDropAt ??= now;
   const sinceMs = now - delivery.firstDropAt;
   const timeoutMs = now < delivery.timeoutAt - EXPLAIN_MARGIN_MS ? UNSTARTED_MS.longest : UNSTARTED_MS.usual;
-  // The server may still wait for `running`. Then the drop says nothing about the message, and does not count.
+  // A server that has missed `running` drops the connection on any `completed` for a while. Do not count such a drop,
+  // because the message's content did not cause it.
   const mayBeUnstarted = event === 'completed' && state.startedJob !== jobId && sinceMs < timeoutMs;
   const waitMs = mayBeUnstarted ? Math.min(2 * sinceMs, UNSTARTED_RESEND_MS) : resendMs(delivery.drops);
   delivery.sendAt = now + waitMs;

@@ -23,18 +23,19 @@ export function pauseChanged({ state, now }: StepContext, { holdsRunning = false
   state.pause = { code: details?.code ?? OWNER, since: state.pause?.since ?? details?.since ?? now, holdsRunning };
 }
 
-/** The error for a running benchmark, or null while it may go on. */
+/** Returns the error message if the host's pause must interrupt a running benchmark, and otherwise null. */
 export function interruption({ pause }: State): string | null {
   if (pause?.holdsRunning !== true) return null;
   return `${INTERRUPTIONS.get(pause.code) ?? 'the runner was paused'} during the benchmark; submit the job again`;
 }
 
-/** Null unless the host is paused and the server of this connection is known to accept the message. */
+/** Builds the `paused` message. Null unless the host is paused and the server is known to accept that message. */
 export function pausedMessage({ pause }: State, { server }: OpenLink, pollSec: number): RunnerMessage | null {
   if (pause === null || server?.knowsPaused !== true) return null;
   return {
     event: 'paused',
-    // The owner's pause corresponds to the maintenance marker of Bencher's runner. No kind fits a `[guest]` rule.
+    // Report the owner's pause as Bencher's own runner reports manual maintenance. Bencher has no `kind` for a pause by
+    // a `[guest]` rule.
     reasons: [pause.code === OWNER ? { kind: 'maintenance', marker: true, lock: false } : { kind: 'other' }],
     since: new Date(pause.since + server.wallLeadMs).toISOString().replace(/\.\d+Z$/, 'Z'),
     poll_timeout: pollSec,

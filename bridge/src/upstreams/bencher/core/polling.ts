@@ -15,7 +15,7 @@ import { type OpenLink, type StepContext, wantsJob } from './state.js';
  * counts only connections.
  */
 export const SHORT_POLL_SEC = 2;
-/** The shortest poll timeout. A server that answers `no_job` sooner must not cause a busy loop. */
+/** The minimum interval between polls for a job. It prevents a busy loop if the server answers `no_job` early. */
 const MIN_POLL_MS = 1_000;
 const PROBE_MS = 1_000;
 
@@ -32,8 +32,8 @@ export function pollWhenDue(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * Sends `paused`, which starts a poll. The poll is always short, because a resume takes effect only at its end. None
- * starts during a job, because it would delay the result.
+ * Sends `paused`, which the server treats as a long poll. Its timeout is always short, because the runner cannot resume
+ * before the poll ends. Nothing is sent during a job, because the poll would delay the job's result.
  */
 function reportPause(context: StepContext, link: OpenLink): void {
   const { state, now } = context;

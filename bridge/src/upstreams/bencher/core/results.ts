@@ -107,7 +107,7 @@ function metricsOf(
     metrics.set(name, { ...metrics.get(name), 'file-size': { value: bytes } });
   }
   const entries = [...metrics].map(([name, measures]) => [name, bmfVersion === 1 ? [{ measures }] : measures]);
-  // An empty output keeps the server from parsing stdout instead.
+  // Without metrics, still send an empty set of output files, because the server would otherwise parse stdout.
   return metrics.size === 0 ? {} : { 'metrics.json': JSON.stringify(Object.fromEntries(entries)) };
 }
 

@@ -9,14 +9,17 @@ export type Settings = {
   readonly runner: string;
   readonly pollTimeoutSec: number;
   readonly claimsWhileBusy: boolean;
-  /** The server's limit, which the protocol does not announce. */
+  /** The largest message that the server accepts. It is a setting, because the server does not announce it. */
   readonly maxMessageBytes: number;
   /** The longest time from the claim to the start of the benchmark. */
   readonly maxWaitMs: number;
   readonly drainLimitMs: number;
 };
 
-/** Metrics that replace a job's own output. `buildTime` is the benchmark's name. */
+/**
+ * The metrics that the runner measures itself, and sends in place of the job's output. `buildTime` is the benchmark
+ * name under which the duration is reported, or null if it is not reported.
+ */
 export type Measures = {
   readonly buildTime: string | null;
   readonly fileSize: boolean;
@@ -27,9 +30,12 @@ export type Measures = {
 export type Job = {
   readonly uuid: string;
   readonly measures: Measures;
-  /** The claim holds the pull token and the environment, so it is never journaled, and is null after a restart. */
+  /**
+   * The job as the server sent it. It holds the image registry's token and the job's environment, so it is never
+   * journaled, and is null after a restart.
+   */
   readonly claim: ClaimedJob | null;
-  /** Undefined in a row of 0.4.0 or earlier. */
+  /** The job's timeout. Undefined if the job was restored from a journal of release 0.4.0 or earlier. */
   readonly timeoutSec?: number | undefined;
   /** For a job that was restored from the journal, this is the time of the restart. */
   readonly claimedAt: number;
@@ -49,7 +55,7 @@ export type Delivery = {
   firstDropAt: number | null;
   /** When the job's timeout ends, counted from its claim. If that is unknown, this is a time in the past. */
   readonly timeoutAt: number;
-  /** The server has acknowledged a `failed` that says why the message does not arrive. */
+  /** The server has acknowledged a `failed` message that explains why the job's result does not arrive. */
   isExplained: boolean;
   /** The last try timed out. That differs from a rejection, which the server makes at once. */
   hasTimedOut?: boolean;
@@ -62,15 +68,16 @@ export type Pending = { readonly job: string; readonly sentAt: number } & (
   | { readonly kind: 'terminal' | 'explanation'; readonly delivery: Delivery }
 );
 
-/** `phase` mirrors the server's state of the connection. `paused` is a poll in which it claims no job. */
+/** An open connection, whose `phase` mirrors the server's state. `paused` is a long poll that yields no job. */
 export type OpenLink = {
   phase: 'idle' | 'polling' | 'paused' | 'executing';
   readonly openedAt: number;
   /**
-   * Null until the server reports its version. `wallLeadMs` is the local wall clock minus the core's at that moment.
+   * Null until the server reports its version. Adding `wallLeadMs` to a time of the core's monotonic clock gives the
+   * local wall-clock time.
    */
   server: (ServerVersion & { readonly wallLeadMs: number }) | null;
-  /** The requests for the version so far, and when the next is due. */
+  /** How often the runner has asked for the server's version on this connection, and when it asks next. */
   readonly lookup: { requests: number; dueAt: number };
   /** The unacknowledged messages, oldest first. The server replies in this order, and all its acks look alike. */
   pending: Pending[];
@@ -106,7 +113,7 @@ export type State = HostState & {
   problem: Problem | null;
   skewMs: number | null;
   hasExecutor: boolean;
-  /** Why and since when the host is paused. `code` is that of the work gate. */
+  /** Why and since when the host is paused. `code` is `owner`, or names the `[guest]` rule that has paused it. */
   pause: { readonly code: string; readonly since: number; readonly holdsRunning: boolean } | null;
   /** Whether the broker last reported other work on the host, when it did, and when it may be probed again. */
   readonly host: { isBusy: boolean; answeredAt: number; probeAt: number };

@@ -31,7 +31,7 @@ export function requestOf(claim: ClaimedJob, isPull: boolean): TaskRequest {
   const { uuid, spec, config } = claim;
   const secrets: Record<string, string> = {};
   const hide = (value: string): string => {
-    // With the UUID in the name, no text of the job's author can refer to a secret.
+    // The name includes the job's UUID, so that the job's author cannot write a reference to this secret in advance.
     const name = `${uuid}-${Object.keys(secrets).length}`;
     secrets[name] = value;
     return `reelhost-secret:${name}`;
@@ -66,7 +66,7 @@ export function requestOf(claim: ClaimedJob, isPull: boolean): TaskRequest {
     task: isPull ? PREPARE_TASK : BENCHMARK_TASK,
     argsText: JSON.stringify(args),
     secrets,
-    // `maxWaitMs` bounds the pull.
+    // The image pull needs no timeout of its own, because the runner cancels it after `--max-wait-sec`.
     timeoutMs: isPull ? MAX_TIMEOUT_MS : args.timeoutSec * 1_000 + BACKSTOP_MS,
     exclusive: !isPull,
   };

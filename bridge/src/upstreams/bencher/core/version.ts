@@ -7,7 +7,7 @@ import { readServerVersion, VERSION_PATH } from '@reelhost/bencher-protocol';
 import type { HttpReply } from '../../../core/link.js';
 import { log, type OpenLink, type StepContext } from './state.js';
 
-/** Without an answer the request is repeated, and the wait doubles between these bounds. */
+/** The first and the longest wait before the server is asked for its version again. The wait doubles each time. */
 const RETRY_MS = { first: 30_000, last: 3_600_000 };
 
 export function requestVersionWhenDue({ state, now, effects }: StepContext, link: OpenLink): void {
