@@ -1,8 +1,8 @@
 /**
  * Defines the core's output for one commit batch: records to store and effects to carry out.
  *
- * The driver commits the records in one transaction before it carries out the effects, in order. So no peer sees a
- * change before it is durable.
+ * The driver (../driver.ts), which does the core's I/O, commits the records in one transaction before it carries out
+ * the effects, in order. So no peer sees a change before it is durable.
  */
 import type { Hold } from './model/hold.js';
 import type { Job, Secrets } from './model/job.js';
@@ -13,9 +13,9 @@ import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
 import type { StoredPayload } from './ports.js';
 
-/** An action that the driver carries out, in order, once the records of the commit batch are durable. */
+/** An action that ../driver.ts carries out for the core. Effects run in order, once their commit batch is durable. */
 export type Effect =
-  /** One message; `requestId` is null when it has none. */
+  /** Sends one message to a connection. `requestId` is null if the message has no request id. */
   | {
       readonly kind: 'send';
       readonly to: ConnectionId;
@@ -23,7 +23,10 @@ export type Effect =
       readonly requestId: string | null;
       readonly text: string;
     }
-  /** Sends `execute`. The arguments, read from the journal if necessary and with secrets, go between head and tail. */
+  /**
+   * Sends an `execute` message, whose text is `head`, the job's arguments and `tail`. The arguments are read from the
+   * journal if necessary, and `secrets` are inserted into them.
+   */
   | {
       readonly kind: 'execute';
       readonly to: ConnectionId;
@@ -32,7 +35,10 @@ export type Effect =
       readonly secrets: Secrets | null;
       readonly tail: string;
     }
-  /** Requests a `taken` input with this byte count, once the connection's send buffer is no longer full. */
+  /**
+   * Asks for a flow-control receipt: once the connection's send buffer is no longer full, the core gets the input
+   * `taken` with this byte count.
+   */
   | { readonly kind: 'requestReceipt'; readonly to: ConnectionId; readonly bytes: number }
   | { readonly kind: 'closeConnection'; readonly to: ConnectionId }
   /** Writes a piece of a job's output. `data` is base64. */
@@ -63,7 +69,7 @@ export interface Records {
   readonly jobs: Set<Job>;
   /** Ids of finished jobs that `retry` has replaced. */
   readonly replacedJobs: string[];
-  /** Holds that need a row of their own, by execution id. Null deletes the row. */
+  /** Holds to store in a journal row separate from any job's, by execution id. Null deletes the row. */
   readonly holds: Map<string, Hold | null>;
   /** Changed step records, by root job and path. */
   readonly steps: Map<string, StepRecord>;

@@ -50,7 +50,10 @@ const FAILED = 'failed';
 /** A `state` filter that selects the next jobs to start, in a single page. */
 const WAITING = 'waiting';
 
-/** Describes an invalid filter or cursor. An empty page, or the first page again, would look like a valid reply. */
+/**
+ * Returns an error message for an invalid filter or cursor. Without the error, the client would get an empty page or
+ * the first page again, and take it for a valid reply.
+ */
 function wrongPage(core: Core, { what, state, cursor, id }: Inspect): string | undefined {
   if (what !== 'jobs' && what !== 'steps' && what !== 'sessions') return undefined;
   const states: readonly string[] = what !== 'sessions' ? [...JOB_STATES, FAILED, WAITING] : SESSION_STATES;
@@ -159,7 +162,10 @@ function sessionOf(core: Core, { definition }: Job): string {
   );
 }
 
-/** Returns the JSON members that say when a job may run. Defaults are left out. */
+/**
+ * Serializes a job's priority, dependencies, resources, origin, steps and reason for waiting as JSON members. Members
+ * with default values are left out.
+ */
 function sharingOf(core: Core, job: Job, endless?: string): string {
   const { after, runIf, needs, cwd, umask } = job.definition;
   let waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;

@@ -23,7 +23,7 @@ function findArchived(core: Core, id: string): Job | 'expired' | null {
 export function keptJob(core: Core, peer: Peer, request: RequestRef, id: string): Job | null {
   const job = findJob(core, id);
   if (job !== null && job !== 'expired') return job;
-  // Plain Tay has no code for an expired job.
+  // Tay's protocol has no error code for a job whose result is no longer kept.
   const code = job === null || !peer.extension ? 'not_found' : 'job_expired';
   const text = job === null ? `there is no job ${id}` : `job ${id} ran, but its result is no longer kept`;
   refuse(core, peer, request, code, text);

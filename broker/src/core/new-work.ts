@@ -1,6 +1,7 @@
 /**
- * Decides whether the broker accepts new work. It accepts none while it stops or cannot write its journal. Below the
- * host's reserve of disk space it refuses new sessions and new jobs outside sessions. Open sessions continue.
+ * Decides whether the broker accepts new work. It accepts none while it stops or cannot write its journal. With less
+ * free disk space than `host_reserve_bytes`, it refuses new sessions and new jobs outside sessions. Open sessions
+ * continue.
  */
 import type { Peer } from './model/peer.js';
 import { type Core, type RequestRef, refuse } from './state.js';
@@ -25,7 +26,7 @@ export function refuseUnstorable(core: Core, peer: Peer, request: RequestRef, ne
   return true;
 }
 
-/** The `space` object of the protocol. */
+/** Returns the disk's free and reserved bytes, as the protocol's `space` object. */
 export function spaceView(core: Core): { free_bytes: number | null; reserve_bytes: number; low: boolean } {
   return { free_bytes: core.space.freeBytes, reserve_bytes: core.settings.hostReserveBytes, low: core.space.low };
 }

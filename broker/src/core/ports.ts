@@ -1,6 +1,6 @@
 /**
  * Defines the interfaces through which the core queries the journal and the host. Their only side effects are on
- * directories, sockets, claim files and stored orders.
+ * directories, sockets, the files that `takeClaim` consumes, and stored orders.
  */
 
 import type { HostPolicy, Inspect } from '@reelhost/protocol';
@@ -22,14 +22,14 @@ export interface Archive {
   findStep(root: string, path: string): StepRecord | null;
   stepRecords(root: string): StepRecord[];
   countSteps(root: string): number;
-  /** The latest job of each step of the root `id`, oldest first. */
+  /** Lists the latest job of each step within the top-level job `request.id`, oldest first. */
   listSteps(request: PageRequest): JobPage;
   /** Lists a limited number of the root job's steps that failed at `since` or later, latest first. */
   failedSteps(root: string, since: number): Job[];
   findSession(id: string): Session | null;
   /**
-   * Lists jobs, newest first. `state` selects those that ended in it. Otherwise `id` selects the jobs of that session,
-   * and those whose id begins with it.
+   * Lists jobs, newest first. With `request.state`, lists the jobs that ended in that state. Otherwise `request.id`
+   * matches a job's session id or a prefix of its own id.
    */
   listJobs(request: PageRequest): JobPage;
   /** Lists sessions. With `id`, lists only those whose id or one of whose labels has that prefix. */
@@ -40,7 +40,7 @@ export interface Archive {
    */
   listEnded(since: number, limit: number): Ended;
   taskNames(): string[];
-  /** The stored op lists of executors, by name. */
+  /** The ops that each executor has declared, as stored in the journal, by executor name. */
   keptOps(): Map<string, OpLists>;
   /** The stored records of resident executors, by name. */
   residents(): Map<string, ResidentRecord>;
@@ -66,7 +66,7 @@ export interface World {
   readonly umask: number;
   /** Whether `reelhost pause` or a `[guest]` rule has paused the host. */
   isPaused(): boolean;
-  /** The policy at the start. */
+  /** The host's policy file as it was read when the broker started. */
   readonly policy: HostPolicy;
   /** Reads the policy again and opens its sockets. Returns an error message if the policy is invalid. */
   reloadPolicy(): HostPolicy | string;
@@ -75,8 +75,8 @@ export interface World {
   /** Whether an executor has pinned cached sources in the session. */
   hasPins(sessionId: string): boolean;
   /**
-   * Consumes the claim file with which a process of the host's owner has announced a request for this job or schedule
-   * order. Returns whether there was one.
+   * Consumes the claim file for a job or a schedule's order, and returns whether it existed. The owner's CLI writes
+   * that file before a request, to prove that the request comes from the host's owner.
    */
   takeClaim(jobId: string): boolean;
   /** Gives a job a durable copy of its schedule's order. If the copy fails, the job fails with `no_order`. */
@@ -87,7 +87,7 @@ export interface Processes {
   /** Finds the process with this pid in this PID namespace. Returns null unless the match is certain. */
   find(pid: number, namespace: string | null): HostProcess | null;
   isRunning(process: HostProcess): boolean;
-  /** Whether programs of a dead executor still run, or the guard that ends them. */
+  /** Whether a dead executor's programs, or their guard, are still running. */
   hasLeftPrograms(executor: HostProcess, instanceId: string | null): boolean;
 }
 
@@ -102,11 +102,11 @@ export interface JournalFacts {
   readonly finishedSteps?: Readonly<Record<string, number>>;
   /** The damaged journal that was set aside at this start, if any. */
   readonly set_aside: string | null;
-  /** Why accepted jobs of the last run are missing, or null. */
+  /** Explains why jobs that the previous broker had accepted are missing from the journal. Otherwise null. */
   readonly lost: string | null;
 }
 
-/** Randomness, which a core may not make itself. */
+/** The source of random values. It is injected, so that the core stays deterministic. */
 export interface Entropy {
   /** 32 lower-case hex digits, never all zero. */
   jobId(): string;

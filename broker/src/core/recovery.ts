@@ -1,7 +1,7 @@
 /**
- * Restores the work from the journal after a start. Waiting jobs continue to wait. Jobs on an executor with the
- * extension can be resumed for a while. Jobs on a plain Tay connection were interrupted by the end of the broker, as
- * Tay documents.
+ * Restores the work from the journal after a start. Waiting jobs continue to wait. An executor that speaks the protocol
+ * extension `reelhost.1` may reconnect and resume its jobs for a while. The jobs of other executors were interrupted by
+ * the end of the broker, as Tay documents.
  *
  * A restored execution cannot time out before its executor is back. If the executor does not return, as after a power
  * cut, the job was interrupted, however long ago it started.
@@ -43,7 +43,7 @@ export interface StoredState {
   readonly schedules: readonly Schedule[];
 }
 
-/** The longest planned wait for a retry. If a wait is longer after a start, the wall clock has jumped. */
+/** Caps a restored job's wait for its retry, in case the wall clock was set back. Planned waits are at most 60 s. */
 const MAX_RETRY_WAIT_MS = 75_000;
 
 export function restore(core: Core, stored: StoredState): void {
@@ -77,7 +77,7 @@ export function restore(core: Core, stored: StoredState): void {
   waiting.sort((a, b) => (a.dueAt ?? a.createdAt) - (b.dueAt ?? b.createdAt) || a.seq - b.seq);
   // Restore all executions before ending any, because the end of a job stops its steps.
   const executions = running.map((job) => restoreExecution(core, job));
-  // Queue the waiting jobs only now, because a step's position depends on the executions of its ancestors.
+  // Queue the waiting jobs only now, because a step's queue position depends on the executions of its ancestors.
   for (const job of waiting) restoreWaiting(core, job);
   const strays = stored.jobs.filter((job) => hasOutlivedAttempt(core, job));
   abortSteps(core, strays, stepInterruption());
@@ -100,7 +100,7 @@ function tieToJob(core: Core, hold: Hold): void {
   recordSessionStopped(core, hold, false);
 }
 
-/** Replaces an execution that is missing in a damaged journal. */
+/** Placeholder fields for a running job whose execution is missing from a damaged journal. */
 const LOST = { runtimeId: '', pid: null, extension: false, idempotent: false, clock: null, terms: NO_TERMS };
 
 function restoreExecution(core: Core, job: Job): Execution {
@@ -117,10 +117,10 @@ function restoreExecution(core: Core, job: Job): Execution {
     terms,
   } = currentRun(core, stored, session?.id);
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, clock, job, session, null);
-  // 0.5.0 did not store the parent.
+  // Release 0.5.0 did not store the execution of a step's parent, so look it up.
   execution.terms = { ...terms, parent: terms.parent ?? parentExecutionOf(core, job) };
-  // Treat the job as started if neither identity nor fingerprint is stored, because no executor could then prove that
-  // it is the process which never received the job.
+  // An unstarted job is requeued only if the same executor process reconnects without it. If nothing identifies that
+  // process in the journal, the broker cannot check this, so it treats the job as started.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
   return execution;
@@ -128,7 +128,8 @@ function restoreExecution(core: Core, job: Job): Execution {
 
 function continueExecution(core: Core, execution: Execution): void {
   const { job, extension } = execution;
-  // A temporary broker does not know the host's `max_interruptions`, and does not stay to wait for an executor.
+  // A temporary broker interrupts only work that has certainly ended, because it cannot wait for an executor. It leaves
+  // jobs that `max_interruptions` applies to for the next host, because it does not know that limit.
   const isDecided = core.isBorrowed ? hasEnded(core, execution) && !restartsForFree(execution) : !extension;
   if (isDecided) return interrupt(core, execution);
   waitForExecutor(core, execution);
@@ -137,8 +138,8 @@ function continueExecution(core: Core, execution: Execution): void {
 }
 
 /**
- * Fills in the clock and the executor's identity, which a journal of 0.2.0 or earlier lacks. An execution gets the same
- * identity as its session, so that an executor which resumes it keeps both.
+ * Fills in an execution's run-time clock and its executor's identity, which a journal of 0.2.0 or earlier lacks. Pass
+ * the session's id as `nonce`, so that an executor which resumes the execution also keeps its pinned session.
  */
 function currentRun(
   core: Core,
@@ -147,7 +148,7 @@ function currentRun(
 ): StoredExecution & { readonly clock: RunClock } {
   const now = hostTime(core);
   const { since, heldAt } = run.clock ?? { since: now - Math.max(0, core.now.wall - run.startedAt), heldAt: null };
-  // The host's clock begins again with each boot.
+  // A start time in the future means that the machine has rebooted, which resets its monotonic clock.
   const clock = since > now ? { since: now, heldAt: null } : { since, heldAt };
   if (run.terms.identity !== null) return { ...run, clock };
   const { pid, ...executor } = recordedExecutor(core, run.runtimeId, run.pid, run.terms.mark, nonce);

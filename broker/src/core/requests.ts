@@ -36,7 +36,7 @@ import { residentRegistered } from './sharing/residents.js';
 import { startForSubscriber } from './sharing/standby.js';
 import { type Core, type RequestOf, type RequestRef, refuse, reply } from './state.js';
 
-/** A whole frame whose request breaks a rule of its type. */
+/** A request that arrived intact, but failed validation for its message type. */
 export interface UnusableRequest {
   readonly type: string;
   readonly requestId: string;
@@ -63,7 +63,10 @@ export function requestReceived(core: Core, peer: Peer, request: Request, bodyBy
   (HANDLERS[request.type] as Handler<Request['type']>)(core, peer, request, bodyBytes);
 }
 
-/** Refuses a request that breaks a rule of its type. A report that does so ends its execution. */
+/**
+ * Refuses a request that failed validation. If it is an executor's report whose result or error exceeds a limit, the
+ * job fails instead.
+ */
 export function requestUnusable(core: Core, peer: Peer, unusable: UnusableRequest): void {
   const { type, code, message, report } = unusable;
   const request = { request_id: unusable.requestId };

@@ -1,7 +1,7 @@
 /**
  * Defines the name, default and range of every limit and duration of the broker. The command line, the documentation
- * and the tests read this table. Limits that Tay also has (local executor protocol v1) use Tay's defaults, except
- * connections and queue concurrency, because a host has a connection for each task, and slots bound its work.
+ * and the tests read this table. Limits that Tay also has (local executor protocol v1) use Tay's defaults. The limits
+ * on connections and queue concurrency differ, because a host has a connection for each task, and slots bound its work.
  *
  * An operator uses the key in lower case with underscores: `maxFrameBytes` is `max_frame_bytes`.
  */
@@ -169,7 +169,7 @@ export const LIMIT_KEYS: ReadonlyMap<string, LimitKey> = new Map(KEYS.map((key) 
 /** Space in a frame for everything except arguments, a result or an error. */
 export const ENVELOPE_BYTES = 4_096;
 
-/** Limits that must fit into another limit, with the space that must remain. */
+/** Each entry `[inner, outer, margin]` requires that the limit `inner` plus `margin` is at most the limit `outer`. */
 const NESTED_LIMITS: readonly (readonly [LimitKey, LimitKey, number])[] = [
   ['maxFrameBytes', 'extensionMaxFrameBytes', 0],
   ['extensionMaxFrameBytes', 'maxUnreadBytes', 0],
@@ -222,19 +222,22 @@ export function settingsOf(
 
 export const DEFAULT_SETTINGS = settingsOf({}) as Settings;
 
-/** Maximum values and bytes of an entry in `hello.resume`, with ids made by a broker. */
+/** The most JSON values and bytes that one entry of `hello.resume` takes, provided that a broker made its ids. */
 const RESUME_ENTRY_VALUES = 5;
 const RESUME_ENTRY_BYTES = 256;
 const HELLO_VALUES = 32;
 
-/** How many executions an executor can name in one `hello`. It never gets more, so it can resume all of them. */
+/**
+ * Returns how many executions fit into the `resume` list of one `hello`. An executor that can resume never gets more
+ * jobs at once, so it can list them all after a reconnect.
+ */
 export function resumableExecutions({ maxValues, maxFrameBytes }: Settings): number {
   const byValues = Math.floor((maxValues - HELLO_VALUES) / RESUME_ENTRY_VALUES);
   const byBytes = Math.floor((maxFrameBytes - ENVELOPE_BYTES) / RESUME_ENTRY_BYTES);
   return Math.max(1, Math.min(MAX_RESUME_ENTRIES, byValues, byBytes));
 }
 
-/** The reading limits from {@link Settings}, for connections without and with the extension. */
+/** Returns the limits for parsing messages, for connections without and with the protocol extension `reelhost.1`. */
 export function readingContexts(settings: Settings) {
   const { maxDepth, maxValues, maxKeyBytes, extensionMaxArgsBytes, extensionMaxTimeoutMs } = settings;
   return {

@@ -64,14 +64,14 @@ export class Core {
   readonly standby = new Map<string, Standby>();
   /** Resident executors, by name. */
   readonly residents = new Map<string, Resident>();
-  /** The stored op lists of executors, by name. See sharing/kept-ops.ts. */
+  /** The ops that each executor has declared, as stored in the journal, by executor name. See sharing/kept-ops.ts. */
   readonly keptOps: Map<string, OpLists>;
   /**
-   * The monotonic ms until which a disconnected executor that has declared specific ops may return. Until then, a job
-   * that a catch-all executor rejects as `unsupported_op` is retried without costing an attempt.
+   * The monotonic ms until which a disconnected executor that serves specific ops may reconnect. Meanwhile its jobs may
+   * reach an executor that lists no ops. If that one answers `unsupported_op`, the retry costs no attempt.
    */
   ownersAwayUntil = Number.NEGATIVE_INFINITY;
-  /** Until this monotonic ms the executors that have outlived the last broker may come back. */
+  /** The monotonic ms until which executors that ran jobs for the previous broker may reconnect and resume them. */
   executorsBackAt = Number.NEGATIVE_INFINITY;
   /** The number of executing jobs per queue, not counting jobs of sessions. */
   readonly executing = new Map<string, number>();
@@ -85,26 +85,29 @@ export class Core {
   readonly coordinators = new Set<Execution>();
   /** The resources that waiting jobs reserved in the last dispatch, so that later jobs cannot take them. */
   claims: { readonly job: Job; readonly needs: Needs; readonly peer: Peer }[] = [];
-  /** Set while a search for a deadlock is planned. */
+  /** The timer of the next check for jobs that deadlock each other, or null if no check is scheduled. */
   deadlockCheck: Timer | null = null;
   policy: Policy;
   /** Whether `reelhost pause` or a `[guest]` rule has paused the host. */
   isPaused: boolean;
   /** How many jobs a named executor had when its connection ended. Kept until `executor_exited` arrives. */
   readonly jobsAtExit = new Map<string, number>();
-  /** Jobs that were stopped too often, and fail when their executor reconnects. See peers/unannounced-stops.ts. */
+  /**
+   * Jobs whose executor was stopped too often by a signal from outside reelhost. They fail when that executor
+   * reconnects. See peers/unannounced-stops.ts.
+   */
   readonly stoppedTooOften = new Set<Job>();
   /** How many jobs a named executor has finished since its supervisor last reported its exit. */
   readonly finishedJobs = new Map<string, number>();
   /** Sessions that are being closed and still have their directories. */
   readonly closing = new Set<Session>();
-  /** Lost sessions that are not closed yet, oldest first. */
+  /** Pinned sessions that have lost their executor and are not closed yet, oldest first. */
   readonly lostSessions = new Set<Session>();
   /** Ids of cancelled schedules that are still remembered, oldest first. */
   readonly endedSchedules = new Set<string>();
-  /** Counts the schedules' firings since a monotonic ms, to enforce `max_firings` per second. */
+  /** How many times schedules have fired from `since` (monotonic ms) on. Enforces `max_firings` per second. */
   firings = { since: Number.NEGATIVE_INFINITY, count: 0 };
-  /** Firings with overlap `queue`, by the id of the earlier job that each one waits for. */
+  /** Callbacks that fire a schedule with overlap `queue` once its earlier job has ended, by that job's id. */
   readonly queuedFirings = new Map<string, () => void>();
   /** The connections that watch each job, by job id. */
   readonly subscribers = new Map<string, Set<Peer>>();
@@ -115,7 +118,7 @@ export class Core {
   /** The connections of `watch_ends`. `sentAt`: monotonic ms of the last push. */
   readonly endWatchers = new Map<Peer, { ends: EndTally | null; sentAt: number }>();
   registryDirty = false;
-  /** Monotonic ms of the last push to registry subscribers. */
+  /** When the subscribers of `watch_registry` were last sent the list of executors, in monotonic ms. */
   registrySentAt = Number.NEGATIVE_INFINITY;
   timers = new Timers();
   records = noRecords();
@@ -127,7 +130,7 @@ export class Core {
   repliedChars = 0;
   /** UTF-16 units of all secrets that are held for unfinished jobs. */
   secretsHeld = 0;
-  /** Monotonic ms of the start. */
+  /** When this broker started, in monotonic ms. */
   startedAt = 0;
   draining = false;
   /**
@@ -136,11 +139,14 @@ export class Core {
    */
   isBorrowed = false;
   degraded: Degraded | null = null;
-  /** Free space on the disk of the state directory, null before it is measured. `low`: less than the host's reserve. */
+  /**
+   * Free space on the disk of the state directory, null before it is measured. `low` is true below
+   * `host_reserve_bytes`.
+   */
   space: { readonly freeBytes: number | null; readonly low: boolean } = { freeBytes: null, low: false };
   /** Event counts since this process began, as `inspect` `stats` shows them. */
   readonly counters = newCounters();
-  /** Counts only steps. `counters` includes them under the same names. */
+  /** Event counts for the jobs that are steps. The fields of the same names in `counters` include these counts. */
   readonly stepCounters = { enqueued: 0, completed: 0, discarded: 0, cancelled: 0 };
 
   /** `nextSeq`: the number of the next job in the journal. `now`: the moment of the input being handled. */
@@ -161,7 +167,7 @@ export class Core {
     this.isPaused = world.isPaused();
   }
 
-  /** Sets the broker's start time, at which the resume window for the previous broker's peers begins. */
+  /** Sets the broker's start time. From then on, the previous broker's peers have `resume_window_ms` to reconnect. */
   startAt(now: Moment): void {
     this.now = now;
     this.startedAt = now.mono;
@@ -180,7 +186,7 @@ export function hostTime(core: Core): number {
   return Math.round(core.world.hostClockMs + core.now.mono);
 }
 
-/** Whether the process of an executor has certainly ended. False for one that the broker has not found. */
+/** Whether an executor's process has certainly ended. False if the broker never identified that process. */
 export function isDead(core: Core, pid: number | null, fingerprint: string | null): boolean {
   return pid !== null && fingerprint !== null && !core.world.processes.isRunning({ pid, mark: fingerprint });
 }
@@ -189,7 +195,7 @@ export function after(core: Core, ms: number, run: () => void): Timer {
   return core.timers.at(core.now.mono + ms, run);
 }
 
-/** Answers a request; `fields` is the inside of an object, empty or beginning with a comma. */
+/** Answers a request. `fields` is the JSON text of the reply's further members, each preceded by a comma. */
 export function reply(core: Core, peer: Peer, type: string, requestId: string, fields: string): void {
   if (peer.closed) return;
   peer.outstanding.delete(requestId);
@@ -214,7 +220,7 @@ export function disconnect(core: Core, peer: Peer, code: ErrorCode, message: str
   peer.leaving = true;
 }
 
-/** A whole message as JSON text; `fields` as for {@link reply}. */
+/** Serializes a message. `fields` is the JSON text of its further members, each preceded by a comma. */
 function messageText(type: string, requestId: string, fields: string): string {
   return `{"version":1,"type":"${type}","request_id":${quote(requestId)}${fields}}`;
 }

@@ -32,7 +32,7 @@ import { restoreResidents } from './sharing/residents.js';
 import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, disconnect } from './state.js';
 
-/** An event that the driver reports to the core. Inputs of a connection that has ended are ignored. */
+/** An event that ../driver.ts reports to the core. Inputs of a connection that has ended are ignored. */
 export type Input =
   | {
       readonly kind: 'connected';
@@ -45,7 +45,10 @@ export type Input =
   | { readonly kind: 'silent'; readonly from: ConnectionId; readonly silentMs: number }
   | { readonly kind: 'heard'; readonly from: ConnectionId }
   | { readonly kind: 'taken'; readonly from: ConnectionId; readonly bytes: number }
-  /** `bodyBytes`: UTF-8 bytes of `args` of an enqueue, of `result` or of `error`, else 0. Exact from 2,048 on. */
+  /**
+   * A valid request. `bodyBytes` is the UTF-8 size of an enqueue's `args` or a report's `result` or `error`, and 0 for
+   * other requests. A size below 2,048 may be inexact.
+   */
   | { readonly kind: 'request'; readonly from: ConnectionId; readonly request: Request; readonly bodyBytes: number }
   | ({ readonly kind: 'unusable'; readonly from: ConnectionId } & UnusableRequest)
   /** The connection broke the protocol and must end. */
@@ -57,13 +60,13 @@ export type Input =
       readonly errorCode: string | null;
     }
   | { readonly kind: 'directoryRemoved'; readonly sessionId: string }
-  /** New work is refused from now on, or no longer (null). */
+  /** A full disk or a journal problem makes the broker refuse new work. `degraded: null` ends that state. */
   | { readonly kind: 'degraded'; readonly degraded: Degraded | null }
   | { readonly kind: 'spaceMeasured'; readonly freeBytes: number }
   | { readonly kind: 'gateChanged' }
   /** The broker stops: it takes no new work and starts nothing. */
   | { readonly kind: 'drain' }
-  /** Deadlines may have passed. */
+  /** Time has passed, so the core runs its timers that are due. */
   | { readonly kind: 'time' };
 
 /** The fields of a connection that code outside the core may read. */
@@ -100,7 +103,7 @@ export interface View {
   readonly repliedChars: number;
 }
 
-/** The broker's decisions: one mutable state machine without a clock, a disk or a socket. */
+/** The state machine that makes all of the broker's decisions. It has no clock, disk or socket of its own. */
 export class Engine {
   readonly #core: Core;
   readonly view: View;
@@ -196,7 +199,7 @@ export class Engine {
     core.recent.trim();
   }
 
-  /** Milliseconds from `now` until an input `time` is due, or null. */
+  /** Returns the ms from `now` until the core needs a `time` input to run its timers, or null if none is set. */
   wakeIn(now: Moment): number | null {
     return this.#core.timers.wakeIn(now);
   }

@@ -35,10 +35,10 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   let isStopped = !executions.some((execution) => execution.connection === null && !hasEnded(core, execution));
   if (!isFinal(job.state)) {
     job.cancelId = request.cancel_id ?? job.cancelId;
-    // Mark the job as foreign, because another user could choose where its output ends by timing the cancel.
+    // Record that another user has influenced the job, because the timing of a cancel decides where its output ends.
     if (peer.isForeign) markForeign(core, job, 'cancelled');
-    // A client inside the parent job cancels its step when, for example, a signal ends the script. Every such cancel
-    // counts as an interruption, so that the script's next attempt may continue the work.
+    // A parent job's script cancels its own step when, for example, a signal ends the script. Every cancel from inside
+    // the parent counts as an interruption, so that the parent's next attempt may continue the work.
     if (peer.withinJob === job.step?.parent) abortSteps(core, [job], stepInterruption('its parent has stopped it'));
     else abort(core, job);
   }
@@ -61,7 +61,7 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
 }
 
 function confirm(core: Core, peer: Peer, requestId: string, job: Job, isStopped: boolean): void {
-  // Plain Tay does not know `stopped`.
+  // `stopped` belongs to the protocol extension `reelhost.1`, so other clients do not get it.
   const more = peer.extension ? `,"stopped":${isStopped}` : '';
   reply(core, peer, 'cancelled', requestId, `,"status":"${job.state}","job":${jobText(core, peer, job, false)}${more}`);
 }

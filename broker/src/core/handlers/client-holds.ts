@@ -1,8 +1,8 @@
 /**
  * Handles `hold` and `release`, with which a client reserves resources for work that is not a job, such as a request to
  * a model server. A hold queues behind the jobs that already wait for those resources. Repeating the request extends
- * the hold, and the reply says whether a job wants it. A waiting client keeps its queue positions (hold-positions.ts)
- * as long as it repeats the request, so that later jobs cannot starve it.
+ * the hold, and the reply says whether a job is waiting for its resources. A waiting client keeps its queue positions
+ * (hold-positions.ts) as long as it repeats the request, so that later jobs cannot starve it.
  *
  * The hold's journal row stays after a release until the connection closes, so only the first `hold` waits for the
  * disk. A restarted broker therefore counts the resources as held until the client reconnects or is dead.
@@ -34,7 +34,8 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const present = core.holds.get(key);
   const demand = demandOf(core, request);
   core.holds.delete(key);
-  // A request with `waits` but no `waiters` has a single waiter, which leaves the queue when the hold is granted.
+  // `waiters` numbers the client's waiting pieces of work, each of which has a queue position. A request with only
+  // `waits` gets one position, and gives it up when the hold is granted.
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
   const positions = positionsOf(core, key, waiters, demand.needs, present !== undefined);
   const [first = null] = positions.values();
@@ -70,8 +71,8 @@ export function clientLeft(core: Core, { hold }: Peer): void {
 }
 
 /**
- * Returns the resources that a hold takes. The broker cannot choose a device for the client's work, so of a resource
- * with named units the hold takes those that the request names, or else all of them.
+ * Returns the resources that a client's hold takes. If a resource has named units and the request names none, the hold
+ * takes them all, because the broker cannot choose which unit the client's work uses.
  */
 function demandOf({ policy }: Core, request: Request): Demand {
   const named = Object.keys(request.uses).flatMap((name) => {
@@ -93,7 +94,10 @@ function blockerOf(core: Core, { needs }: Demand, position: Position | null): st
   return scarce === undefined ? null : `a job needs resource ${scarce}`;
 }
 
-/** Evicts the resident executors that block a demand. Returns the blocker's description until they have exited. */
+/**
+ * Stops the resident executors that hold the requested resources. Returns the reason why the client must wait, or null
+ * once they have exited.
+ */
 function evictBlockingResidents(core: Core, demand: Demand): string | null {
   const [resident] = blockingResidents(core, demand);
   if (resident === undefined) return null;
@@ -123,7 +127,7 @@ function keep(core: Core, peer: Peer, request: Request, demand: Demand, present:
       : { pid: stored.run.pid, mark: stored.run.terms.mark };
   const { pid = null, mark = null } = found || {};
   const terms: ExecutionTerms = { ...NO_TERMS, ...demand, identity: key, mark };
-  // Store a stopped clock, because the journal row is not updated when the hold is extended.
+  // Store the hold's timeout as paused, because its journal row is not updated when the client extends the hold.
   const clock = { since: hostTime(core), heldAt: hostTime(core) };
   const startedAt = present?.run.startedAt ?? core.now.wall;
   const run = { executionId: key, runtimeId: peer.runtimeId, pid, extension: true, idempotent: false, startedAt };

@@ -1,4 +1,4 @@
-/** Handles `set_priority`. The definition keeps the first priority, so a repeated `enqueue` still finds its job. */
+/** Handles `set_priority`. The job's definition keeps its original priority, so a repeated `enqueue` still matches. */
 
 import { runsNow } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
@@ -15,7 +15,7 @@ export function setPriority(core: Core, peer: Peer, request: RequestOf<'set_prio
     const text = `it is a step; change the priority of its job ${job.step.root}`;
     return refuse(core, peer, request, 'priority_rejected', text, ',"reason":"step"');
   }
-  // A running job passes its priority on to its steps.
+  // A running job's priority may change only if the job has steps, because they inherit it.
   if (job === 'expired' || (runsNow(core, job) && countSteps(core, job) === 0) || isFinal(job.state)) {
     const reason = job !== 'expired' && job.state === 'executing' ? 'running' : 'finished';
     return refuse(core, peer, request, 'priority_rejected', `the job is ${reason}`, `,"reason":"${reason}"`);

@@ -1,6 +1,6 @@
 /**
- * Handles `retry`: runs a failed job again under its id, and revives the jobs that ended because of it. A finished job
- * never changes, so a new one replaces it, in memory and in the journal.
+ * Handles `retry`: runs a failed job again under its id, and requeues the dependents that failed because of it. A
+ * finished job's record never changes, so a new one replaces it, in memory and in the journal.
  */
 
 import { hasCommandOrder } from '@reelhost/protocol/internal';
@@ -31,7 +31,8 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
   const jobWithOrder = peer.isForeign ? firstWithOrder(core, id) : undefined;
-  // The CLI of 0.3.0 uses the shared socket, so it proves with a claim file that it acts for the owner.
+  // The owner's CLI of 0.3.0 uses the shared socket, so it may look like another user. It proves that it acts for the
+  // owner by writing a file, which `takeClaim` consumes.
   if (jobWithOrder !== undefined && !core.world.takeClaim(id)) {
     const text = jobWithOrder === id ? OWNER_ONLY : `job ${jobWithOrder} of the owner depends on it, so ${OWNER_ONLY}`;
     return refuse(core, peer, request, 'retry_rejected', text, ',"reason":"owner_only"');
@@ -76,8 +77,8 @@ function retryFault(core: Core, job: Job): RetryFault | null {
 }
 
 /**
- * Returns the first job that runs the owner's command or uses the owner's variables, among `rootId` and the dependents
- * that failed because of it.
+ * Searches job `rootId` and the dependents that failed because of it. Returns the id of the first one that has an
+ * order, and so runs the owner's command or uses the owner's environment variables.
  */
 function firstWithOrder(core: Core, rootId: string): string | undefined {
   const dependentsOf = dependentsFinder(core);
@@ -97,7 +98,7 @@ function reviveDependents(core: Core, rootId: string, script: string | null): st
       // An unfinished dependent, such as a cleanup job that has not run yet, must wait for the outcome of the retry.
       if (core.jobs.has(job.id)) {
         link(core, job);
-        // If the revived dependency was skipped at once, there is nothing to wait for, so decide now.
+        // A requeued dependency may have been skipped at once, so check now whether to skip this job too.
         if (job.blockers === 0 && isNeedless(core, job)) applyTransition(core, job, SKIPPED);
       } else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
         ids.push(replace(core, job, script).id);

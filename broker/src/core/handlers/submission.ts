@@ -1,9 +1,9 @@
 /**
  * Handles `enqueue`: creates a durable job, or finds the job with the same id.
  *
- * An id always means the same job. For an equal definition the broker returns the existing job. It refuses another
- * definition. Inside a session it returns the job with `conflict: true`, because a repeated remote operation must get
- * the first answer. An id with only a tombstone never runs again.
+ * An id always means the same job. A request with the same definition gets the existing job, and one with a different
+ * definition is refused. Within a session, the latter gets the existing job with `conflict: true`, because a repeated
+ * op must get the first answer. A removed job whose id is still recorded never runs again.
  */
 
 import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';

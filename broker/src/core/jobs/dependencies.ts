@@ -9,7 +9,7 @@ import { findDurableJob, findJob } from '../lookup.js';
 import { hasFailed, isSkipped, type Job } from '../model/job.js';
 import type { Core } from '../state.js';
 
-/** Why a job cannot wait for these jobs, or undefined. */
+/** Returns an error message if one of the jobs in `after` cannot be a dependency, and otherwise undefined. */
 export function dependencyFault(core: Core, after: readonly string[]): string | undefined {
   for (const id of after) {
     const parent = findDurableJob(core, id);
@@ -30,7 +30,7 @@ export function failedDependency(core: Core, job: Job): Job | null {
   return null;
 }
 
-/** Whether to skip a job whose dependencies have all ended. A job that has already started keeps its retries. */
+/** Whether to skip a job whose dependencies have all ended. A job is never skipped between its automatic retries. */
 export function isNeedless(core: Core, job: Job): boolean {
   const { after, runIf } = job.definition;
   if (after.length === 0 || runIf === 'always' || job.attempt > job.spentAttempts || job.state === 'retryable')

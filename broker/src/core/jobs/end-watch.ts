@@ -11,7 +11,7 @@ import { type Core, push, type RequestOf, reply } from '../state.js';
 const PUSH_INTERVAL_MS = 250;
 const MAX_LISTED_JOBS = 32;
 const MAX_LISTED_SESSIONS = 1_024;
-/** Bounds the read of the journal, which blocks the broker. */
+/** The most finished jobs, and sessions, to read for a `watch_ends` subscriber. The journal read blocks the broker. */
 const MAX_MISSED_ENDS = 5_000;
 
 export function watchEnds(core: Core, peer: Peer, request: RequestOf<'watch_ends'>): void {
@@ -68,7 +68,10 @@ function noEnds(): EndTally {
   return { done: 0, failed: 0, cancelled: 0, job_ids: [], session_ids: [], skipped: 0, last_ended_at: 0 };
 }
 
-/** Returns the tally for a subscriber's next push. The first call after a push schedules the next push. */
+/**
+ * Returns the summary of ended jobs and sessions for a subscriber's next `jobs_ended` message. If there is none yet,
+ * starts one and schedules the message.
+ */
 function openTally(core: Core, peer: Peer): EndTally {
   const watch = core.endWatchers.get(peer);
   if (watch === undefined || watch.ends !== null) return watch?.ends ?? noEnds();

@@ -1,4 +1,7 @@
-/** Begins, detaches and frees executions. Each one occupies an executor's slot, and its session or a queue slot. */
+/**
+ * Begins executions, separates them from their jobs, and frees them. An execution occupies a slot of its executor. It
+ * also occupies its session or, without one, counts towards its queue's concurrency limit.
+ */
 
 import type { Execution } from '../model/execution.js';
 import { type Job, reservationOf } from '../model/job.js';
@@ -8,7 +11,8 @@ import { awaitEnd, hasStoppingSteps, keepLeftover, keepQueueSlot, releaseHold, t
 import { probeStart } from './start-probe.js';
 
 /**
- * Registers a new or restored execution, which takes its executor's slot, its resources, and its session or queue slot.
+ * Registers a new or restored execution, which takes its executor's slot and its resources. It also occupies its
+ * session or, without one, counts towards its queue's concurrency limit.
  */
 export function beginExecution(core: Core, execution: Execution): void {
   const { job, session, connection } = execution;
@@ -77,7 +81,7 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   core.executions.delete(execution.executionId);
   core.coordinators.delete(execution);
   if (hasStoppingSteps(core, execution.executionId)) keepLeftover(core, execution);
-  // With a connection, the executor itself has reported the end.
+  // If the executor is connected, it has confirmed that the work has ended, so the resources are free.
   if (connection !== null) releaseHold(core, execution.executionId);
   else {
     const hold = keepLeftover(core, execution);

@@ -1,7 +1,7 @@
 /**
  * Decides when the resources of an execution are free: when its executor reports, reconnects without the work, or is
- * dead and its programs are gone. A cancel, a timeout, a lost connection or a restart of the broker does not prove
- * that.
+ * dead and its programs are gone. A cancel, a timeout, a lost connection or a restart of the broker does not prove that
+ * the work has stopped.
  *
  * A leftover is the hold of an execution that its job no longer waits for, but whose work may still run. Even an
  * execution without resources gets one, because a whole-host job must wait for it too. A parent's hold also lasts until
@@ -29,7 +29,7 @@ export function takeHold(core: Core, execution: Execution): Hold {
   return hold;
 }
 
-/** Stores the execution's hold as a leftover, because the job has moved on while this work may still run. */
+/** Keeps and journals the hold of an execution that its job no longer waits for, because the work may still run. */
 export function keepLeftover(core: Core, execution: Execution): Hold {
   const hold = takeHold(core, execution);
   hold.isLeftover = true;
@@ -39,9 +39,9 @@ export function keepLeftover(core: Core, execution: Execution): Hold {
 }
 
 /**
- * Keeps the queue slot of work that continues after reporting its outcome, because that work may still write the job's
- * files. The job's next attempt, its cleanup jobs and the next job of a full queue wait for it. That wait has a limit,
- * because the work may hang.
+ * Keeps counting an execution towards its queue's concurrency limit after it has reported its outcome, because its work
+ * continues and may still write the job's files. The job's next attempt and its cleanup jobs (`run_if`) wait too. The
+ * wait ends after {@link KEPT_QUEUE_SLOT_MS}, because the work may hang.
  */
 export function keepQueueSlot(core: Core, hold: Hold, queue: string): void {
   hold.turnIn = queue;
@@ -51,7 +51,10 @@ export function keepQueueSlot(core: Core, hold: Hold, queue: string): void {
   });
 }
 
-/** Whether the job's next attempt and cleanup jobs must still wait for this hold's work, or for that of its steps. */
+/**
+ * Whether the job's next attempt and cleanup jobs (`run_if`) must still wait for this hold's work, or for that of its
+ * steps.
+ */
 export function delaysFollowers(core: Core, { run, turnIn, awaitsSteps }: Hold): boolean {
   if (turnIn !== null || !(run.terms.hasOutcome || awaitsSteps)) return true;
   return [...core.holds.values()].some(
@@ -113,7 +116,7 @@ export function remainingGraceMs(core: Core, { run, leftAt, connection }: Hold):
 
 /**
  * Polls a hold whose executor or client has disconnected, and releases it when the work has stopped or its time is up.
- * If the broker cannot see the process, the hold ends one resume window after `disconnectedSince` (monotonic ms).
+ * If the broker cannot see the process, the hold ends `resume_window_ms` after `disconnectedSince` (monotonic ms).
  */
 export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mono): void {
   const { executionId, runtimeId, pid, extension, clock, terms } = hold.run;
@@ -121,7 +124,8 @@ export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mo
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
   const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
   const allowedMs = hold.timeoutMs + (terms.limit?.stopMs ?? 0);
-  // Ignore `hasOutcome`, which only keeps a slot occupied, because a disconnected executor has no slots.
+  // Ignore `hasOutcome` (work that continues after its report). Other jobs would wait only for its executor's slot, and
+  // a disconnected executor has no slots.
   const leftMs = isAwaited({ ...terms, hasOutcome: undefined })
     ? Math.max(remainingGraceMs(core, hold), allowedMs - elapsedMs)
     : 0;
@@ -149,8 +153,8 @@ function hasStopped(core: Core, hold: Hold): boolean {
 }
 
 /**
- * Whether an executor that connected after the execution began serves its task. If work can outlive its executor, as a
- * container does, the next executor removes that work before it registers the task.
+ * Whether a newer executor, which connected after the execution began, has registered the execution's task. Work such
+ * as a container can outlive its executor, and the next executor removes that work before it registers.
  */
 function hasSuccessor(core: Core, { task, run }: Hold): boolean {
   const since = (run.clock?.since ?? 0) - core.world.hostClockMs;
@@ -158,9 +162,9 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
 }
 
 /**
- * Compares the holds of abandoned executions with the `resume` list of their reconnected executor, and releases those
- * whose work has ended. The executor reports the end of running work only on request. The broker requests that if
- * {@link isAwaited} is true, or the job has a session or steps. The other holds expire by themselves.
+ * Checks the holds of executions that the broker gave up while their executor was disconnected. A hold is released if
+ * the executor's `resume` list shows that the work has ended. For running work, the broker asks the executor for a
+ * report if {@link isAwaited} is true, or the job has a session or steps. The other holds expire by themselves.
  */
 export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {

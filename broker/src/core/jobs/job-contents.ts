@@ -9,7 +9,9 @@ import type { Core } from '../state.js';
 
 /** The maximum length of a job's title in a list. */
 const MAX_TITLE = 200;
-/** Larger arguments are not read for a list, which may have 500 jobs. */
+/**
+ * The largest arguments from which a job list reads the op and title. The limit is low, as a page may have 500 jobs.
+ */
 const MAX_LISTED_BYTES = 16_384;
 
 /** Returns the op, or an empty string if the arguments name none. Reads the arguments at the first call only. */
@@ -45,8 +47,8 @@ const MAX_REASON = 300;
 
 /**
  * Returns why the program of a completed job failed, or null. An op that ran a program is completed whatever its exit
- * code was, and the result says so: `{exitCode, stderrTail}`. docs/reference/local-protocol.md, Registry and
- * inspection.
+ * code was, so the failure shows only in its result, `{exitCode, stderrTail}`. See docs/reference/local-protocol.md,
+ * Registry and inspection.
  */
 export function programFailure(result: JsonText): string | null {
   if (result.length > MAX_SEARCHED || !FAILED.test(result)) return null;
@@ -56,7 +58,7 @@ export function programFailure(result: JsonText): string | null {
   return (log && lastErrorLine(log)) || `its program ended with exit code ${exitCode}`;
 }
 
-/** A reason without line breaks, at most 300 characters. */
+/** Shortens a failure message to one line of at most 300 characters. */
 export function oneLine(reason: string): string {
   return reason
     .slice(0, 2 * MAX_REASON)

@@ -14,22 +14,22 @@ import type { Core } from '../state.js';
 import { namesOf } from './job-contents.js';
 import { outcomeErrorFor } from './ownership.js';
 
-/** The JSON nesting levels that remain for a result or the arguments of `execute`, out of a message's 33. */
+/** How deeply a result or the arguments of `execute` may nest. The message itself takes one of the 33 JSON levels. */
 export const FIELD_LEVELS = 32;
-/** The JSON nesting levels that remain for the arguments inside `job`. */
+/** How many JSON levels a job's arguments may have inside the `job` object of a reply. */
 const JOB_ARGS_LEVELS = 31;
-/** The JSON nesting levels that remain for the details of a job's error inside the error of a request. */
+/** How many JSON levels the `details` of a job's error may have when that error is embedded in an `error` reply. */
 const DETAILS_LEVELS = 30;
 const MAX_PLAIN_ENTRIES = 10_000;
 
-/** Whether a text of so many UTF-16 units may be too large for a frame of a plain Tay connection. */
+/** Whether a text of so many UTF-16 units may be too large for a frame of a connection without `reelhost.1`. */
 export function isLarge(core: Core, units: number): boolean {
   return units * 3 > core.settings.maxFrameBytes - ENVELOPE_BYTES;
 }
 
 /**
- * Whether a valid JSON text that grows by `growth` units can be sent to a plain Tay client. That client accepts 1 MiB,
- * and 10,000 entries in one container. After a larger message it drops its connection and all its work.
+ * Whether a valid JSON text, plus `growth` UTF-16 units, can be sent to Tay's own client. That client accepts 1 MiB,
+ * and 10,000 entries in one array or object. After a larger message it drops its connection and all its work.
  */
 export function fitsPlainClient(core: Core, text: string, maxLevels: number, growth = 0): boolean {
   return !isLarge(core, text.length + growth) && isWithin(text, maxLevels, MAX_PLAIN_ENTRIES);
@@ -66,7 +66,7 @@ export function jobSummary(core: Core, job: Job, members: string): string {
   return viewText(job, '', runFields(job) + members + jobMembers({ op: op || undefined, title: title || undefined }));
 }
 
-/** When a job began, how far it is, and why it failed. */
+/** Serializes a job's creation and start times, suspension, progress and failure reason as JSON members. */
 export function runFields(job: Job): string {
   const { createdAt, startedAt, failure, suspension } = job;
   const text = jobMembers({
@@ -106,7 +106,7 @@ function errorsText(error: JobError | null): string {
   return JSON.stringify([{ code, version: 1, type, message, traceback }]);
 }
 
-/** The error object of the extension: `{type, message, retryable, details?}`. */
+/** Serializes an error for the protocol extension `reelhost.1`: `{type, message, retryable, details?, traceback?}`. */
 export function errorText(error: JobError): string {
   let text = `{"type":${JSON.stringify(error.type)},"message":${JSON.stringify(error.message)},"retryable":${error.retryable}`;
   if (error.details !== undefined) text += `,"details":${error.details}`;

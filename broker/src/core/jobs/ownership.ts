@@ -1,6 +1,7 @@
 /**
- * Separates the host's owner from other users of a shared socket. Only the owner serves the owner's commands, and a job
- * that another user had a part in is marked, so that no command takes a value from it. docs/security.md.
+ * Separates the host's owner from other users of a shared socket. Only the owner's executors may run the owner's
+ * commands. A job that another user has influenced is marked as `foreign`, so that no command uses its result or
+ * output. See docs/security.md.
  */
 import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { findJob } from '../lookup.js';
@@ -9,8 +10,8 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
- * Whether a peer may serve a task. Only the owner may serve a `[[task]]` or queued commands, whose executor
- * `reelhost up` names `task:NAME`.
+ * Whether a peer may be an executor for a task. Only the owner's peers may run a `[[task]]` or queued commands. Such a
+ * task is recognised by its executor, which `reelhost up` names `task:NAME`.
  */
 export function mayOffer(core: Core, peer: Peer, task: string): boolean {
   return !peer.isForeign || !core.policy.executors.has(`task:${task}`);
@@ -29,22 +30,25 @@ export function errorFor(peer: Peer, error: JobError): JobError {
   return { ...error, traceback: error.stderr };
 }
 
-/** Applies {@link errorFor} to a job's outcome, except in a session, whose outcomes go to a gateway. */
+/**
+ * Returns a job's error with the executor's stderr that {@link errorFor} allows this peer to see. A job in a session
+ * never gets that stderr, because its outcome goes to a gateway.
+ */
 export function outcomeErrorFor(peer: Peer, { error, definition }: Job): JobError | null {
   return error === null || definition.sessionId !== null ? error : errorFor(peer, error);
 }
 
 /**
- * Whether another user submits the job. The owner's CLI of 0.3.0 uses the shared socket, so a claim file for the job's
- * order also proves ownership.
+ * Whether a user other than the owner submits the job. The owner's CLI of 0.3.0 uses the shared socket, so it may look
+ * like another user. It proves ownership by writing a file for the job's order, which `takeClaim` consumes.
  */
 export function isForeignSubmitter(core: Core, peer: Peer, jobId: string): boolean {
   return peer.isForeign && !(hasCommandOrder(jobId) && core.world.takeClaim(jobId));
 }
 
 /**
- * Records how another user has influenced a job. The first value stays, except that `served` replaces `dependency`,
- * which a retry could clear.
+ * Records how a user other than the owner has influenced a job. The first value stays, with one exception: `served`
+ * (that user's executor ran the job) replaces `dependency`, because a retry could clear `dependency`.
  */
 export function markForeign(core: Core, job: Job, part: ForeignPart): void {
   if (job.foreign !== null && !(job.foreign === 'dependency' && part === 'served')) return;
@@ -61,9 +65,9 @@ export function foreignAfterRetry({ foreign, attempt }: Job): ForeignPart | null
 }
 
 /**
- * Marks a job as foreign if a dependency is foreign, because its executor may pass on that dependency's result. A
- * starting job with a stored order is exempt, because it takes no value from a foreign dependency. Call this when a job
- * starts, or fails because of a dependency.
+ * Marks a job as influenced by another user (`foreign`) if a dependency is, because the job may pass on that
+ * dependency's result. Call this when a job starts, or fails because of a dependency. A starting job that has an order
+ * is exempt, because it never uses the result or output of such a dependency.
  */
 export function inheritForeign(core: Core, job: Job): void {
   if (job.state === 'executing' && hasCommandOrder(job.id)) return;

@@ -1,7 +1,8 @@
 /**
- * Applies flow control to execute messages and outcomes. A receipt is the driver's confirmation that a connection has
- * taken the bytes sent so far. While a peer is behind, its jobs stay queued and its outcomes stay in the journal. So
- * neither fills a send buffer, and a ping or a cancel waits behind one large message at most.
+ * Applies flow control to execute messages and job outcomes. ../driver.ts confirms with a receipt that a connection has
+ * accepted the bytes sent so far. While a peer's unconfirmed bytes fill its send window, its jobs stay queued and its
+ * outcomes stay in the journal. So neither fills a send buffer, and a ping or a cancel waits behind one large message
+ * at most.
  */
 import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';
@@ -15,7 +16,7 @@ const MAX_WINDOW_BYTES = 1_048_576;
  * overshoots the window.
  */
 const WINDOWS_PER_LIMIT = 32;
-/** Several receipts are requested per send window, so that small messages never wait for one. */
+/** How often per send window the core asks for confirmation of the sent bytes, so that small messages never stall. */
 const RECEIPTS_PER_WINDOW = 4;
 /** About the size of a `job_settled` without its result or error. */
 const OUTCOME_BYTES = 128;
@@ -28,7 +29,10 @@ export function isBehind(core: Core, peer: Peer): boolean {
   return peer.untakenBytes >= windowBytes(core);
 }
 
-/** Counts an execute message or an outcome against the peer's send window, and requests a receipt when one is due. */
+/**
+ * Counts an execute message or a job's outcome against the peer's send window. Once enough bytes have accumulated, asks
+ * for confirmation that the connection has accepted them.
+ */
 export function countSent(core: Core, peer: Peer, bytes: number): void {
   peer.untakenBytes += bytes;
   peer.bytesSinceReceipt += bytes;
@@ -48,7 +52,7 @@ export function bytesTaken(core: Core, peer: Peer, bytes: number): void {
   }
 }
 
-/** Pushes the outcome of a finished job now, or when the peer has taken the earlier ones. */
+/** Sends a finished job's outcome to a peer now, or as soon as the peer's send window has room. */
 export function sendOutcome(core: Core, peer: Peer, job: Job): void {
   if (peer.closed) return;
   if (!isBehind(core, peer)) return pushOutcome(core, peer, job);
@@ -57,7 +61,7 @@ export function sendOutcome(core: Core, peer: Peer, job: Job): void {
   core.owedOutcomes.set(job.id, (core.owedOutcomes.get(job.id) ?? new Set<Peer>()).add(peer));
 }
 
-/** Pushes an outcome however far the peer is behind. */
+/** Sends a finished job's outcome to a peer at once, even if the peer's send window is full. */
 export function pushOutcome(core: Core, peer: Peer, job: Job): void {
   const fields = settledFields(core, peer, job);
   push(core, peer, 'job_settled', fields);

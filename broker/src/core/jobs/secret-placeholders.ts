@@ -4,8 +4,8 @@
  * docs/reference/local-protocol.md, Secrets.
  */
 /**
- * Matches a placeholder. The protocol's SECRET_PREFIX is written out, because the backtracking test cannot read a
- * pattern that is built from an import; see .config/patterns.ts.
+ * Matches a secret's placeholder. The protocol's SECRET_PREFIX is written out, because the test that checks regular
+ * expressions for slow backtracking cannot read one that is built from an import; see .config/patterns.ts.
  */
 const PLACEHOLDER = /(?<!\\)"reelhost-secret:([^"\\]*)"(?!\s*:)/g;
 

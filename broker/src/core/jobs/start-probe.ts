@@ -1,23 +1,27 @@
 /**
- * Finds the executions that a plain executor has dropped before their start. If Tay's Python client reads `execute` and
- * `cancel_execution` together, it cancels an async task before its first line, and sends nothing about it.
+ * Finds the executions that an executor without `reelhost.1` has dropped before their start. If Tay's Python client
+ * reads `execute` and `cancel_execution` together, it cancels an async task before its first line, and sends nothing
+ * about it.
  *
- * A timer cannot decide that, because a blocked client may still start a synchronous task. So the broker sends a ping,
- * and a second one after the pong. The first pong can overtake a `started`, because the client answers it before it
- * runs its new tasks. It cannot read the second ping without having run them, and it writes its messages in order.
+ * A timer cannot detect such a drop, because a blocked client may still start a synchronous task. So the broker sends a
+ * ping, and a second one after the pong. The first pong can overtake a `started`, because the client answers the ping
+ * before it runs its new tasks. It cannot read the second ping without having run them, and it writes its messages in
+ * order.
  *
- * Another executor may omit `started`, or send it late. Once a connection has shown that, only its reports free its
- * slots.
+ * Other executors may omit `started`, or send it late. Once a connection has done so, only its reports free its slots.
  */
 import type { Execution } from '../model/execution.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, push } from '../state.js';
 
-/** Time for an executor that is not blocked to send `started` or its report. */
+/** How long after a cancel the broker waits for `started` or a report, before it pings the executor. */
 const PROBE_AFTER_MS = 1000;
 const PINGS = 2;
 
-/** Schedules the check of whether an execution was dropped. Call it after sending a plain executor a cancel. */
+/**
+ * Schedules pings that detect whether an executor has silently dropped a cancelled execution before starting it. Call
+ * it after sending a cancel to an executor without the protocol extension `reelhost.1`.
+ */
 export function probeStart(core: Core, peer: Peer, executionId: string): void {
   after(core, PROBE_AFTER_MS, () => {
     const execution = findUnstarted(core, peer, executionId);
@@ -39,14 +43,17 @@ export function takePong(core: Core, peer: Peer, pingId: string): Execution | nu
 }
 
 /**
- * Stops probing a peer that reports an execution without having sent `started`, which Tay's client never does. Do not
- * call it for a refusal.
+ * Notes whether an executor reports an execution without having sent `started`, which Tay's client never does. A
+ * missing `started` then no longer suggests that it has dropped a job. Do not call this if it has refused the job.
  */
 export function noteReport(peer: Peer, { started }: Execution): void {
   peer.worksUnannounced ||= !started;
 }
 
-/** Stops probing a peer that sends a message about an execution that seemed dropped. Tay's client never does that. */
+/**
+ * Notes whether an executor sends a message about an execution that it seemed to have dropped, which Tay's client never
+ * does. A missing `started` then no longer suggests that it has dropped a job.
+ */
 export function noteLateMessage(peer: Peer, executionId: string): void {
   peer.worksUnannounced ||= executionId === peer.lastDroppedId;
 }

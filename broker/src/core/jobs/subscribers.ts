@@ -55,7 +55,7 @@ function pushProgress(core: Core, peer: Peer, id: string, progress: string): voi
   push(core, peer, 'job_progress', `,"job_id":"${id}","progress":${progress}`);
 }
 
-/** Sends the latest progress to the subscribers, at most once per interval. */
+/** Sends a job's latest progress to its subscribers, at most once per `progress_interval_ms`. */
 export function publishProgress(core: Core, job: Job, latest: string): void {
   job.progress ??= { latest, sentAt: Number.NEGATIVE_INFINITY, isWaiting: false };
   job.progress.latest = latest;
@@ -66,7 +66,7 @@ export function publishProgress(core: Core, job: Job, latest: string): void {
   else core.timers.at(next, () => flushProgress(core, job));
 }
 
-/** Sends the waiting progress now, so that the outcome never overtakes it. */
+/** Sends a progress update that the rate limit has delayed, so that the job's outcome never overtakes it. */
 export function flushProgress(core: Core, { id, progress }: Job): void {
   if (progress?.isWaiting !== true) return;
   progress.sentAt = core.now.mono;

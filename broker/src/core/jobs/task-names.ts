@@ -1,7 +1,7 @@
 /**
  * Records that a name is a task, when one of its jobs has started. The record outlasts the jobs, so that neither
- * `remove` nor retention changes what `reelhost submit -- NAME` means. Jobs of other users of a shared socket are not
- * recorded.
+ * `remove` nor retention changes whether `reelhost submit -- NAME` treats NAME as a task. Jobs of other users of a
+ * shared socket are not recorded.
  */
 import type { Job } from '../model/job.js';
 import type { Core } from '../state.js';

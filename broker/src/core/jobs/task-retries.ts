@@ -10,7 +10,10 @@ export function withTaskRetries(core: Core, definition: JobDefinition, options: 
   return { ...definition, maxAttempts: Math.min(retries, core.settings.maxRetries) + 1, hasTaskRetries: true };
 }
 
-/** Gives a repeated request the existing job's task retries, so that the two still match after a policy change. */
+/**
+ * Returns the definition of a repeated `enqueue` with the `retries` that the existing job got from the policy file. The
+ * request then still matches the job after that file has changed.
+ */
 export function withKnownRetries(
   core: Core,
   definition: JobDefinition,

@@ -22,21 +22,26 @@ import { endStandby, registryChanged, withdraw } from '../sharing/registry.js';
 import { reconcileStandby } from '../sharing/standby.js';
 import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
 
-/** How often to check a disconnected executor's process during its resume window. */
+/**
+ * How often to check whether a disconnected executor's process is alive, while the broker waits for it to reconnect.
+ */
 const DISCONNECTED_POLL_MS = 200;
-/** Delay of the first check. A killed process closes its sockets a moment before it is gone. */
+/**
+ * The delay before the first check of whether a disconnected executor has died. A killed process closes its sockets a
+ * moment before it is gone.
+ */
 const FIRST_DISCONNECTED_POLL_MS = 30;
 /** How long the jobs of an executor named in the policy wait for its supervisor to report why it exited. */
 const EXIT_REPORT_MS = 2000;
 const SILENCE_ADVICE =
   '; if its jobs block it that long, raise max_silence_sec in its [[executor]] block, or the max silence in its SDK';
 /**
- * Matches the built-in executors for queued commands, `[[task]]` blocks and offers, whose silence limit the owner
- * cannot configure.
+ * Matches the built-in executors for queued commands, `[[task]]` blocks and offered tasks. They have no `[[executor]]`
+ * block in which the owner could set `max_silence_sec`.
  */
 const WITHOUT_BLOCK = /^reelhost-executor-(?:command|fleet|offers)\//;
 
-/** Handles the end of a connection. Its capacity is gone at once, but its executions may be resumed. */
+/** Handles the end of a connection. Its slots are gone at once, but its executions may be resumed. */
 export function peerClosed(core: Core, peer: Peer): void {
   peer.closed = true;
   core.peers.delete(peer.id);
@@ -67,7 +72,8 @@ export function peerClosed(core: Core, peer: Peer): void {
 }
 
 /**
- * Exempts prefetched jobs that had not started from the interruption count, since they cannot have caused the failure.
+ * Exempts a lost executor's prefetched jobs from `max_interruptions` if they had not started, because they cannot have
+ * made the executor crash or hang.
  */
 function excusePrefetched(core: Core, peer: Peer): void {
   if (peer.inFlight <= peer.maxConcurrency) return;
@@ -78,8 +84,8 @@ function excusePrefetched(core: Core, peer: Peer): void {
 }
 
 /**
- * Waits for a disconnected executor to resume an execution. Interrupts the execution when the resume window ends, or as
- * soon as `leastMs` has passed and the work is known to have ended.
+ * Waits for a disconnected executor to resume an execution. Interrupts the execution when the time allowed for
+ * reconnecting ends, or as soon as `leastMs` has passed and the work is known to have ended.
  */
 export function waitForExecutor(core: Core, execution: Execution, leastMs = 0): void {
   execution.awaySince = core.now.mono;
@@ -100,7 +106,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   core.finishedJobs.delete(name);
   let jobs = core.jobsAtExit.get(name) ?? 0;
   core.jobsAtExit.delete(name);
-  // The supervisor does not report a stop for standby, so this executor has failed or is being replaced.
+  // `reelhost up` sends no `executor_exited` when an executor goes on standby, so this one failed or is being replaced.
   endStandby(core, name);
   for (const execution of core.executions.values()) {
     if (execution.terms.name !== name || !mayServe(core, supervisor, execution.job)) continue;
@@ -136,15 +142,15 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   // The job's steps could not start while its executor was disconnected.
   core.dispatchWanted = true;
   renewTerms(core, execution);
-  // Let the time limit run. If the work is still paused, the executor reports `held` again.
+  // Restart the job's timeout timer. If it should stay paused, the executor sends progress with `held` again.
   if (execution.timeLimit === null) renewTimeLimit(core, execution, false);
   const { runtimeId } = peer;
   log(core, 'info', 'execution.resumed', { ...loggedIds(core, execution.job), runtimeId, state: entry.state });
 }
 
 /**
- * Ends the executions that a reconnected executor did not list in `resume`. If it has not reported `started`, it never
- * received the execution, so the job is requeued. Otherwise it has lost the execution, which is an interruption.
+ * Ends the executions that a reconnected executor did not list in `resume`. If the same process is back and had not
+ * sent `started`, it never received the job, so the job is requeued. Any other case is an interruption.
  */
 export function endForgotten(core: Core, peer: Peer): void {
   for (const execution of core.executions.values()) {

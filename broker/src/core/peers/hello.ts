@@ -1,8 +1,9 @@
 /**
  * Admits connections and handles `hello`. See Tay v1, section 3.1, and docs/reference/local-protocol.md, Negotiation.
  *
- * At the connection limit, the broker closes the oldest idle connection of the runtime that has the most. So a program
- * that leaks connections loses its own, and locks nobody else out. Part of the limit is reserved for clients.
+ * At the connection limit, the broker closes the oldest idle connection of the program (by `runtime_id`) with the most
+ * connections. So a program that leaks connections loses its own, and locks nobody else out. Part of the limit is
+ * reserved for clients.
  */
 
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';
@@ -68,7 +69,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   log(core, level, 'peer.hello', { name: loggedName(peer), connection, mode, runtimeId, extension, software, peerPid });
 }
 
-/** Finds the process of an executor on this host, and its identity. */
+/** Finds an executor's process on this host, and computes the identity by which a reconnect of it is recognised. */
 function recognise(core: Core, peer: Peer, request: Hello): void {
   const { pid = null, pid_namespace: namespace = null, instance_id: instanceId = null, resume = [] } = request;
   const found = pid === null ? null : core.world.processes.find(pid, namespace);
@@ -123,7 +124,7 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
   return `,${JSON.stringify(fields).slice(1, -1)}`;
 }
 
-/** At the connection limit, a runtime with more connections than this loses an idle one without a grace period. */
+/** At the connection limit, a `runtime_id` with more connections than this loses an idle one, however new it is. */
 const FEW_CONNECTIONS = 8;
 /** One in this many allowed connections is reserved for clients. */
 const CLIENT_SHARE = 16;
@@ -137,7 +138,7 @@ function admitConnection(core: Core, incoming: Peer, all: readonly Peer[], most:
   if (all.length <= most) return true;
   const open = all.filter((peer) => !peer.leaving);
   if (open.length <= most) return true;
-  // Other users of a shared socket cannot lock the owner out.
+  // If no idle connection can be closed, close another user's, so that other users cannot lock the owner out.
   const foreign = incoming.isForeign ? undefined : open.findLast((peer) => peer.isForeign);
   const victim = longestIdle(core, incoming, open) ?? foreign ?? incoming;
   disconnect(core, victim, 'too_many_connections', `the broker serves ${most} connections, more are not allowed`);
@@ -146,8 +147,9 @@ function admitConnection(core: Core, incoming: Peer, all: readonly Peer[], most:
 }
 
 /**
- * Chooses the connection to close: the oldest idle one of the runtime with the most connections. If every runtime has
- * few, unused connections are chosen first, and a new connection gets time to begin its work.
+ * Chooses an idle connection to close, oldest first. If any `runtime_id` has more than {@link FEW_CONNECTIONS}, the one
+ * with the most loses a connection. Otherwise connections without tasks or subscriptions go first, and new connections
+ * are spared so that they can begin their work.
  */
 function longestIdle(core: Core, incoming: Peer, open: readonly Peer[]): Peer | undefined {
   const counts = new Map<string, number>();

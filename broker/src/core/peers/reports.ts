@@ -37,8 +37,8 @@ const QUICK_MS = 100;
 /** How long an executor that refused for lack of capacity gets no further job. */
 const REFUSAL_PAUSE_MS = 250;
 /**
- * How often an unreadable report may end a connection before its job fails. This limit is for third-party executors,
- * because our SDKs replace such a report after two connections.
+ * How many connections may break on the same unparsable report before its job fails. This limit is for third-party
+ * executors, because our SDKs replace a report that has broken two connections.
  */
 const MAX_UNREADABLE = 3;
 
@@ -47,7 +47,7 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
   const execution = core.executions.get(ids.execution_id);
   const isPair = ids.reservation_id === reservationOf(ids.execution_id);
   if (isPair && execution?.connection === peer) return execution;
-  // Recognise a late report by the journal's id in its execution id, since a restarted broker knows nothing else of it.
+  // Every execution id begins with the journal's id. That is how even a restarted broker recognises a late report.
   if (isPair && ids.execution_id.startsWith(`${core.identity.instance}.`)) {
     core.counters.late++;
     noteLateMessage(peer, ids.execution_id);
@@ -58,7 +58,10 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
   return null;
 }
 
-/** Like {@link findExecution}, for a final report. Also replies and returns null if the job no longer awaits it. */
+/**
+ * Finds the execution that a final report ends. If the execution is unknown, or its job no longer waits for it, sends
+ * the reply and returns null.
+ */
 function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false): Execution | null {
   const execution = findExecution(core, peer, ids);
   if (ids.working === true) return execution && keepWorking(core, peer, ids, execution);
@@ -75,7 +78,8 @@ function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false
 }
 
 /**
- * Handles a report with `working`, which gives the job its outcome unless it has one, but never frees the execution.
+ * Handles a report with `working: true`, which says that the work continues after its outcome. The execution keeps its
+ * slot. Returns the execution, or replies and returns null if the job no longer waits for it.
  */
 function keepWorking(core: Core, peer: Peer, ids: ReportIds, execution: Execution): Execution | null {
   if (execution.phase === 'detached') {
@@ -83,15 +87,15 @@ function keepWorking(core: Core, peer: Peer, ids: ReportIds, execution: Executio
     return null;
   }
   execution.terms = { ...execution.terms, hasOutcome: true };
-  // The handler has produced this outcome itself, so it overrides a timeout that fired while the report was in transit.
+  // The job's own code produced this outcome, so it overrides a timeout that fired while the report was in transit.
   execution.phase = 'running';
   peer.quickTasks.delete(execution.job.definition.task);
   return execution;
 }
 
 /**
- * Whether a report releases the hold of an abandoned execution. Any connection may report a plain executor's work,
- * because Tay's Python client continues after a reconnect and reports on the new connection.
+ * Whether a report releases the hold of an execution that the broker has given up. If the executor does not speak
+ * `reelhost.1`, any connection may report, because Tay's Python client keeps working and reports on its new connection.
  */
 function endsLeftover(core: Core, peer: Peer, id: string): boolean {
   const hold = core.holds.get(id);
@@ -116,7 +120,10 @@ export function reportStarted(core: Core, peer: Peer, request: RequestOf<'starte
   reply(core, peer, 'accepted', request.request_id, '');
 }
 
-/** Handles `pong`, which may show that a plain executor has dropped an execution, which then gets no report. */
+/**
+ * Handles `pong`. Frees a cancelled execution if the pong proves that the executor dropped it before its start, because
+ * no report will follow. See jobs/start-probe.ts.
+ */
 export function reportPong(core: Core, peer: Peer, request: RequestOf<'pong'>): void {
   const dropped = takePong(core, peer, request.ping_id);
   if (dropped !== null) {
@@ -163,7 +170,7 @@ export function reportUnusable(core: Core, peer: Peer, ids: ReportIds, error: Jo
 export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes: number): void {
   const execution = findEnding(core, peer, request, isRefusal(request.error));
   if (execution === null) return;
-  // The job had failed before its executor returned, so a timeout that has passed meanwhile is not the cause.
+  // The job had failed before its executor reconnected, so a timeout that has passed meanwhile is not the cause.
   if (peer.owed.includes(execution.executionId) && request.error.type !== 'timeout') execution.phase = 'running';
   const limit = peer.extension ? core.settings.extensionMaxErrorBytes : core.settings.maxErrorBytes;
   const isUnknown = isUnknownOp(core, execution, peer, request.error);
@@ -199,7 +206,7 @@ export function executorUnreadable(core: Core, peer: Peer, reason: string): void
 
 /** Ends an execution as failed. `final` says that another attempt would fail the same way. */
 function endFailed(core: Core, execution: Execution, error: JobError, final: boolean): void {
-  // After a timeout the report only confirms the stop.
+  // Let failed steps run again in the next attempt, except after a timeout, when the job's own code has not failed.
   if (execution.phase === 'running') repeatFailedSteps(core, execution.job);
   endExecution(core, execution, afterFailure(core, execution, error, final));
 }
@@ -262,7 +269,8 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
 
 /**
  * Whether a progress message says that the job is suspended. Executors choose their own stage names, so the stage
- * `paused` counts only with `held`. Executors up to 0.5.0 omit `held` for an op that `[guest]` rules suspend.
+ * `paused` counts only with `held`, the flag that pauses the job's timeout. An op on a paused host needs no `held`,
+ * because executors up to 0.5.0 omit it when `[guest]` rules suspend the op.
  */
 function saysSuspended(core: Core, { job }: Execution, { progress }: RequestOf<'progress'>): boolean {
   return (

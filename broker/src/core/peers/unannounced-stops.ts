@@ -1,10 +1,10 @@
 /**
- * Limits how often a queued command or a `[[task]]` runs again after a stop of its executor that `up` has not
- * announced. The job itself may be the cause, as with `kill $PPID`.
+ * Limits how often a queued command or a `[[task]]` runs again after a stop of its executor that did not come from
+ * `reelhost up`. The job itself may be the cause, as with `kill $PPID`.
  *
- * A shutdown that reaches the executor first looks the same, and must never fail a job. So the count is kept in memory
- * only, and a job that has reached the limit fails only when its executor reconnects, which shows that the host keeps
- * running.
+ * A shutdown whose signal reaches the executor before the rest of the host looks the same, and must never fail a job.
+ * So the count is kept in memory only, and a job that has reached the limit fails only when its executor reconnects,
+ * which shows that the host keeps running.
  */
 import { applyTransition, brokerError } from '../dispatch/settlement.js';
 import type { Execution } from '../model/execution.js';
@@ -14,14 +14,20 @@ import type { Core } from '../state.js';
 
 const MAX_UNANNOUNCED_STOPS = 3;
 
-/** Counts a stop that `up` has not announced. Call it on an `interrupted` report, before the execution ends. */
+/**
+ * Counts a stop of the job's executor that did not come from `reelhost up`. Call it on an `interrupted` report, before
+ * the execution ends.
+ */
 export function countUnannouncedStop(core: Core, { job, terms, phase }: Execution): void {
   if (terms.excused || phase !== 'running' || terms.name !== taskExecutorOf(job)) return;
   job.unannouncedStops++;
   if (job.unannouncedStops >= MAX_UNANNOUNCED_STOPS) core.stoppedTooOften.add(job);
 }
 
-/** Fails an executor's jobs that have reached the limit of stops. Call it after `register_tasks`, before dispatch. */
+/**
+ * Fails the jobs during which this executor was stopped {@link MAX_UNANNOUNCED_STOPS} times from outside reelhost. Call
+ * it after `register_tasks`, before dispatch.
+ */
 export function failStoppedTooOften(core: Core, { name }: Peer): void {
   for (const job of core.stoppedTooOften) {
     if (name !== taskExecutorOf(job)) continue;

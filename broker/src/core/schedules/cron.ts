@@ -71,7 +71,10 @@ export function cronAtOrBefore(cron: Cron, offsetMinutes: number, from: number, 
   return earliest;
 }
 
-/** The length in ms of the day, hour or minute that does not match; 0 when the minute matches. */
+/**
+ * Returns 0 if the time `local` matches the expression. Otherwise returns the length in ms of the largest unit (day,
+ * hour or minute) that does not match, so that a search can skip that unit.
+ */
 function mismatch(cron: Cron, local: number): number {
   const date = new Date(local);
   const day = cron.days.has(date.getUTCDate());

@@ -4,8 +4,8 @@
  * restart.
  *
  * Cron follows the wall clock. `every` fires when either the wall clock or the monotonic clock says so, so it is due
- * after a sleep. The recorded next time never moves back, because a wall clock that is behind may be corrected, and the
- * schedule would then fire early.
+ * after the machine has slept. The recorded next time never moves back, because a wall clock that is behind may be
+ * corrected, and the schedule would then fire early.
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
@@ -29,12 +29,12 @@ import { cronAtOrAfter, cronAtOrBefore, parseCron } from './cron.js';
 import { activeJobIds, scheduleText } from './views.js';
 import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 
-/** A firing that cannot be enqueued now is tried again after this. */
+/** How long a due schedule waits before it tries again, if its job cannot be enqueued now. */
 const RETRY_MS = 1000;
 const MINUTE_MS = 60_000;
 /**
- * For an `every` schedule, the wall clock counts as behind only beyond this margin. A wrong time zone, as after a dual
- * boot, causes a smaller error.
+ * How far the wall clock must be set back before an `every` schedule plans its firings by the changed clock. A wrong
+ * time zone, as after a dual boot, stays below this margin.
  */
 const FAR_BEHIND_MS = 86_400_000;
 /**
@@ -52,7 +52,7 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   const id = request.declaration_id ?? core.entropy.token();
   const known = core.schedules.get(id);
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
-    // A schedule stops being foreign once the host's owner has declared it too.
+    // A schedule no longer counts as another user's once the host's owner has declared it too.
     const isForeign = known.definition.isForeign && definition.isForeign;
     const hasOtherOptions = JSON.stringify(known.definition.options) !== JSON.stringify(request.options);
     const hasOtherDeclarer = isForeign !== known.definition.isForeign || submitter !== known.definition.submitter;
@@ -71,8 +71,8 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
     return refuseFull(core, peer, request, 'schedules', `there are ${maxSchedules} schedules`);
   }
   const orderId = scheduleOrderId(definition.args);
-  // Require the owner's claim file, because any user can read the order's id in the list of schedules, and could
-  // otherwise run the owner's command at other times.
+  // Require the file with which the owner's CLI proves a request as its own. Any user can read the order's id in the
+  // list of schedules, and could otherwise run the owner's command at other times.
   if (orderId !== undefined && !core.world.takeClaim(orderId))
     return refuse(core, peer, request, 'invalid_schedule', OWNER_ONLY);
   if (request.keep_times === true && !isNew && sameTimes(known.definition, definition)) {
@@ -94,14 +94,14 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   answer(core, peer, 'scheduled', request.request_id, schedule);
 }
 
-/** Changes what a schedule runs. Its recorded times and its timer stay, so the state of the clock does not matter. */
+/** Changes what a schedule runs. It keeps its firing times and its timer, so a wrong wall clock cannot shift them. */
 function replaceWork(core: Core, schedule: Schedule, definition: ScheduleDefinition): void {
   const { args, startsAtOnce } = schedule.definition;
   if (args !== definition.args) closeOrder(core, schedule);
   schedule.definition = { ...definition, startsAtOnce };
   schedule.revision++;
   core.records.schedules.add(schedule);
-  // A firing that waits for a job is decided again, because `overlap` may have changed.
+  // If a firing is waiting for the schedule's earlier job, evaluate it again, because `overlap` may have changed.
   if (!recentJobIds(schedule).some((id) => core.queuedFirings.has(id))) return;
   cancelFiring(core, schedule);
   fireIn(core, schedule, 0);
@@ -198,8 +198,9 @@ function awaitsChosenStart({ lastAt, definition }: Schedule): boolean {
 }
 
 /**
- * Returns the next cron time while the wall clock is behind the recorded `nextAt`, and otherwise null. Without these
- * firings, a clock that was briefly a year ahead would stop the schedule for a year.
+ * Returns a cron schedule's next firing by the current wall clock, if that clock was set back far before the stored
+ * `nextAt`. Otherwise returns null. Without such firings, a clock that was briefly a year ahead would stop the schedule
+ * for a year.
  */
 function interimSlot(core: Core, schedule: Schedule): number | null {
   if (awaitsChosenStart(schedule) || !isBehind(schedule, core.now.wall)) return null;
@@ -208,8 +209,8 @@ function interimSlot(core: Core, schedule: Schedule): number | null {
 }
 
 /**
- * Whether the clock `wall` is behind the recorded `nextAt`. It is if another cron time lies between them, or more than
- * one interval plus {@link FAR_BEHIND_MS}.
+ * Whether `wall` is so far before the schedule's `nextAt` that the clock seems to have been set back. For cron, another
+ * firing time must lie between the two. For `every`, the gap must exceed one interval plus {@link FAR_BEHIND_MS}.
  */
 function isBehind({ definition, nextAt }: Schedule, wall: number): boolean {
   if (nextAt === null) return false;
@@ -252,7 +253,7 @@ function closeOrder(core: Core, schedule: Schedule): void {
   if (orderId !== undefined) core.effects.push({ kind: 'closeOrder', jobId: orderId });
 }
 
-/** Cancels the planned firing, also one that waits for a job. */
+/** Cancels a schedule's next firing, whether it waits for its time or for the schedule's earlier job to end. */
 function cancelFiring(core: Core, schedule: Schedule): void {
   schedule.timer?.cancel();
   for (const id of recentJobIds(schedule)) core.queuedFirings.delete(id);
@@ -261,10 +262,10 @@ function cancelFiring(core: Core, schedule: Schedule): void {
 function scheduleDue(core: Core, schedule: Schedule): void {
   const { id, definition, nextAt, interimAt } = schedule;
   if (nextAt === null) return;
-  // The clock has been corrected, so the recorded time holds again.
+  // The wall clock had been set back and is now corrected, so plan by the stored `nextAt` again.
   if (interimAt !== null && !isBehind(schedule, core.now.wall)) return planSchedule(core, schedule);
-  // The job's id derives from `dueAt`. An interval uses `nextAt`, because its `interimAt` may have had a job before the
-  // clock was set back, and the firing would then be dropped as a duplicate.
+  // The job's id derives from `dueAt`. `interimAt` is the firing time by a clock that was set back. An `every` schedule
+  // may have fired at that time before, so it uses `nextAt` to keep its job from being dropped as a duplicate.
   const dueAt = definition.kind === 'every' ? nextAt : (interimAt ?? nextAt);
   if (!mayFire(core)) return fireIn(core, schedule, RETRY_MS);
   const busy = activeJobIds(core, schedule).at(-1);

@@ -9,7 +9,7 @@ import { type Core, type RequestOf, refuse, reply } from '../state.js';
 
 /** The JSON nesting levels that remain for a schedule's arguments, which lie three levels deep in a page. */
 const ARGS_LEVELS = 30;
-/** `inspect` leaves out longer arguments, because a page has up to 500 schedules. */
+/** The longest arguments of a schedule that `inspect` includes. The limit is low, as a page may have 500 schedules. */
 const INSPECTED_ARGS_LENGTH = 4096;
 /** The space in a frame that is reserved for a schedule's fields other than its arguments. */
 const FIELDS_LENGTH = 4096;
@@ -19,7 +19,7 @@ export function activeJobIds(core: Core, schedule: Schedule): string[] {
   return recentJobIds(schedule).filter((id) => core.jobs.has(id));
 }
 
-/** A schedule without its definition. */
+/** Serializes a schedule without its arguments, its job options, and its cron expression or interval. */
 export function scheduleText(core: Core, schedule: Schedule): string {
   const { task, kind, timezone, overlap, catchUp } = schedule.definition;
   return JSON.stringify({
@@ -47,7 +47,7 @@ export function scheduleStatus(core: Core, peer: Peer, request: RequestOf<'sched
   reply(core, peer, 'schedule_status', request.request_id, `,"schedule":${definedText(core, schedule)}`);
 }
 
-/** Handles `schedules`. A page ends early where a plain Tay client could not read more. */
+/** Handles `schedules`. A page ends early if it could exceed the frame size that Tay's own clients accept. */
 export function listSchedules(core: Core, peer: Peer, request: RequestOf<'schedules'>): void {
   const left = schedulesAfter(core, request.cursor);
   const texts: string[] = [];
@@ -62,7 +62,7 @@ export function listSchedules(core: Core, peer: Peer, request: RequestOf<'schedu
   reply(core, peer, 'schedules', request.request_id, `,"schedules":[${texts.join(',')}],"next_cursor":${cursor}`);
 }
 
-/** A page of `inspect`, and its `next_cursor`. */
+/** Returns one page of schedules for `inspect` as JSON text, and the cursor of the next page. */
 export function inspectedSchedules(core: Core, { cursor, limit }: RequestOf<'inspect'>): [string, string | null] {
   const left = schedulesAfter(core, cursor);
   const texts = left.slice(0, limit).map((schedule) => {
@@ -74,7 +74,7 @@ export function inspectedSchedules(core: Core, { cursor, limit }: RequestOf<'ins
   return [`[${texts.join(',')}]`, nextCursor(left, texts.length)];
 }
 
-/** A schedule with its definition, in Tay's field names. */
+/** Serializes a schedule with its arguments, job options, and cron expression or interval, under Tay's field names. */
 function definedText(core: Core, schedule: Schedule): string {
   const { kind, cron, everyMs, args, options } = schedule.definition;
   const fits = fitsPlainClient(core, args, ARGS_LEVELS, FIELDS_LENGTH);

@@ -1,7 +1,7 @@
 /**
- * Evaluates cron expressions in an IANA time zone. A schedule with fixed times fires once on the days when the clocks
- * change: a skipped time at the change, a repeated time at its first occurrence. A schedule that fires in every hour,
- * or whose minute or hour begins with a star, follows the clock, as in cron(8).
+ * Evaluates cron expressions in an IANA time zone, and handles daylight saving time as cron(8) does. A fixed time that
+ * the clock change skips fires at the change. A fixed time that occurs twice fires only the first time. Neither rule
+ * applies to a schedule that fires in every hour, or whose minute or hour begins with a star.
  */
 import { type Cron, cronAtOrAfter } from './cron.js';
 
@@ -12,7 +12,7 @@ const STEP_MS = 6 * 86_400_000;
 /** Caches a formatter per zone, because creating one is expensive. There are only a few hundred zones. */
 const FORMATS = new Map<string, Intl.DateTimeFormat>();
 
-/** Minutes east of UTC. */
+/** Returns the zone's offset at the time `at`, in minutes east of UTC. */
 function offsetAt(zone: string, at: number): number {
   const timeZone = zone.toLowerCase();
   const format = FORMATS.get(timeZone) ?? new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });

@@ -1,5 +1,6 @@
 /**
- * Opens and closes sessions, and detects lost ones. See docs/reference/local-protocol.md, Sessions.
+ * Opens and closes sessions, and detects pinned sessions that have lost their executor. See
+ * docs/reference/local-protocol.md, Sessions.
  *
  * Closing a session ends its job, then removes its directory, and then answers the waiting requests. A pinned session
  * belongs to one process, which may reconnect. Another process with the same runtime id cannot take it over.
@@ -29,7 +30,7 @@ export function openSession(core: Core, peer: Peer, request: RequestOf<'open_ses
       return refuse(core, peer, request, 'session_conflict', `session ${id} belongs to another owner`);
     }
   } else if (refuseNewWork(core, peer, request, true)) return;
-  // At the limit, close the oldest lost session rather than refuse a new one.
+  // At `max_sessions`, close the session that lost its executor first, rather than refuse a new one.
   else if (core.sessions.size >= maxSessions && !forgetOldestLost(core)) {
     return refuseFull(core, peer, request, 'sessions', `the broker holds ${maxSessions} sessions`);
   }
@@ -68,7 +69,7 @@ export function closeSession(core: Core, peer: Peer, request: RequestOf<'close_s
   beginClosing(core, session, request.grace_ms);
 }
 
-/** Accepts no more jobs. Stops the running one and waits for it for at most `graceMs`. */
+/** Makes a session refuse new jobs, cancels its current job, and waits at most `graceMs` for that job to stop. */
 function beginClosing(core: Core, session: Session, graceMs: number): void {
   if (session.state === 'closing') return;
   session.state = 'closing';
@@ -83,7 +84,7 @@ function beginClosing(core: Core, session: Session, graceMs: number): void {
   }
   if (session.runningExecution !== null) {
     session.graceTimer = after(core, graceMs, () => {
-      // The directory is removed although the executor has not reported.
+      // The grace period is over, so let the session's directory be removed even if the executor has not reported.
       session.stopped = session.runningExecution === null;
       session.running = null;
       session.runningExecution = null;
@@ -117,7 +118,10 @@ function closedFields(core: Core, session: Session): string {
   return `,"session":${sessionText(session, core.identity)},"stopped":${session.stopped}`;
 }
 
-/** Delay of the first check of an absent runtime. A killed process closes its sockets a moment before it is gone. */
+/**
+ * The delay before the first check of whether a pinned session's executor has died. A killed process closes its sockets
+ * a moment before it is gone.
+ */
 const FIRST_POLL_MS = 30;
 const POLL_MS = 1000;
 
@@ -126,7 +130,7 @@ function isPinnedExecutor(peer: Peer, session: Session): boolean {
   return peer.runtimeId === session.runtimeId && peer.identity === session.runtimeIdentity;
 }
 
-/** Starts the resume window of each session that is pinned to an executor which has disconnected or gone silent. */
+/** Gives a disconnected or unresponsive executor `resume_window_ms` to return before its pinned sessions are lost. */
 export function watchPinnedSessions(core: Core, gone: Peer): void {
   for (const session of core.sessions.values()) {
     if (session.state === 'open' && isPinnedExecutor(gone, session)) watchPinned(core, session);
@@ -162,7 +166,10 @@ function loseSession(core: Core, session: Session): void {
   keepLost(core, session);
 }
 
-/** Limits the time and the number of lost sessions that wait to be closed. */
+/**
+ * Keeps a session that has lost its executor for at most `lost_session_ms`, and then closes it. Closes the oldest such
+ * session at once if there are more than `max_lost_sessions`.
+ */
 export function keepLost(core: Core, session: Session): void {
   const { lostSessionMs, maxLostSessions } = core.settings;
   const age = Math.max(0, core.now.wall - (session.lostAt ?? core.now.wall));
@@ -171,7 +178,7 @@ export function keepLost(core: Core, session: Session): void {
   if (core.lostSessions.size > maxLostSessions) forgetOldestLost(core);
 }
 
-/** Closes the session that was lost first. False when none is lost. */
+/** Closes the session that lost its executor first. Returns false if there is no such session. */
 function forgetOldestLost(core: Core): boolean {
   const [oldest] = core.lostSessions;
   if (oldest !== undefined) forget(core, oldest);
