@@ -19,6 +19,15 @@ function task({ dir }: ContainerOwner, command: string[]): string {
   return `[[task]]\nname = "work"\ncommand = ${JSON.stringify(command)}\n${keys}\n`;
 }
 
+/** A command whose client starts a daemon like Podman's conmon, which notes `survived` once `job.go` exists. */
+function monitoredCommand(owner: ContainerOwner, ...flags: string[]): string[] {
+  const untilSaved = 'while [ -e events ] && [ ! -e job.go ]; do sleep 0.2; done';
+  owner.write('monitor.sh', `trap '' TERM\n${untilSaved}\necho monitor survived >>events\n`);
+  const startMonitor = '[ "$1" != run ] || setsid --fork sh monitor.sh >/dev/null 2>&1';
+  owner.write('bin/podman', `#!/bin/sh\n${startMonitor}\nexec docker "$@"\n`, 0o700);
+  return ['bin/podman', ...owner.command('job', ENDLESS, ...flags).slice(1)];
+}
+
 describe.runIf(hasDocker).concurrent("a job's container", () => {
   test('keeps its slot through a long save', async ({ owner }) => {
     const up = await owner.up('[commands]\nconcurrency = 1');
@@ -70,15 +79,35 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
   });
 
   test("keeps a monitor like Podman's conmon alive after its client was killed", async ({ owner }) => {
-    const untilSaved = 'while [ -e events ] && [ ! -e job.go ]; do sleep 0.2; done';
-    owner.write('monitor.sh', `trap '' TERM\n${untilSaved}\necho monitor survived >>events\n`);
-    const startMonitor = '[ "$1" != run ] || setsid --fork sh monitor.sh >/dev/null 2>&1';
-    owner.write('bin/podman', `#!/bin/sh\n${startMonitor}\nexec docker "$@"\n`, 0o700);
     const up = await owner.up('');
-    const id = await owner.ok('submit', '--', 'bin/podman', ...owner.command('job', ENDLESS).slice(1));
+    const id = await owner.ok('submit', '--', ...monitoredCommand(owner));
     await owner.sees('started');
     await owner.ok('cancel', id);
     await up.says('waiting for its container');
+    owner.write('job.go');
+    await owner.sees('survived');
+  });
+
+  test('keeps its monitor after -d, through a standby and the next start of the executor', async ({ owner }) => {
+    owner.write('home/config/config.toml', 'idle_stop_sec = 1\n[guest]\npriority = "low"');
+    await owner.up();
+    await owner.ok('submit', '--wait', '--', ...monitoredCommand(owner, '-d'));
+    await eventually(async () => {
+      const { parts } = (await owner.status()).up;
+      expect(parts.filter(({ name }) => name.startsWith('commands')).map(({ phase }) => phase)).toEqual([
+        'standby',
+        'standby',
+      ]);
+    });
+    await owner.ok('submit', '--wait', '--', 'touch', 'job.go');
+    await owner.sees('survived');
+  });
+
+  test('keeps its monitor through a stop of the host', async ({ owner }) => {
+    await owner.up('');
+    await owner.ok('submit', '--', ...monitoredCommand(owner));
+    await owner.sees('started');
+    await owner.ok('stop', '--now', '--wait');
     owner.write('job.go');
     await owner.sees('survived');
   });

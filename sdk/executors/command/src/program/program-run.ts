@@ -115,7 +115,7 @@ async function runProcess(
     marker: host.nextMarker(),
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
-    // Podman's container and its monitor are in the tree. SIGKILL would cut the `--stop-timeout` short, and skip `--rm`.
+    // Podman's container and its monitor are in the tree. Killing them would defeat `-d`, `--stop-timeout` and `--rm`.
     sparesDaemons: hasContainerLabel,
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {

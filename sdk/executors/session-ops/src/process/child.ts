@@ -19,7 +19,7 @@ import type { Guardian } from './guardian.js';
 import { coversFrom } from './inherited-files.js';
 import { withOomScore } from './kernel-limits.js';
 import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
-import { MARKER_VARIABLE } from './marker.js';
+import { DAEMON_PREFIX, MARKER_VARIABLE } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
 
 const DRAIN_MS = 1_500;
@@ -64,8 +64,8 @@ export interface ChildRequest {
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
   /**
-   * After an abort or a timeout, only the program's group and its descendants are killed and awaited. The daemons that
-   * it has started get just the SIGTERM, and the caller must end them.
+   * Only the program's group and its descendants are killed and awaited. The daemons that it has started outlive the run
+   * and this process. An abort or a timeout sends them just the SIGTERM, and the caller must then end them.
    */
   sparesDaemons?: boolean;
   /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
@@ -105,12 +105,13 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const startedAt = awakeClock.now();
   if (request.signal?.aborted) return endedEarly('aborted');
 
-  const { leftovers, sandbox } = request;
+  const { leftovers, sandbox, sparesDaemons = false } = request;
+  const marker = sparesDaemons ? `${DAEMON_PREFIX}${request.marker}` : request.marker;
   const forksBefore = leftovers === undefined ? Number.NaN : countForks();
   let child: ReturnType<typeof launch>;
   const ownUmask = request.umask === undefined ? undefined : process.umask(request.umask);
   try {
-    child = withOomScore(request.oomScore, () => launch(request));
+    child = withOomScore(request.oomScore, () => launch(request, marker));
   } catch (error) {
     return notStarted(error);
   } finally {
@@ -121,8 +122,9 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   if (pid === undefined) return notStarted(await failure);
 
   const isTrusted = leftovers !== undefined && sandbox === undefined;
-  const tree: ProcessTree = { leader: pid, marker: request.marker, isTrusted };
-  guardian?.watch(pid, request.marker);
+  const tree: ProcessTree = { leader: pid, marker, isTrusted };
+  const treeToKill = sparesDaemons ? { ...tree, marker: '' } : tree;
+  guardian?.watch(pid, marker);
   const onProgress = request.stdio?.onProgress;
   const pipes = [
     child.stdout?.on('data', (chunk: Buffer) => request.onStdout?.(chunk)),
@@ -133,7 +135,6 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
 
   let stopped: StopReason | null = null;
   let exited = false;
-  let treeToKill = tree;
   let killTimer: NodeJS.Timeout | undefined;
   let killedAfterMs: number | undefined;
   const stop = (reason: StopReason): void => {
@@ -142,7 +143,6 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     // What broke a bound gets no time to go on.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
     terminate(tree);
-    if (request.sparesDaemons === true && tree.leader !== undefined) treeToKill = { leader: pid, marker: '' };
     const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
     killTimer = setTimeout(() => {
       if (signalTree(treeToKill, 'SIGKILL')) killedAfterMs = graceMs;
@@ -169,8 +169,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   exited = true;
   if (killed.length > 0 && stopped === null) {
     leftovers?.onOverdue?.();
-    terminate(tree);
-    await awaitLeftovers(tree, { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
+    terminate(treeToKill);
+    await awaitLeftovers(treeToKill, { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
   }
   const durationMs = Math.round(awakeClock.now() - startedAt);
   clearTimeout(killTimer);
@@ -208,7 +208,7 @@ function terminate(tree: ProcessTree): void {
   signalTree(tree, 'SIGCONT');
 }
 
-function launch(request: ChildRequest): ChildProcess {
+function launch(request: ChildRequest, marker: string): ChildProcess {
   const inputs = request.inputs ?? [];
   const { stdin = 'ignore', stdout = 'pipe', outputs, onProgress } = request.stdio ?? {};
   const stdio: (Socket | number | 'pipe' | 'ignore')[] = [
@@ -228,7 +228,7 @@ function launch(request: ChildRequest): ChildProcess {
   if (request.sandbox || request.hidesInherited === true) stdio.push(...coversFrom(stdio.length));
   const child = spawn(request.program, request.argv, {
     cwd: request.cwd,
-    env: { ...request.env, [MARKER_VARIABLE]: request.marker },
+    env: { ...request.env, [MARKER_VARIABLE]: marker },
     stdio,
     detached: true,
     shell: false,

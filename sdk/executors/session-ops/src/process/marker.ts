@@ -14,6 +14,12 @@ import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 /** The environment variable that carries the marker. */
 export const MARKER_VARIABLE = 'REELHOST_CHILD';
 
+/**
+ * Precedes the marker of a run whose daemons may outlive the executor, as in the SDKs. A search for the whole marker
+ * finds them, but the sweeps for an owner's processes do not, and neither does the broker.
+ */
+export const DAEMON_PREFIX = 'daemon:';
+
 /** The start time of an owner whose `ps` has failed. */
 const UNKNOWN_START = '0';
 

@@ -9,7 +9,7 @@
  */
 import { walkProcessTree } from '@reelhost/daemon/internal';
 import { type ProcessFacts, processTable, readProcess } from '@reelhost/daemon/platform';
-import { isIndependent, isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
+import { DAEMON_PREFIX, isIndependent, isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
 import { startedBefore } from './older-processes.js';
 
 /**
@@ -54,9 +54,9 @@ export function treeMembers(
   return walkProcessTree({ leader, seen }, table, own, (pid) => tree.isTrusted === true && isIndependent(pid));
 }
 
-/** The second field of a marker is its owner's start time. */
 function markedMembers({ marker }: ProcessTree, table: ReadonlyMap<number, ProcessFacts>): MarkedProcess[] {
-  return marker === '' ? [] : markedProcesses(marker, undefined, startedBefore(marker.split(':')[1], table));
+  const [, ownerStart] = marker.replace(DAEMON_PREFIX, '').split(':');
+  return marker === '' ? [] : markedProcesses(marker, undefined, startedBefore(ownerStart, table));
 }
 
 /** The processes of a tree that have not ended. */
