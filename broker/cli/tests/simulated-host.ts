@@ -14,6 +14,7 @@ import type { HostPolicy } from '@reelhost/protocol';
 import { BrokerClient } from '@reelhost/sdk';
 import { vi } from 'vitest';
 import * as bridgeStatus from '../src/client/bridge-status.js';
+import * as editedScripts from '../src/client/edited-scripts.js';
 import * as requests from '../src/client/requests.js';
 import * as statusFile from '../src/client/status-file.js';
 import { checkConfig, type UpConfig } from '../src/config/config.js';
@@ -148,6 +149,7 @@ export class SimulatedHost {
       this.status = status;
     });
     vi.spyOn(bridgeStatus, 'readRemoteJobs').mockResolvedValue([]);
+    vi.spyOn(editedScripts, 'fingerprintOf').mockResolvedValue(undefined);
     vi.spyOn(requests, 'serveRequests').mockImplementation((_dir, _log, handle) => {
       this.#handle = handle;
     });
