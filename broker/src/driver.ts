@@ -11,7 +11,7 @@
  *   mode        meaning                                             left by
  *   idle        nothing has happened since the last commit          an input: planned, or flushing
  *   planned     runs at the end of this round of the event loop     its end: committing
- *   flushing    waits until an earlier batch is flushed             that flush: committing; many records: planned
+ *   flushing    waits until an earlier batch is flushed             it is flushed: committing; many records: planned
  *   committing  its records are being written                       success: idle; failure: blocked
  *   blocked     its records cannot be written: no request is read   a timer: committing
  *   stopped     the connections are closed                          nothing
