@@ -67,8 +67,8 @@ export type JournalRow = { readonly id: string; readonly validUntil: number; rea
 export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly effects: readonly UpstreamEffect[] };
 
 /**
- * A job for the status file. It fails unless it ends by `finishBy`. At `continuesAt`, its op continues in spite of
- * `pause --now`. In `pauseLimits`, both are times of the core's monotonic clock.
+ * A job for the status file. `pauseLimits` is set if the host would keep the job during `pause --now`. The job must
+ * then end by `finishBy`, and its suspended op continues at `continuesAt`. Both are times of the core's clock.
  */
 export type JobView = BridgeJob & {
   readonly pauseLimits?: { readonly finishBy: number; readonly continuesAt?: number } | undefined;
@@ -86,6 +86,6 @@ export type Upstream = {
   /** `random` is in [0, 1). */
   readonly step: (input: UpstreamInput, now: number, random: number) => UpstreamStep;
   readonly status: (now: number) => StatusView;
-  /** Whether a current remote job uses this session. The bridge closes its other sessions at the broker. */
+  /** Whether a remote job uses this session or is closing it. The bridge closes its other sessions at the broker. */
   readonly ownsSession: (localId: string) => boolean;
 };

@@ -36,7 +36,7 @@ const MAX_DISK_ERRORS = 3;
 const MAX_SHORTAGES = 3;
 /**
  * How often a file is tried after failures that it did not cause, other than disk errors and memory shortages. The file
- * then waits for a long time (`rest`), or fails under `--once`.
+ * then waits for a long time (`rest`), or fails under `--once`. See `afterTaskFailure` for the exceptions for tasks.
  */
 const MAX_ATTEMPTS = 3;
 /** Error codes whose cause is not the watched file. All retryable errors are treated likewise. */

@@ -40,7 +40,8 @@ export async function continueSteps(
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
     if (job === undefined) continue;
     if (attempt === memo.attempt || !(await readSteps(client, job)).some(({ state }) => state === 'done')) break;
-    // A retried job keeps its old timeout. So use a new job if a longer timeout is requested or needed.
+    // A retried job keeps its old timeout, within which a long step may never finish. So prefer a new job with a longer
+    // timeout if the user has set one, or if the old job has timed out.
     const { data } = await inspect(client, 'job', { id: job.id });
     const isTooShort = timeoutOf(client, timeout) > (data.timeout_ms ?? 0);
     if (isTooShort && (timeout !== undefined || data.error?.type === 'timeout')) break;

@@ -26,8 +26,8 @@ export function outdatedCheck({ files, sources }: Scan, listedAt: number): () =>
 }
 
 /**
- * Whether the folders' timestamps will reveal every change. A network share caches them, and FAT does not store all of
- * them. Each subfolder counts, because such a file system may be mounted on it.
+ * Whether the folders' timestamps will reveal every new, renamed or removed file. A network share caches timestamps,
+ * and FAT does not store all of them. Each subfolder counts, because such a file system may be mounted on it.
  */
 function areTimesReliable(sources: Scan['sources'], listedAt: number): boolean {
   const byDevice = new Map<bigint, string>();

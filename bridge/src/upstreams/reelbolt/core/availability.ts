@@ -29,7 +29,7 @@ const GRACE_MS: Readonly<Record<Blocker, number>> = {
 };
 /**
  * A reason for `drain` is flapping if it returns within this time. Each consecutive return doubles how long the reason
- * must be gone before the bridge reconnects to take work again.
+ * must be gone before the bridge reconnects to take work again. A pause never counts as flapping.
  */
 const FLAPPING_MS = 60_000;
 const FIRST_STABILIZATION_MS = 2_000;

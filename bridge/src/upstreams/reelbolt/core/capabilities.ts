@@ -141,7 +141,7 @@ function listField(field: keyof typeof LIST_BYTES, names: readonly string[]): Pa
   return kept.length === 0 ? {} : { [field]: kept };
 }
 
-/** Lists the registered tasks that the bridge does not offer to the gateway, each with the reason. */
+/** Lists the registered tasks that the bridge does not offer to the gateway, and why. Omits built-in tasks. */
 export function unofferedOf(
   runtimes: readonly RegisteredRuntime[],
   { jobTypes }: Capabilities,

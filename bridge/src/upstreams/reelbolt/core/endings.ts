@@ -64,7 +64,7 @@ export function failure(code: string, message: string, retryable: boolean): Term
   return { type: 'fail', failClass, code, message: printable(message), retryable: retryable && failClass !== 'input' };
 }
 
-/** Ends the job. No more ops start, its session is closed, and `terminal` is sent within `answerMs`. */
+/** Ends the job. No more ops start, its session is closed, and `terminal` becomes due within `answerMs`. */
 export function endJob(
   context: StepContext,
   job: Assignment,

@@ -60,7 +60,7 @@ export class OpenLink {
   announcedBlocked: string | undefined;
   /**
    * The bridge has rejected a job because its task had no executor. The gateway does not offer that job on this
-   * connection for 15 s, so the bridge reconnects as soon as the task has an executor again.
+   * connection for 15 s, so the bridge reconnects once the task has an executor again.
    */
   hasRejectedTask = false;
   hasAcceptedSinceHeartbeat = false;

@@ -1,7 +1,7 @@
 /**
  * Keeps the leases alive while large messages cross a slow connection. No lease is renewed during such a message, in
- * either direction. So the bridge renews the leases before each large message, which may then take almost a whole lease
- * period.
+ * either direction. So a heartbeat precedes each large answer, unless one was sent recently, and heartbeats continue
+ * while a large request arrives. A large message may then take almost a whole lease period.
  *
  * A receipt is the pong or heartbeat reply which proves that the gateway has read a large answer.
  */

@@ -18,8 +18,8 @@ export type Fault = { readonly code: LlmErrorCode; readonly message: string; rea
  */
 const ABORT_HOLD_MS = 1_000;
 /**
- * How long the abort of an ended request waits for the model server's first output. A server that is still reading the
- * prompt might keep working after its connection is closed.
+ * The longest wait for the model server's first output before an ended request is aborted. A server that is still
+ * reading the prompt might keep working after its connection is closed.
  */
 export const SERVER_STOP_MS = 120_000;
 
@@ -50,7 +50,7 @@ export function failCall(context: StepContext, relay: Relay, call: Call, fault: 
  * An earlier abort might leave the server working, and the bridge could not tell for how long.
  *
  * A response that is not streamed has no output until it is complete. Its abort therefore waits only if jobs share a
- * resource with the server.
+ * resource with the server. A GET does not use the model, and is always aborted at once.
  */
 function stopServer(context: StepContext, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
   if (route.method === 'GET') context.effects.push({ kind: 'abortCall', call: number });

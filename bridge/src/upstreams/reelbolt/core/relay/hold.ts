@@ -134,8 +134,8 @@ export function unloaded(context: StepContext, relay: Relay, problem: string | n
 }
 
 /**
- * Makes the relay renew or release its hold after reconnecting to the broker. Until then, a restarted broker treats the
- * resources as in use, even if the relay had already released them.
+ * Makes the relay renew or release its hold after reconnecting to the broker. Until then, a restarted broker may treat
+ * the resources as in use, even if the relay had already released them.
  */
 export function brokerReturned(relay: Relay): void {
   const { hold } = relay;

@@ -7,7 +7,7 @@ import { type Fault, failCall, refuseRequest } from './call-ends.js';
 import { startCall } from './hold.js';
 import type { Call, Relay } from './relay-state.js';
 
-/** How long a planned reconnect waits for the model relay to become idle. After that, new requests are rejected. */
+/** If the model relay has delayed a planned reconnect for this long, it rejects new requests to become idle. */
 const RENEWAL_TIMEOUT_MS = 300_000;
 /**
  * How many relayed requests may wait, each with its prompt in memory. ReelBolt's gateway sends at most 16 at a time.
