@@ -396,7 +396,10 @@ export class Journal implements Archive {
     if (statSync(path).size < pages * pageSize) throw new SyntaxError('the journal is shorter than it says');
   }
 
-  /** The number for the next job. It is above all earlier ones, even if retention has removed the newest jobs. */
+  /**
+   * The number for the next job. It exceeds the numbers of all stored jobs, but may repeat that of a removed job. It is
+   * never below {@link Frontier.first}, because a starting broker would then not find the job.
+   */
   nextSeq(): number {
     const newest = (this.database.prepare('SELECT max(seq) FROM jobs').pluck().get() as number | null) ?? 0;
     return Math.max(newest + 1, this.#frontier.first);

@@ -58,7 +58,8 @@ export function dispatch(core: Core): void {
     const isOpen = !core.draining && core.degraded === null;
     const demands: Demand[] = [];
     keepReserved(core, isOpen ? runRound(core, demands) : []);
-    // Load and unload resident executors only after every due job was considered, because any job may need them.
+    // Unload resident executors, or start them to learn their tasks, only after every due job was considered. Any of
+    // those jobs may need the executors or their resources.
     if (!isOpen || core.dispatchWanted) continue;
     if (beginFirstStarts(core)) checkDeadlockSoon(core);
     for (const demand of demands) evictFor(core, demand);

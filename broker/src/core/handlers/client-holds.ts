@@ -95,8 +95,8 @@ function blockerOf(core: Core, { needs }: Demand, position: Position | null): st
 }
 
 /**
- * Stops the resident executors that hold the requested resources. Returns the reason why the client must wait, or null
- * once they have exited.
+ * Stops idle resident executors if that frees the requested resources. Returns the reason why the client must wait, or
+ * null once no resident executor blocks the request.
  */
 function evictBlockingResidents(core: Core, demand: Demand): string | null {
   const [resident] = blockingResidents(core, demand);

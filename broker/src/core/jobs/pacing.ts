@@ -1,8 +1,8 @@
 /**
- * Applies flow control to execute messages and job outcomes. ../driver.ts confirms with a receipt that a connection has
- * accepted the bytes sent so far. While a peer's unconfirmed bytes fill its send window, its jobs stay queued and its
- * outcomes stay in the journal. So neither fills a send buffer, and a ping or a cancel waits behind one large message
- * at most.
+ * Applies flow control to execute messages and job outcomes. ../../driver.ts confirms with a receipt that a connection
+ * has accepted the bytes sent so far. While a peer's unconfirmed bytes fill its send window, its jobs stay queued and
+ * its outcomes stay in the journal. So neither fills a send buffer, and a ping or a cancel waits behind one large
+ * message at most.
  */
 import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';

@@ -216,7 +216,7 @@ export class Job {
   newPriority: number | null = null;
   /** The `cancel_id` of the request that last cancelled the job. A retry keeps the id. */
   cancelId: string | null = null;
-  /** Set if another user has submitted or run this job or one of its dependencies. See jobs/ownership.ts. */
+  /** Set if another user has submitted, run or cancelled this job or a dependency. See jobs/ownership.ts. */
   foreign: ForeignPart | null = null;
   /** The id of the outermost job of the script that has submitted or last retried this job. */
   fromJob: string | null = null;
@@ -228,7 +228,7 @@ export class Job {
   stepCount: number | null = null;
   /** The cached records of this job's steps. Null until first needed, and after the job has ended. */
   stepLedger: StepLedger | null = null;
-  /** The first step in an attempt whose output could not be passed to the script that requested the step. */
+  /** Set if a step's output could not be passed to this job's script, or if the host could not store a step. */
   undeliveredStep: UndeliveredStep | null = null;
   isInLane = false;
   /** Set once the job has had a free slot but too few resources. Later jobs must then leave those resources for it. */
@@ -295,8 +295,9 @@ export function runsBefore(a: Job, b: Job): boolean {
 }
 
 /**
- * Whether a job is suspected of crashing its executor. That is so after two interruptions. An executor runs one such
- * job at a time, so that a faulty job does not make the other suspected jobs fail too.
+ * Whether a job is suspected of crashing its executor. That is so after two interruptions, unless the job is in a
+ * session. An executor runs one such job at a time, so that a faulty job does not make the other suspected jobs fail
+ * too.
  */
 export function isSuspect(job: Job): boolean {
   return job.interruptions >= 2 && job.definition.sessionId === null;

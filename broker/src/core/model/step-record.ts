@@ -60,7 +60,7 @@ export interface StepCourse {
 /** A step whose output has not reached its script whole. */
 export interface UndeliveredStep {
   readonly askedIn: string;
-  /** The clause of the job's error message that says which step's output is missing. */
+  /** A clause for the job's error message. It says which step's output is missing, or that a step was not stored. */
   readonly text: string;
   /**
    * The names of the steps that the broker could not store, and that the attempt may request again. Absent if the

@@ -142,7 +142,7 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   // The job's steps could not start while its executor was disconnected.
   core.dispatchWanted = true;
   renewTerms(core, execution);
-  // Restart the job's timeout timer. If it should stay paused, the executor sends progress with `held` again.
+  // Run the rest of the job's timeout. If it should stay paused, the executor sends progress with `held` again.
   if (execution.timeLimit === null) renewTimeLimit(core, execution, false);
   const { runtimeId } = peer;
   log(core, 'info', 'execution.resumed', { ...loggedIds(core, execution.job), runtimeId, state: entry.state });

@@ -130,7 +130,10 @@ function isPinnedExecutor(peer: Peer, session: Session): boolean {
   return peer.runtimeId === session.runtimeId && peer.identity === session.runtimeIdentity;
 }
 
-/** Gives a disconnected or unresponsive executor `resume_window_ms` to return before its pinned sessions are lost. */
+/**
+ * Waits up to `resume_window_ms` for a disconnected or unresponsive executor to return. Its pinned sessions are lost
+ * after that time, or earlier if its process is found dead.
+ */
 export function watchPinnedSessions(core: Core, gone: Peer): void {
   for (const session of core.sessions.values()) {
     if (session.state === 'open' && isPinnedExecutor(gone, session)) watchPinned(core, session);

@@ -21,8 +21,9 @@ export function recordOps(core: Core, peer: Peer): void {
 }
 
 /**
- * Records which ops an executor lists after `register_tasks`. A stopping executor never sends that request. So if the
- * executor has no task afterwards, it has given up its ops on purpose, and other executors may take them.
+ * Records which ops an executor lists after `register_tasks`. A stopping executor never sends that request. So if an
+ * executor has withdrawn its tasks and now registers none, other executors may take its ops. A new process that
+ * registers no task keeps the recorded ops, and so does a draining executor.
  */
 export function recordRegistration(core: Core, peer: Peer): void {
   if (peer.tasks.size > 0) recordOps(core, peer);

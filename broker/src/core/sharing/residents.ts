@@ -109,8 +109,8 @@ export function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.
 }
 
 /**
- * Whether this resident executor might have the task of a due job that has no executor. That is possible until one of
- * its processes has run long enough to register all its tasks.
+ * Whether this resident executor might have the task of a due job that has no executor. That is assumed from its first
+ * registration until one of its processes has run long enough to register all its tasks.
  */
 export function needsDiscovery(core: Core, { record: { registration } }: Resident): boolean {
   return registration !== null && registration.isComplete !== true && hasUnservedJob(core);
