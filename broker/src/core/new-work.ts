@@ -13,7 +13,7 @@ export function refuseNewWork(core: Core, peer: Peer, request: RequestRef, needs
   return true;
 }
 
-/** Refuses a request if the journal cannot be written or disk space is low. Returns whether it was refused. */
+/** Refuses a request if the journal cannot be written or, with `needsSpace`, the disk is low. True if refused. */
 export function refuseUnstorable(core: Core, peer: Peer, request: RequestRef, needsSpace: boolean): boolean {
   const { degraded, settings, space } = core;
   if (degraded !== null) {

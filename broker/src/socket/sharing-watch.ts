@@ -17,7 +17,7 @@ export const isNotOwner: ForeignTest = (uid) => uid === undefined || uid !== pro
 
 export class SharingWatch {
   readonly #inode: bigint | undefined;
-  /** The socket file's ctime when it was last known to be private, with no other user's connection in the backlog. */
+  /** The socket file's ctime when it was last known to be private, and no other user was in its listen backlog. */
   #cleanAt: bigint | undefined;
   /** Whether the socket was shared, and its backlog has not been empty since it became private again. */
   #wasShared: boolean;

@@ -34,7 +34,8 @@ export async function continueSteps(
   timeout: number | undefined,
 ): Promise<{ readonly memo: Attempt; readonly skipped: SkippedSteps } | undefined> {
   const { firstAttempt = 0 } = memo;
-  // A broker before 0.6 does not record that a step's arguments have changed, so every retry could fail at that step.
+  // Use a new job on a broker before 0.6. That broker does not record that a step's arguments have changed, so every
+  // retry of the old job could fail at that step.
   if (memo.attempt === firstAttempt || isOlderThan(client.terms.brokerVersion, '0.6')) return undefined;
   for (let attempt = memo.attempt; attempt >= firstAttempt; attempt -= 1) {
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));

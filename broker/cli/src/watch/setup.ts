@@ -39,7 +39,7 @@ export function knowsResults({ options, feed }: Setup): boolean {
   return options.task === undefined || feed.overwrites;
 }
 
-/** The delay before a retry when a folder is missing or the broker has disconnected. */
+/** The delay before a retry when a folder is missing, the broker has disconnected, or a job cannot be recorded. */
 export const RETRY_MS = 5_000;
 /** The most symbolic links that are followed, so that a cycle of links ends. */
 const MAX_LINKS = 40;

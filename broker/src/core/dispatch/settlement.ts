@@ -362,7 +362,7 @@ function interruptWaiter(core: Core, waiter: Execution): void {
   for (const each of outer) interruptWaiter(core, each);
 }
 
-/** The transition of a job whose executor is gone or does not answer. */
+/** The transition of a job whose executor is gone, does not answer, or is draining while the job waits. */
 export function interruptedTransition(core: Core, execution: Execution): Transition {
   const { job, phase, runtimeId } = execution;
   core.counters.interrupted++;

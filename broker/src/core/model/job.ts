@@ -159,7 +159,7 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
 /** The secrets of a job by name. docs/reference/local-protocol.md, Secrets. */
 export interface Secrets {
   readonly values: Readonly<Record<string, string>>;
-  /** The total length of all secrets, used or not, in UTF-16 units. */
+  /** The total length of all secrets and their names, used or not, in UTF-16 units. */
   readonly held: number;
   /** How many UTF-16 units the arguments grow by when the secrets are inserted. */
   readonly growth: number;

@@ -49,7 +49,10 @@ export class Outages {
     return jobs;
   }
 
-  /** Removes a job that has ended without success from its outage. @returns the job that now tests the service */
+  /**
+   * Removes a failed or cancelled job from those that wait for an unavailable service.
+   * @returns the first remaining job, whose retries test whether that service is back
+   */
   leave(job: Job): Job | undefined {
     const outage = this.#of(job);
     outage?.jobs.delete(job);

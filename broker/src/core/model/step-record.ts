@@ -51,7 +51,7 @@ export interface StepCourse {
   readonly followsCutOff?: true | undefined;
   /** The path of an earlier step that ran again before this step was replayed. This step's result may then be stale. */
   readonly staleAfter?: string | undefined;
-  /** Why the latest request for its name was refused. */
+  /** Why the latest request with this step's name was refused. */
   readonly refused?: 'changed' | 'duplicate' | undefined;
   /** UTC ms of the latest request, if that came from a program that the parent runs. */
   readonly programAskedAt?: number | undefined;

@@ -1,7 +1,6 @@
 /**
  * Declares, fires and cancels schedules. A firing and the schedule's next time are stored in one transaction. The id of
- * the job comes from the schedule and the due time. So no firing is lost and none happens twice, not even over a
- * restart.
+ * the job comes from the schedule and the due time. So a restart neither loses nor repeats a stored firing.
  *
  * Cron follows the wall clock. `every` fires when either the wall clock or the monotonic clock says so, so it is due
  * after the machine has slept. The recorded next time never moves back, because a wall clock that is behind may be

@@ -2,8 +2,8 @@
  * Finds waits that can never end. A running job waits for its steps, and for the jobs that its programs watch. It is
  * stuck if one of those could not end even after all work that is not stuck has ended.
  *
- * One wait is aborted at a time, because that may free the others. The broker fails a step itself. For any other wait
- * it only notifies the client, because the awaited job is independent.
+ * One wait is aborted at a time, because that may free the others. If the awaited job is a step, the broker fails it.
+ * Otherwise the broker only notifies the client, because the awaited job is independent.
  */
 import { executionOf } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';

@@ -51,7 +51,7 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
   const served = runtimes.flatMap((runtime) =>
     Object.entries(runtime.tasks).flatMap(([key, task]) => {
       const jobType = jobTypeOfTask(key);
-      // An executor that lists its ops only adds them to other executors' sessions, so it provides no job type.
+      // A task that declares `ops` serves them within other executors' sessions, so it provides no job type.
       if (jobType === undefined || task.ops !== undefined) return [];
       if (![...JOB_TYPES, ...named].includes(jobType)) return [];
       return [{ jobType, attributes: task.attributes ?? {} }];
