@@ -204,8 +204,8 @@ export async function serveLocked(
     spaceWatch.run();
     if (!options.borrow) address.draft(socketLocation.path, loginSocket);
     journalGuard.noteUse();
-    // Remove unused orders before `restore`, which starts the time that executors have to reconnect, because the
-    // removal takes longer with each stored command. Pass the stored state, because the core is still empty.
+    // Remove unused order files now, because that can be slow and `restore` starts the time that executors have to
+    // reconnect. Pass the stored state, because the core is still empty.
     orders.sweep(opened.state);
     try {
       // The time that executors have to reconnect begins here, so the rest of the start must not wait for a flush.
@@ -245,7 +245,8 @@ export async function serveLocked(
       ...{ unfinishedJobs: opened.state.jobs.length, sessions: opened.state.sessions.length },
     });
     const orphaned = parentGone.then(async () => {
-      // The dead supervisor's executors are stopping too, and a job that ends in their grace period must be recorded.
+      // The dead supervisor's executors are stopping too. Keep running, to record the jobs that end in their grace
+      // period.
       if (!options.borrow) await awaitExecutorReports(engine, take, log);
       return 'parent_gone';
     });

@@ -16,7 +16,7 @@ export class CrashPoint {
 
   /**
    * Notes whether this commit batch has the event chosen for the crash: a job's enqueue, start or end. Call it before
-   * the core clears the records.
+   * the core clears the batch's `records`.
    */
   observe(records: Records): void {
     this.#hit = [...records.jobs].some((job) => {

@@ -55,7 +55,9 @@ const STALL_MS = 500;
 const STALL_GRACE_MS = 50;
 /** The delay before a failed commit is retried. */
 const COMMIT_RETRY_MS = 250;
-/** On a fast disk, a batch of at most this many jobs is flushed synchronously, as little could be done meanwhile. */
+/**
+ * On a fast disk, a batch of at most this many jobs is flushed on the main thread, which would have little else to do.
+ */
 const FEW_JOBS = 2;
 /** A batch that reaches this share of its maximum size is committed even while the previous one is being flushed. */
 const NEARLY_FULL = 0.75;
@@ -63,7 +65,7 @@ const NEARLY_FULL = 0.75;
 const STOP_LIMIT_MS = 3000;
 /** How often the driver checks for replies that wait too long for the disk, and for silent connections. */
 const POLL_MS = 1000;
-/** The longest sleep, so that a jump of the wall clock is noticed. */
+/** The longest time between two wake-ups of the core, so that a jump of the wall clock is noticed. */
 const MAX_SLEEP_MS = 5000;
 
 const CRASH_AT = process.env['REELHOST_BROKER_CRASH_AT'];
@@ -105,7 +107,7 @@ export class Driver {
   #batchCount = 0;
   #timer: NodeJS.Timeout | undefined;
   #wakeAt = Number.POSITIVE_INFINITY;
-  /** Called when all records are durable, and all effects and pending outcomes have been sent. */
+  /** Called when all journal writes are durable, and all effects and pending outcomes have been sent. */
   #onSettled = (): void => undefined;
 
   constructor(private readonly parts: DriverParts) {

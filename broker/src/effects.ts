@@ -1,6 +1,6 @@
 /**
- * Carries out the core's effects once their records are durable. Each connection gets all messages of a commit batch in
- * one write.
+ * Carries out the core's effects once the journal writes of their commit batch are durable. Each connection gets all
+ * messages of a commit batch in one write.
  */
 import { fullDiskCode } from '@reelhost/daemon/internal';
 import type { Connections } from './connections.js';
@@ -40,8 +40,8 @@ export class Effects {
   }
 
   #write(connection: Connection): void {
-    // Keep reading from a peer whose pong is pending. Tay's client reads nothing until it has written that pong, which
-    // may be queued behind its large requests.
+    // Keep reading from a peer that has yet to answer a ping. Tay's client reads nothing until it has written its pong,
+    // which may be queued behind its large requests.
     const hasPendingPong = (this.parts.engine.view.peers.get(connection.id)?.owedPongs ?? 0) > 0;
     if (!connection.flush(!hasPendingPong)) {
       this.parts.log.warn({ event: 'peer.cut_off', connection: connection.id, reason: 'slow_consumer' });

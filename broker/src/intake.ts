@@ -60,7 +60,7 @@ export class Intake {
       if (result.ok) this.#handle(connection, peer, result.envelope, now);
       else this.fault(connection, result.fault.code, result.fault.reason, now);
       connection.repliedChars += engine.view.repliedChars - before;
-      // `started` writes no record, so it does not count towards the batch's frame limit.
+      // A `started` message writes nothing to the journal, so it does not count towards the batch's frame limit.
       if (result.ok && result.envelope.type === 'started') connection.framesTaken--;
     }
     if (reader.fault !== undefined && connection.reading) {

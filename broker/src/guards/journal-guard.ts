@@ -30,7 +30,7 @@ export class JournalGuard implements MaintenanceTask {
     this.#inode = statOf(opened.path)?.ino ?? null;
   }
 
-  /** Whether the journal is still the file that was opened. */
+  /** Whether the file at the journal's path is still the one that was opened. */
   get inPlace(): boolean {
     return statOf(this.opened.path)?.ino === this.#inode;
   }

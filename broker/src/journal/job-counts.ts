@@ -2,7 +2,7 @@
  * Counts finished jobs by state. The first query counts them all; later changes adjust the numbers. A new count would
  * walk over the whole history for every status and every clean-up.
  *
- * Three events change the numbers after their commit: ended jobs, tombstones, and removals by retention.
+ * The numbers change after a commit that ends jobs, makes tombstones, or deletes jobs for retention or a retry.
  */
 import { JOB_STATES } from '@reelhost/protocol';
 import type { Database } from 'better-sqlite3';
@@ -32,7 +32,7 @@ export class JobCounts {
 
   constructor(private readonly database: Database) {}
 
-  /** Finished jobs by state name. `expired` counts the jobs of which only the id is kept. */
+  /** Finished jobs by state name. `expired` counts the tombstones. */
   byState(): Record<string, number> {
     return named(this.#counted());
   }
@@ -63,7 +63,7 @@ export class JobCounts {
     for (const { isStep } of jobs) this.#add(TOMBSTONE, isStep, 1);
   }
 
-  /** Subtracts jobs that retention has removed. */
+  /** Subtracts finished jobs that were deleted, by retention or for a retry. */
   removed(jobs: readonly Counted[]): void {
     for (const { state, isStep } of jobs) this.#add(state, isStep, -1);
   }

@@ -14,7 +14,7 @@ const RARE_COLUMNS = ['delay_ms', 'run_at', 'due_at', 'session_id', 'error', 'te
 
 const UNLINK = 'DELETE FROM dependencies WHERE child = ?';
 
-/** Removes all rows of a job. Returns the state of its outcome, if it had one. */
+/** Removes all rows of a job. If it was finished, returns its final state and whether it was a step. */
 export function deleteJob(sql: Sql, seq: number): Counted | undefined {
   sql('DELETE FROM payloads WHERE key IN (?, ?)').run(seq * 2, seq * 2 + 1);
   const isStep = sql(`DELETE FROM jobs WHERE seq = ? RETURNING ${IS_STEP}`).pluck().get(seq) === 1;

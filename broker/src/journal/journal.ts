@@ -1,7 +1,7 @@
 /**
  * Reads and writes the SQLite journal, the only durable store of jobs. Each commit batch is one transaction. After
- * {@link Journal.commit} the records survive the end of this process. With durability `full` they also survive a power
- * cut, once the log is flushed; see {@link Journal.wal}.
+ * {@link Journal.commit} the batch's changes survive the end of this process. With durability `full` they also survive
+ * a power cut, once the log is flushed; see {@link Journal.wal}.
  *
  * The journal never decides anything. Every write transaction is IMMEDIATE, never an upgraded read. So SQLite's busy
  * handler works while another process reads or locks the file.
@@ -124,7 +124,7 @@ export class Journal implements Archive {
   }
 
   /**
-   * Makes the records of one commit batch durable, all or none.
+   * Writes the changes of one commit batch, all or none. After {@link wal}, the caller must still flush them.
    * @throws SqliteError; nothing was written, and the caller may try again
    * @throws Refusal if another broker has taken over the journal; nothing was written
    */

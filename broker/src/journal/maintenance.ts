@@ -3,8 +3,8 @@
  * the limits of age, number and size, oldest first. It returns free pages to the file system and checkpoints the WAL.
  *
  * It never removes unfinished jobs. Jobs of an open session also stay, so that a request which repeats such a job's id
- * still gets the result. If the journal is too large, the finished ones lose only their large arguments. A job stays
- * until the jobs that depend on it have succeeded or are gone. A step stays as long as its outermost job.
+ * still gets the result. If the journal is too large, an open session's finished jobs lose only their large arguments.
+ * A job stays until the jobs that depend on it have succeeded or are gone. A step stays as long as its outermost job.
  */
 
 import type { Database } from 'better-sqlite3';

@@ -1,7 +1,7 @@
 /**
  * Opens the journal of a state directory. If the journal is too damaged to open, it is renamed with a time stamp and a
- * new one is created. The broker then starts and reports the loss once in its log and in its status. Everything in the
- * old journal is lost to it. A journal of a newer release is never changed.
+ * new one is created. The broker then starts and reports the loss once in its log and in its status. The broker
+ * recovers nothing from the old journal. A journal of a newer release is never changed.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, lstatSync, openSync, renameSync, rmSync, statSync } from 'node:fs';

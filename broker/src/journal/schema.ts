@@ -6,10 +6,10 @@ import { Refusal } from '@reelhost/daemon/refusal';
 import type { Database } from 'better-sqlite3';
 
 /**
- * `jobs` has one small row per job, written when the job is enqueued and started. Texts over {@link INLINE_BYTES} go to
- * `payloads`. `outcomes` has one row per finished job. The broker appends it when it settles the job, and only
- * retention changes it. An outcome overrides the job's row. So an ordinary job is two rows, each written once. `state`
- * is an index into JOB_STATES; 7 is a tombstone, which keeps only the id.
+ * `jobs` has one small row per job, inserted when the job is enqueued and updated when it changes, as at its start.
+ * Texts over {@link INLINE_BYTES} go to `payloads`. `outcomes` has one row per finished job. It is added when the job
+ * ends, and overrides the job's row, so a success needs no update of `jobs`. Retention and `retry` delete both rows.
+ * `state` is an index into JOB_STATES; 7 is a {@link TOMBSTONE}, which a job becomes through `remove`, for example.
  *
  * A job without an outcome is unfinished. `meta.frontier` divides the jobs, so that a start finds the unfinished ones
  * without a walk over the history. `open_jobs` lists the unfinished jobs before the frontier. A start reads all jobs
@@ -80,7 +80,10 @@ const MIGRATIONS: readonly string[] = [
 /** Arguments and results longer than this many UTF-16 code units are stored in the table `payloads`. */
 export const INLINE_BYTES = 2048;
 
-/** The state number of a job of which only the id is kept. */
+/**
+ * The state number of a finished job whose arguments, result and error were erased. Its rows stay, so that its id
+ * remains in use.
+ */
 export const TOMBSTONE = 7;
 
 /** Migrates a journal to the current schema. @throws Refusal if a newer release wrote it */

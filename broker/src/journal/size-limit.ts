@@ -1,7 +1,7 @@
 /**
  * Finds the finished jobs that exceed the size limit. It adds up their sizes from the most recently finished backwards,
- * a page at a time. The data that unfinished jobs and open sessions keep does not count, because removing other jobs
- * cannot free it.
+ * a page at a time. A job does not count while an unfinished job or an open session needs it, because it cannot be
+ * removed yet.
  */
 import type { Sql } from './statements.js';
 

@@ -1,10 +1,10 @@
 /**
- * Maintains a marker file beside a journal in use (`broker.sqlite.in-use`). The marker names the journal and its
- * generation, and records a recent position of the log (WAL). An orderly end removes it. If the marker is there at
- * start, the last run crashed, and the marker shows what the log must contain.
+ * Maintains a marker file beside a journal in use (`broker.sqlite.in-use`). The marker has the journal's id and its
+ * count of broker starts (`generation`), and records a recent position of the log (WAL). An orderly end removes it. If
+ * the marker is there at start, the last run crashed, and the marker shows what the log must contain.
  *
- * SQLite silently opens a journal whose log was deleted, emptied or cut, although accepted jobs are missing. It would
- * even write the log of another journal into it.
+ * SQLite silently opens a journal whose log was deleted, emptied or cut, although accepted jobs are missing. SQLite
+ * would even apply the log of another journal to this one.
  *
  * Never open and close the index (`-shm`) while SQLite has the journal open. Closing a file releases all locks that
  * this process holds on it.

@@ -1,7 +1,7 @@
 /**
- * Determines whether another user may have made a connection to a socket. Its present mode is not enough, because a
- * connection can wait in the kernel's backlog while `chmod` makes the socket private again. So after any change of the
- * file, the user of each connection is looked up until the backlog has been empty once.
+ * Determines whether another user may have made a connection to a socket. The socket's present mode is not enough,
+ * because a connection can wait in the kernel's backlog while `chmod` makes the socket private again. So after any
+ * change of the file, the user of each connection is looked up until the backlog has been empty once.
  */
 import { type BigIntStats, lstatSync } from 'node:fs';
 import type { Server } from 'node:net';

@@ -55,7 +55,10 @@ function evictBorrowers(stateDirectory: string): boolean {
   return notes.length > 0;
 }
 
-/** Returns the registration file's name. Its start time and boot id rule out a later process with the same pid. */
+/**
+ * Returns the registration file's name. It includes the process's start time and the boot id, which rule out a later
+ * process with the same pid.
+ */
 function fingerprintOf(pid: number): string {
   return `${PREFIX}${pid}.${encodeURIComponent(processMark(pid) ?? '')}.${bootId() ?? ''}`;
 }

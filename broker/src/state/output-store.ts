@@ -28,7 +28,7 @@ export interface KnownJobs {
   /** The job id of each execution, by execution id. */
   running(): ReadonlyMap<string, string>;
   isKept(jobId: string): boolean;
-  /** Whether only the job's id is kept, as a tombstone. */
+  /** Whether the job has become a tombstone in the journal, for example through `remove`. */
   isRemoved?(jobId: string): boolean;
   /**
    * Whether the job's output must stay for a job that has not succeeded: a dependent job, or a step's outermost job.
@@ -54,7 +54,10 @@ const LISTING_PAUSE = 50;
 const COARSE_MS = 2_000;
 /** Eviction continues down to this share of the limit, so that the next scans need not sort and evict again. */
 const LOW_WATER = 0.95;
-/** Output that other jobs still need counts for at most this share of the limit, so it cannot displace all the rest. */
+/**
+ * Output that other jobs still need is never evicted. It uses up at most this share of the total limit, so that it
+ * cannot displace all other output.
+ */
 const NEEDED_SHARE = 0.5;
 
 export class OutputStore implements MaintenanceTask {
@@ -151,7 +154,8 @@ export class OutputStore implements MaintenanceTask {
     });
     const { maxOutputTotalBytes } = this.limits;
     if (this.#bytes <= maxOutputTotalBytes) return;
-    // Only a step's output gets this large. Evict it first, or it would displace the output of every earlier job.
+    // Only a step's output can far exceed `max_output_bytes`. Evict it first, or it would displace the output of every
+    // earlier job.
     const isOversized = ({ bytes }: Entry): boolean => bytes > 2 * (this.limits.maxOutputBytes + OVERHEAD_BYTES);
     const oldestFirst = [...this.#entries]
       .filter(([, { bytes }]) => bytes > 0)

@@ -52,8 +52,8 @@ export class SessionDirectories {
   }
 
   /**
-   * Replaces each link to a pin by a copy. No job of the session may run meanwhile. After a crash, each file is either
-   * the link or a complete copy.
+   * Replaces each of a session's links to a cached source (a pin) with a copy. No job of the session may run meanwhile.
+   * After a crash, each file is either the link or a complete copy.
    * @throws the error of the file system; ENOSPC also if a copy would leave less than `hostReserveBytes` free
    */
   async unpin(sessionId: string): Promise<void> {

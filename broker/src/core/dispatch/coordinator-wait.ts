@@ -1,6 +1,6 @@
 /**
- * Explains why a coordinator (see sharing/coordinators.ts) makes no progress. The broker adds the reason to each of its
- * progress updates, so the coordinator need not request it.
+ * Explains why a coordinator (see sharing/coordinators.ts) makes no progress. The broker adds the reason to each of the
+ * coordinator's progress updates, so the coordinator need not request it.
  */
 import { partsQueue, type WaitingView } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';

@@ -89,7 +89,7 @@ function isFullyReserved({ reserved }: Round, peer: Peer): boolean {
   return reserved.filter((other) => other.peer === peer).length >= peer.maxConcurrency;
 }
 
-/** Whether a plain Tay connection can take the job. Too large a message makes it drop all its work. */
+/** Whether a plain Tay connection can take the job. Tay's client drops all its work if a message is too large. */
 function fitsPlainWorker(core: Core, job: Job, secrets: Secrets | null): boolean {
   return fitsPlainClient(core, job.args ?? core.archive.readArgs(job), FIELD_LEVELS, secrets?.growth);
 }

@@ -3,7 +3,8 @@
  * all its resources atomically, so there is no deadlock. A job that is short of resources claims them, so that no later
  * job gets them. {@link decide} makes the decision for each job, and {@link applyDecision} acts on it.
  *
- * The job and its start are records of the batch. `execute` is an effect, so it is sent only when they are durable.
+ * The commit batch writes the job and its start to the journal. The `execute` message is sent only when both are
+ * durable.
  */
 
 import { beginExecution } from '../jobs/executions.js';
@@ -73,7 +74,8 @@ export function dispatch(core: Core): void {
  * behind a job that a pause blocks.
  */
 function keepReserved(core: Core, reserved: readonly Reserved[]): void {
-  // A round that must be repeated may not have reached every job, so the jobs keep the slots that they had reserved.
+  // Clear the earlier reservations only after a complete round. A round that must be repeated may not have reached the
+  // jobs that hold them.
   if (!core.dispatchWanted) {
     for (const job of core.lanes.reserved.keys()) job.isReserved = false;
     core.lanes.reserved.clear();
@@ -195,9 +197,9 @@ function holdBack(core: Core, job: Job): void {
 }
 
 /**
- * Sets a waiting job's resources aside, so that later jobs cannot take them. If the job waits only for a slot, this is
- * done only if it is exclusive or has been short of resources before. Otherwise later jobs could starve such a job, by
- * taking the slot and the resources alternately.
+ * Sets a waiting job's resources aside, so that later jobs cannot take them. A job that waits for a slot of its
+ * executor or queue claims only if it is exclusive or has been short of resources before. Later jobs could starve such
+ * a job by taking the slot and the resources alternately.
  */
 function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget: Budget): void {
   if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
@@ -242,8 +244,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   inheritForeign(core, job);
   job.attempt++;
   job.isClaiming = false;
-  // Stop prefetching behind a job that was interrupted before. A crash in a prefetched job could lose this job's
-  // report, which would count as another interruption.
+  // If this job was interrupted before, stop the executor's prefetching. A crash in a prefetched job could lose this
+  // job's report, which would count as another interruption.
   if (job.interruptions > 0) peer.quickTasks.clear();
   job.dueAt = null;
   core.counters.executed++;
@@ -259,8 +261,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const { runtimeId, pid, extension } = peer;
   const { idempotent_ops: ops } = declaration;
   const isDeclared = declaration.idempotent || (ops.length > 0 && ops.includes(opOf(core, job)));
-  // A step inherits its parent's idempotence. The parent would repeat an interrupted step anyway, but would fail if it
-  // saw the step fail first.
+  // A step inherits its parent's idempotence. Otherwise an interruption could fail the step, and with it a parent that
+  // is safe to run again.
   const idempotent = isDeclared || (job.step !== null && ancestorsOf(core, job)[0]?.idempotent === true);
   // The execution id must be unguessable, because an executor that knows it can resume the execution.
   const id = `${core.identity.instance}.${core.entropy.token()}`;

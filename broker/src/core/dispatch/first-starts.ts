@@ -18,8 +18,8 @@ const FIRST_POSITION = { priority: Number.POSITIVE_INFINITY, order: 0 };
 /** After this many failed starts in a row, an executor counts as broken. */
 const BROKEN_AFTER_FAILURES = 3;
 /**
- * How often a resident executor whose starts keep failing may evict another one to try again. It must still be tried,
- * because the host has forgotten its tasks, so no job from a gateway can trigger its start.
+ * How often a resident executor whose starts keep failing may evict another one to try again. The broker must make
+ * these tries itself. It has forgotten the executor's tasks, so no job from a gateway can trigger a start.
  */
 const BROKEN_TRY_EVERY_MS = 600_000;
 

@@ -22,7 +22,8 @@ export function heldWaiters(core: Core): HeldWaiters {
 
 /**
  * Flags the executions that wait for jobs which cannot start during the host's stop. Call it after a change of the
- * policy. It cannot be done when the execution is interrupted, because its waiting client has disconnected by then.
+ * policy. The flag cannot be computed later, when an execution is interrupted, because its waiting client has
+ * disconnected by then.
  */
 export function markHeldByStop(core: Core): void {
   if (!core.policy.draining) return;

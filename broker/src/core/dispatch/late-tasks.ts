@@ -1,7 +1,8 @@
 /**
- * Restarts a resident executor to see whether it registers the task of a job that has no executor. Its last process may
- * have been stopped before it had registered all its tasks. The task name may simply be mistyped, so the restart uses
- * only resources that no other work wants. Other work can evict the executor once it has started.
+ * Restarts a resident executor to see whether it registers the task of a job that has no executor. The resident
+ * executor's last process may have been stopped before it had registered all its tasks. The task name may simply be
+ * mistyped, so the restart uses only resources that no other work wants. Other work can evict the executor once it has
+ * started.
  */
 import { processNeeds } from '../model/resident.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
@@ -21,8 +22,8 @@ export function discoverLateTasks(core: Core): void {
       continue;
     }
     resident.needsDiscoverySince ??= core.now.mono;
-    // Double the delay after each try. Other jobs may evict this executor each time before it has registered all its
-    // tasks, and they must then wait for their own executor to start again.
+    // Double the delay after each try. Other jobs may keep evicting this executor before it has registered all its
+    // tasks, and each try makes them wait for their own executor to start again.
     if (!isOver(core, resident, resident.needsDiscoverySince + LATE_TASK_MS * 2 ** resident.searches - core.now.mono))
       continue;
     if (blockingResidents(core, { needs }).length > 0) evictFor(core, { needs });

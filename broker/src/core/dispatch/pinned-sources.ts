@@ -31,8 +31,8 @@ function sessionOf(core: Core, { definition: { sessionId } }: Job): Session | un
 }
 
 /**
- * Handles the end of replacing a session's pins with copies. `jobId` is the job that needed the copies. It may have
- * been cancelled since, and another job may be waiting instead.
+ * Handles the end of replacing a session's pins with copies. `jobId` is the job that needed the copies. That job may
+ * have been cancelled since, and another job may be waiting instead.
  */
 export function sessionUnpinned(core: Core, sessionId: string, jobId: string, errorCode: string | null): void {
   if (errorCode !== null) log(core, 'warn', 'session.unpin_failed', { sessionId, code: errorCode });

@@ -82,7 +82,7 @@ export function findPlacement(core: Core, job: Job, route: Route, budget: Budget
   return best;
 }
 
-/** The resources that resident executors must free by exiting before this job can start. Null if none has to exit. */
+/** The job's demand for resources, if a resident executor must exit before the job can start. Otherwise null. */
 export function evictionDemand(core: Core, job: Job, needs: Needs | null): Demand | null {
   if (needs === null || core.residents.size === 0) return null;
   const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
@@ -146,7 +146,8 @@ export function drainOrPauseBlocker(
 
 /**
  * Whether a draining executor may be stopped at any moment. It then gets no job, not even one that a running job waits
- * for. It cannot be restarted while one of its own jobs waits for other jobs.
+ * for. The answer is false while one of the executor's own jobs waits for other jobs, because its restart waits for
+ * that job.
  */
 function awaitsSuccessor(core: Core, peer: Peer): boolean {
   if (peer.rules.draining !== true) return false;

@@ -1,8 +1,8 @@
 /**
  * Decides how a job continues: it ends, waits for another attempt, or returns to its lane.
  *
- * Use {@link endExecution} when an execution has ended. Use {@link applyTransition} when the job continues without it;
- * a running execution then keeps its slot.
+ * Use {@link endExecution} when an execution has ended. Use {@link applyTransition} to change only the job's state; an
+ * execution that still runs then keeps its slot.
  */
 
 import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
@@ -295,7 +295,9 @@ function notifySubscribers(core: Core, job: Job): void {
   }
 }
 
-/** Keeps the latest results of a session. For older jobs it keeps the id, so that a repeated id never runs again. */
+/**
+ * Keeps the latest results of a session. Its older jobs become tombstones, so that a repeated id does not run again.
+ */
 function keepInSession(core: Core, job: Job, sessionId: string): void {
   const session = core.sessions.get(sessionId);
   if (session === undefined) return;
@@ -376,7 +378,8 @@ export function interruptedTransition(core: Core, execution: Execution): Transit
  * executor reconnects, and a hung executor never does.
  *
  * The answer is false if the executor may instead have died with its host. That is assumed if it is found dead during
- * the time allowed for reconnecting. It is also assumed if neither its pid nor the cause of its loss is known.
+ * the time allowed for reconnecting. Later, the answer can be true only if the cause of the loss is known, or if the
+ * executor is disconnected and its pid is known.
  */
 function hasHungUntimed(core: Core, execution: Execution): boolean {
   const { awaySince, pid, cause } = execution;
@@ -398,8 +401,8 @@ function afterInterruption(core: Core, execution: Execution): Transition {
     return { to: 'discarded', error: brokerError('executor_lost', `${executor} was stopped while the job ran`) };
   }
   if (terms.excused || execution.isGivenUp) {
-    // If no supervisor announced the stop, requeue the job behind the others. The job may have caused the stop, as with
-    // a SIGTERM for lack of memory.
+    // If no supervisor announced the executor's stop, requeue the job behind the others. The job may have caused that
+    // stop, for example by using so much memory that the executor got SIGTERM.
     if (isRepeatable(execution)) return { to: 'available', behind: !terms.excused };
     const what = execution.isHeldByStop
       ? 'the host stopped while the job waited for jobs that could not start during the stop'

@@ -29,9 +29,9 @@ export class Budget {
    */
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
-  /** The work in `#taken` that only waits, and so may be overtaken. */
+  /** The jobs and clients whose resources are subtracted although they still wait. They may be overtaken. */
   readonly #waiters: Share[] = [];
-  /** The work on resident executors, which `#taken` leaves out. */
+  /** The running and waiting work that shares a resident executor's resources. `#taken` leaves it out. */
   readonly #sharers: Share[] = [];
   readonly #passed = new Set<HoldWaiter>();
   /** By queue: the jobs that wait only for the start of their executor. */

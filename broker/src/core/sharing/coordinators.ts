@@ -20,7 +20,8 @@ export function coordinate(core: Core, execution: Execution, isBusy: boolean): v
   core.coordinators.add(execution);
   releaseHold(core, execution.executionId);
   execution.terms = { ...execution.terms, needs: null, units: undefined, hasCoordinated: true };
-  // Reset the count of interruptions. The job's parts do the work that could crash an executor, and count their own.
+  // Reset the job's count of interruptions. Its parts do the work that could crash an executor, and each has its own
+  // count.
   execution.job.interruptions = 0;
   core.records.jobs.add(execution.job);
   core.dispatchWanted = true;

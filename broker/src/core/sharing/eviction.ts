@@ -1,6 +1,6 @@
 /**
  * Stops (evicts) idle resident executors whose resources other work needs. `Budget` counts their resources as free when
- * the next work is chosen. That work still starts only when the processes that hold its resources have exited.
+ * the next work is chosen. The chosen work still starts only when the processes that hold its resources have exited.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { countOf, type Needs, sharedUnits } from '../model/needs.js';
@@ -25,8 +25,8 @@ export function blockingResidents(
   return among.filter((resident) => {
     const { name, load } = resident;
     if (load === null || name === needs.shared?.executor) return false;
-    // Every idle resident executor must exit for whole-host work. A busy one counts only if it holds needed resources,
-    // because its jobs may just be waiting for steps, and a whole-host step may run beside such jobs.
+    // Every idle resident executor must exit for whole-host work. A busy one must exit only if it holds needed
+    // resources. Its jobs may just be waiting for steps, and a whole-host step may run beside such jobs.
     if (needs.exclusive && !isBusy(core, resident)) return true;
     return scarce.some((each) => countOf(load.uses, each) > 0) || sharedUnits(units, load.units).length > 0;
   });

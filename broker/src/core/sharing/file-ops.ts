@@ -6,7 +6,8 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
- * The needs that an executor's rules add to a job. A session's op that is in the attribute `fileOps` gets no resources.
+ * The needs that an executor's rules add to a job. They add no resources to a session's op that the executor lists in
+ * its task attribute `fileOps`.
  */
 export function executorNeeds(core: Core, job: Job, peer: Peer | null): Needs | null {
   const needs = peer?.rules.needs ?? null;

@@ -1,7 +1,7 @@
 /**
  * Keeps the queue positions of a client that waits for a hold. The client may wait for several pieces of work, such as
- * the model relay's requests. Each gets its own position when the client first lists it. Only the oldest position
- * blocks jobs, and no later work inherits it.
+ * the model relay's requests. Each gets its own position when the client first lists it. Only the oldest piece blocks
+ * jobs. When it is gone, the client falls back to the position of its next piece.
  */
 import { type HoldWaiter, isAhead, type Position } from '../model/hold.js';
 import { countOf, type Needs } from '../model/needs.js';
@@ -41,8 +41,8 @@ export function lastPosition({ claims, lanes }: Core, { uses }: Needs): Position
 }
 
 /**
- * Raises a client's priority to that of later jobs, up to 0. Otherwise those jobs could starve a client that is queued
- * behind a job of low priority.
+ * Raises a client's priority to that of the jobs that were queued after it, but not above 0. Otherwise those jobs could
+ * starve a client that is queued behind a job of low priority.
  */
 function raisedPosition({ claims, executions }: Core, { priority, order }: Position): Position {
   const later = [...claims, ...executions.values()].filter(({ job }) => job.order > order);
@@ -55,7 +55,8 @@ function raisedPosition({ claims, executions }: Core, { priority, order }: Posit
 export function budgetAt(core: Core, position: Position | null, needs: Needs): Budget {
   const budget = new Budget(core);
   for (const claim of core.claims) if (position === null || isAhead(claim.job, position)) budget.take(claim.needs);
-  // A client and a resident executor that wants to start both wait if the other is ahead. The client wins a tie.
+  // A client waits behind earlier resident executors that want to start, and such an executor waits behind earlier
+  // clients. The client wins a tie.
   for (const other of core.holdWaiters.values()) {
     const isClient = other.needs.shared === undefined;
     if (isClient === (needs.shared === undefined)) continue;

@@ -21,9 +21,9 @@ export function recordOps(core: Core, peer: Peer): void {
 }
 
 /**
- * Records which ops an executor lists after `register_tasks`. A stopping executor never sends that request. So if an
- * executor has withdrawn its tasks and now registers none, other executors may take its ops. A new process that
- * registers no task keeps the recorded ops, and so does a draining executor.
+ * Records which ops an executor lists after `register_tasks`. An executor that has withdrawn its tasks and now
+ * registers none gives its ops up to other executors. It is not stopping, because a stopping executor never sends that
+ * request. A new process that registers no task keeps the recorded ops, and so does a draining executor.
  */
 export function recordRegistration(core: Core, peer: Peer): void {
   if (peer.tasks.size > 0) recordOps(core, peer);
@@ -45,7 +45,8 @@ export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
 
 /**
  * Handles an executor's reconnect; call it after `hello`. A process that had listed ops may have withdrawn them while
- * it was disconnected. So {@link awaitStop} frees those ops for other executors unless it registers a task again.
+ * it was disconnected. So {@link awaitStop} frees those ops for other executors unless the process registers a task
+ * again.
  */
 export function recordReturn(core: Core, peer: Peer): void {
   const lists = core.keptOps.get(keeperName(peer) ?? '') ?? [];

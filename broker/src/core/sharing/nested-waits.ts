@@ -23,7 +23,7 @@ const MAX_EXAMINED = 1_024;
 export interface HeldWaiters {
   /** The executions that wait for a job which would not start during a stop. Computed even if no stop has begun. */
   readonly byStop: ReadonlySet<Execution>;
-  /** The subset of `byStop` that `stop --drain` would block too. */
+  /** The subset of `byStop` whose awaited job would not start during `stop --drain` either. */
   readonly byDrain: ReadonlySet<Execution>;
   /** The executions that wait for a job which the current pause keeps queued. Empty unless the host is paused. */
   readonly byPause: ReadonlySet<Execution>;
@@ -39,7 +39,7 @@ export function waitersOf(core: Core, job: Job): Execution[] {
 
 /**
  * The executions whose wait for `job` lets it start during a pause or a stop. A client with `passive_wait` normally
- * lets no job start. It does count if the job that it watches already runs, so that the parts of that job can start.
+ * lets no job start. But if the job that such a client watches already runs, its wait lets the parts of that job start.
  */
 export function activeWaitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(

@@ -33,7 +33,10 @@ export function readGate(core: Core): void {
   core.dispatchWanted = true;
 }
 
-/** Finds the rules of a connection. A connection that the policy no longer names keeps its last rules until it ends. */
+/**
+ * Sets a connection's executor name, rules and slots from the policy. A connection that the policy no longer names
+ * keeps its last rules until it ends.
+ */
 export function identify(core: Core, peer: Peer): void {
   for (const [name, rules] of core.policy.executors) {
     const key = peer.isPlaceholder ? peer.name : peer.runtimeId;
@@ -85,8 +88,8 @@ export function termsOf(
 }
 
 /**
- * Applies the current policy to an execution. It gains any newly required resources, and keeps its old ones and their
- * units.
+ * Applies the current policy to an execution. The execution gains any newly required resources, and keeps its old ones
+ * and their units.
  */
 export function renewTerms(core: Core, execution: Execution): void {
   const { job, connection: peer, terms: before } = execution;

@@ -66,7 +66,8 @@ export function spaceMeasured(core: Core, freeBytes: number): void {
 }
 
 function registryFields(core: Core, subscriber: Peer, prefix: string): string {
-  // Omit an executor that has never run, because it has declared no attributes yet. The subscription starts it.
+  // Omit an executor that has never run, because it has declared no attributes yet. A subscriber that needs running
+  // executors makes it start.
   const hasRun = ({ name }: Peer): boolean => core.standby.get(name ?? '')?.retired !== null;
   const executors = listedExecutors(core).filter((peer) => hasRun(peer) || !needsLiveRegistry(subscriber));
   return `,"runtimes":${runtimesText(core, prefix, null, executors)},"space":${JSON.stringify(spaceView(core))}`;
@@ -74,8 +75,8 @@ function registryFields(core: Core, subscriber: Peer, prefix: string): string {
 
 /**
  * All executors as JSON text, with the tasks whose key begins with `prefix`. If that is too large for a frame, the
- * executors with the most tasks are shown without them. So one executor with too many tasks cannot hide the others.
- * With `held`, each executor lists its jobs.
+ * executors with the most tasks are shown without them. So one executor with too many tasks cannot hide the others. If
+ * `held` is given, each executor's entry lists its running jobs too.
  */
 export function runtimesText(
   core: Core,

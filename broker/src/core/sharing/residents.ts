@@ -3,9 +3,9 @@
  *
  *   the policy names a `start_id` → loading → loaded → unloading → the policy no longer names it
  *
- * The supervisor starts a process only for a load that is in the journal, and withdraws its `start_id` only when that
- * process and its programs have exited. Nothing else ends a load, not even a timer, a lost connection or a restart of
- * the broker.
+ * A load is the broker's grant of resources to one process. The supervisor starts that process only once the load is in
+ * the journal. It withdraws the `start_id` only when the process and its programs have exited. Nothing else frees the
+ * resources, not even a timer, a lost connection or a restart of the broker.
  */
 import { RawJson } from '@reelhost/protocol';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
@@ -70,7 +70,8 @@ function processExited(core: Core, resident: Resident, { state }: Load): void {
   if (state === 'loading') record(core, resident, { overdueMs: undefined });
   if (state === 'loading' || state === 'overdue') {
     const failures = { count: (resident.record.failures?.count ?? 0) + 1, at: hostTime(core) };
-    // Forget the tasks, or their jobs would stay at the head of the queue and trigger one failing start after another.
+    // Forget the executor's tasks, or their jobs would stay at the head of the queue and trigger one failing start
+    // after another.
     forgetTasks(core, resident, { hasFailed: true, failures });
   }
   if (state !== 'unloading') unload(core, resident);

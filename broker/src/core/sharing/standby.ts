@@ -1,9 +1,9 @@
 /**
  * Lets a supervisor stop idle executors and start them again for a job. docs/reference/local-protocol.md, Standby.
  *
- * The broker decides that an executor is idle in the same transition in which it stops giving it jobs, so a stop cannot
- * race with a dispatch. A placeholder keeps the executor's registration. A job that is placed on the placeholder
- * triggers the executor's start.
+ * An executor gets no more jobs from the moment that the broker declares it idle, so its stop cannot race with a
+ * dispatch. A placeholder keeps the executor's registration. A job that is placed on the placeholder triggers the
+ * executor's start.
  */
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
 import { attributesShowFault } from '@reelhost/protocol/internal';
@@ -108,8 +108,8 @@ export function startForSubscriber(core: Core, subscriber: Peer): void {
 }
 
 /**
- * Starts the standby executors of a new session's task together, because the session's ops would otherwise start them
- * one after another.
+ * Starts the standby executors that serve a new session's task and have `standby_when_watched`. The session's ops would
+ * otherwise start them one after another.
  */
 export function startForSession(core: Core, task: string): void {
   for (const { placeholder } of core.standby.values()) {

@@ -1,10 +1,10 @@
 /**
- * Decides which units of a resource an execution gets. They are stored in its `ExecutionTerms`, so they are as durable
- * as its hold and never change while it runs.
+ * Decides which units of a resource an execution gets. The units are stored in its `ExecutionTerms`, so they are as
+ * durable as its hold and never change while it runs.
  *
- * After a reload, the held units and the policy can disagree. A held unit that the policy no longer lists does not
- * count against the listed ones. An execution that began before its resource had named units still counts. Its program
- * probably uses the default device, so the first free units are left to it.
+ * After a reload of the policy, the held units may differ from those that it lists. A held unit that the policy no
+ * longer lists does not count against the listed ones. An execution that began before its resource had named units
+ * still uses up capacity. Its program probably uses the default device, so the first free units are left to it.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { HoldWaiter } from '../model/hold.js';
@@ -28,7 +28,10 @@ function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefin
   return core.residents.get(needs?.shared?.executor ?? '')?.load?.units;
 }
 
-/** The names of the resources of which a waiting client wants a unit that the resident executor in `needs` holds. */
+/**
+ * Finds the units that a waiting client wants and that the resident executor in `needs` holds. Returns the names of
+ * their resources.
+ */
 export function awaitedOfResident(core: Core, { units }: HoldWaiter, needs: Needs | null): string[] {
   return sharedUnits(units, residentUnits(core, needs));
 }

@@ -1,6 +1,6 @@
 /**
- * Finds waits that can never end. A running job waits for its steps, and for the jobs that its programs watch. It is
- * stuck if one of those could not end even after all work that is not stuck has ended.
+ * Finds waits that can never end. A running job waits for its steps, and for the jobs that its programs watch. The
+ * running job is stuck if an awaited job could not end even after all work that is not stuck has ended.
  *
  * One wait is aborted at a time, because that may free the others. If the awaited job is a step, the broker fails it.
  * Otherwise the broker only notifies the client, because the awaited job is independent.
@@ -152,7 +152,8 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
 
 /**
  * Whether a job is new work, which a drain does not start: it is in no session, is no step, and no running job waits
- * for it. A wait for such a job is aborted. That affects only another user's client, because `waitersOf` ignores it.
+ * for it. A client's wait for such a job is aborted. Only another user's client can be in that position, because
+ * `waitersOf` ignores its waits.
  *
  * A client with `passive_wait` counts as waiting here, because its script could ignore an aborted wait and succeed. The
  * host's stop interrupts that script instead.

@@ -110,8 +110,8 @@ export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, co
 }
 
 /**
- * Returns what running work leaves a step short of: the whole host, a resource, or nothing. Unlike {@link Budget.lack},
- * it lets the step run beside its ancestors and borrow their resources.
+ * Returns what a step lacks because of running work: the whole host, a resource, or nothing. Unlike
+ * {@link Budget.lack}, it lets the step run beside its ancestors and borrow their resources.
  */
 export function stepShortage(
   core: Core,

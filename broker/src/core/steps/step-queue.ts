@@ -35,7 +35,8 @@ export function shortageInQueue(
 /** The needs of the waiters that a step must not overtake. */
 function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
   const runs = runsBehindSteps(core);
-  // This budget counts the resources that `runs` hold, and those wanted by the jobs and clients that `runs` block.
+  // `runs` may be waiting for a queued step. This budget counts their resources, and those wanted by the jobs and
+  // clients that they block.
   const blocked = new Budget(core, among(runs));
   const ahead: Needs[] = [];
   const clients = new Map(core.holdWaiters);

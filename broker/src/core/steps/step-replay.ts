@@ -11,18 +11,18 @@ import type { Core } from '../state.js';
 import { ledgerOf, recordStep } from './step-records.js';
 import { isStopped } from './unfinished-steps.js';
 
-/** Whether a request with the same arguments gets this finished job back. */
+/** Whether a later attempt that requests this step with the same arguments gets the finished job, not a new run. */
 export function isReplayable(job: Job, { course }: StepRecord): boolean {
   return hasFailed(job) ? course.isPassed === true : course.followsCutOff !== true;
 }
 
-/** Numbers a request that gets a new job, and returns the step's new history. */
+/** Numbers a step request that gets a new job, and returns the step's new history. */
 export function newRun(ledger: StepLedger, earlier: StepRecord | undefined): StepCourse {
   const requestNumber = ++ledger.requests;
   return { asked: requestNumber, ran: requestNumber, firstEnded: earlier?.course.firstEnded };
 }
 
-/** Records a request that gets the job of an earlier attempt. */
+/** Records a step request that is answered with the job of an earlier attempt. */
 export function recordReplay(core: Core, ledger: StepLedger, record: StepRecord, job: Job): void {
   const staleAfter = lastRepeatedBefore(ledger, record)?.path;
   const course = { ...record.course, asked: ++ledger.requests, staleAfter, refused: undefined };
@@ -31,7 +31,7 @@ export function recordReplay(core: Core, ledger: StepLedger, record: StepRecord,
   if (!hasFailed(job)) passFailures(core, ledger, replayed);
 }
 
-/** Records a refused request, because a script without `set -e` goes on as if the step had run. */
+/** Records a refused step request, because a script without `set -e` goes on as if the step had run. */
 export function recordRefusal(core: Core, record: StepRecord, refused: StepCourse['refused']): void {
   recordStep(core, { ...record, course: { ...record.course, refused } });
 }
@@ -100,8 +100,9 @@ function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }
 }
 
 /**
- * Marks as `isPassed` the steps that had failed before `success` was requested, because the script continued after
- * them.
+ * Handles the steps of the same attempt that had failed before `success` was requested. The script continued after
+ * them, so they are marked `isPassed`, and later attempts replay their failures. A background server's failure is
+ * cleared instead, so that the step runs again.
  */
 function passFailures(core: Core, { records }: StepLedger, success: StepRecord): void {
   for (const record of records.values()) {

@@ -107,7 +107,7 @@ function rootOf(core: Core, id: string): Job {
 export function addStep(core: Core, job: Job, { terms, record, origin, old }: NewStep): void {
   const root = rootOf(core, terms.root);
   if (old === null) root.stepCount = countSteps(core, root) + 1;
-  // Keep the old job if another job names it in `after`, because that job must still see the failure.
+  // Keep the step's old job if another job names it in `after`, because that dependent must still see its failure.
   else if ([...dependentsFinder(core)(old.id)].length === 0) tombstoneJob(core, old);
   job.step = terms;
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;

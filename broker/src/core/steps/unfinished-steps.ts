@@ -14,7 +14,7 @@ import { ledgerOf } from './step-records.js';
 /** Limits the names in `UndeliveredStep.unstored`, because they are written to the job's row while the disk is full. */
 const MAX_UNSTORED_STEPS = 256;
 
-/** The message of `step_unfinished`, or undefined if the job may succeed. */
+/** The message of the error `step_unfinished`, or undefined if the job may succeed. */
 export function whyUnfinished(core: Core, execution: Execution, report: Succeeded): string | undefined {
   const step = unfinishedStep(core, execution, report);
   if (step !== undefined)
@@ -37,7 +37,8 @@ export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?
   if (execution === undefined) return;
   const { job, executionId: askedIn } = execution;
   const step = named?.step;
-  // Compare only the outermost jobs, because a replayed step may have an earlier job of this script as its parent.
+  // Ignore a step of another script. Compare only the outermost jobs, because a replayed step may have an earlier job
+  // of this script as its parent.
   if (named !== null && step?.root !== (job.step?.root ?? job.id)) return;
   const earlier = job.undeliveredStep?.askedIn === askedIn ? job.undeliveredStep.unstored : [];
   if (earlier === undefined) return;
@@ -107,7 +108,7 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
     const { programAskedAt: requestedAt } = course;
     const step = askedIn === executionId ? findJob(core, id) : null;
     if (requestedAt === undefined || step === null || step === 'expired') continue;
-    // A replayed step has ended before its request, so use the later time.
+    // A replayed step has ended before it was requested, so the time of the request counts as its end.
     const endedAt = Math.max(requestedAt, step.completedAt ?? 0);
     const during = leftovers.filter(({ since, until }) => endedAt > since && requestedAt <= until);
     // If the step was stopped before the executor signalled the script's remaining processes, the script itself has
