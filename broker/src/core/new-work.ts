@@ -1,7 +1,7 @@
 /**
- * Decides whether the broker accepts new work. It accepts none while it cannot write its journal, and only steps while
- * it stops. With less free disk space than `host_reserve_bytes`, it refuses new sessions and new jobs outside sessions.
- * Open sessions continue.
+ * Decides whether the broker accepts new work. It accepts none while it cannot write its journal. While it is stopping,
+ * it accepts only steps of running jobs. With less free disk space than `host_reserve_bytes`, it refuses new sessions
+ * and new jobs outside sessions. Open sessions continue.
  */
 import type { Peer } from './model/peer.js';
 import { type Core, type RequestRef, refuse } from './state.js';

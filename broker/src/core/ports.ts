@@ -11,7 +11,7 @@ import type { ResidentRecord } from './model/resident.js';
 import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
 
-/** The jobs and sessions that are in the journal and not in memory. */
+/** The core's read access to the journal, for the jobs, sessions and other data that it does not keep in memory. */
 export interface Archive {
   /** A job, `expired` when only its id is kept, or null. */
   findJob(id: string): Job | 'expired' | null;

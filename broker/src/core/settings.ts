@@ -189,8 +189,9 @@ const NESTED_LIMITS: readonly (readonly [LimitKey, LimitKey, number])[] = [
 ];
 
 /**
- * Builds the settings from the limits that the operator has set. An unset limit is adjusted to the limits it must fit
- * into. Returns an error sentence if two set limits contradict each other. Each value must already be in its range.
+ * Builds the settings from the limits that the operator has set. An unset limit is raised or lowered as
+ * {@link NESTED_LIMITS} requires. Returns an error sentence if two set limits contradict each other. Each value must
+ * already be in its range.
  */
 export function settingsOf(
   named: Readonly<Partial<Record<LimitKey, number>>>,

@@ -1,6 +1,6 @@
 /**
- * The state of a broker, and the few operations that every part of the core uses: recording, replying, logging. This
- * file makes no decisions.
+ * The state of a broker, and the few operations that every part of the core uses, such as replying, logging and setting
+ * timers. This file makes no decisions.
  */
 
 import { type ErrorCode, encodeError, quote, type Request } from '@reelhost/protocol';

@@ -182,7 +182,7 @@ export class Engine {
     return { records: core.records, effects: core.effects };
   }
 
-  /** Begins a new commit batch. Call it when the records of the current one are in the journal. */
+  /** Begins a new commit batch. Call it once the records that `endTurn` has returned are in the journal. */
   committed(): void {
     const core = this.#core;
     for (const job of core.records.jobs) {
@@ -205,5 +205,5 @@ export class Engine {
   }
 }
 
-/** Arguments up to this size stay in memory when the journal has them. */
+/** A job's arguments up to this size stay in memory after the commit, even beyond `resident_args_bytes`. */
 const KEPT_ARGS_BYTES = 2048;

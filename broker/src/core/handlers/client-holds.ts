@@ -5,7 +5,8 @@
  * (hold-positions.ts) as long as it repeats the request, so that later jobs cannot starve it.
  *
  * The hold's journal row stays after a release until the connection closes, so only the first `hold` waits for the
- * disk. A restarted broker therefore counts the resources as held until the client reconnects or is dead.
+ * disk. A restarted broker therefore counts the resources as held until the client reconnects or dies, or the hold
+ * expires.
  */
 import { usesFault } from '@reelhost/protocol';
 import { dispatch } from '../dispatch/dispatch.js';
@@ -127,7 +128,8 @@ function keep(core: Core, peer: Peer, request: Request, demand: Demand, present:
       : { pid: stored.run.pid, mark: stored.run.terms.mark };
   const { pid = null, mark = null } = found || {};
   const terms: ExecutionTerms = { ...NO_TERMS, ...demand, identity: key, mark };
-  // Store the hold's timeout as paused, because its journal row is not updated when the client extends the hold.
+  // Store the hold's clock as paused, so that a restarted broker allows the full timeout. A running clock would expire
+  // too early, because extending the hold does not update its journal row.
   const clock = { since: hostTime(core), heldAt: hostTime(core) };
   const startedAt = present?.run.startedAt ?? core.now.wall;
   const run = { executionId: key, runtimeId: peer.runtimeId, pid, extension: true, idempotent: false, startedAt };

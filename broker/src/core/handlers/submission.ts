@@ -2,8 +2,9 @@
  * Handles `enqueue`: creates a durable job, or finds the job with the same id.
  *
  * An id always means the same job. A request with the same definition gets the existing job, and one with a different
- * definition is refused. Within a session, the latter gets the existing job with `conflict: true`, because a repeated
- * op must get the first answer. A removed job whose id is still recorded never runs again.
+ * definition is refused. Within a session, a different definition gets the existing job with `conflict: true` instead,
+ * because a repeated op must get the same answer as the first time. A removed job whose id is still recorded never runs
+ * again.
  */
 
 import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';

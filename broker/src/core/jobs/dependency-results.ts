@@ -1,7 +1,7 @@
 /**
  * Builds the `after` field of an execute message, which says how the dependencies of a job have ended. Results and
- * errors are included as long as they fit, and never in part. The executor requests the others, which the journal keeps
- * until the job has succeeded.
+ * errors are included as long as they fit, and never in part. The executor can request any that are left out, because
+ * the journal keeps a job's dependencies until that job has succeeded.
  */
 import { isWithin, quote } from '@reelhost/protocol';
 import { findJob, resultOf } from '../lookup.js';

@@ -11,7 +11,10 @@ import { type Core, push, type RequestOf, reply } from '../state.js';
 const PUSH_INTERVAL_MS = 250;
 const MAX_LISTED_JOBS = 32;
 const MAX_LISTED_SESSIONS = 1_024;
-/** The most finished jobs, and sessions, to read for a `watch_ends` subscriber. The journal read blocks the broker. */
+/**
+ * The maximum number of finished jobs, and of closed sessions, to read from the journal for `missed_since`. The limit
+ * is needed because the read blocks the broker.
+ */
 const MAX_MISSED_ENDS = 5_000;
 
 export function watchEnds(core: Core, peer: Peer, request: RequestOf<'watch_ends'>): void {

@@ -48,7 +48,10 @@ export function executionOf(core: Core, job: Job): Execution | null {
   return job.execution === null ? null : (core.executions.get(job.execution.executionId) ?? null);
 }
 
-/** Whether an execution without a connection has certainly ended. A disconnected executor may still be working. */
+/**
+ * Whether an execution without a connection counts as ended. That is so if its executor's process is dead, or if the
+ * executor cannot resume it for lack of `reelhost.1`. Any other disconnected executor may still report.
+ */
 export function hasEnded(core: Core, execution: Execution): boolean {
   return !execution.extension || isDead(core, execution.pid, execution.terms.mark);
 }

@@ -1,7 +1,7 @@
 /**
  * Decides when the resources of an execution are free: when its executor reports, reconnects without the work, or is
  * dead and its programs are gone. A cancel, a timeout, a lost connection or a restart of the broker does not prove that
- * the work has stopped.
+ * the work has stopped. The hold of a disconnected executor can also expire without such proof; see {@link awaitEnd}.
  *
  * A leftover is the hold of an execution that its job no longer waits for, but whose work may still run. Even an
  * execution without resources gets one, because a whole-host job must wait for it too. A parent's hold also lasts until
@@ -164,7 +164,8 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
 /**
  * Checks the holds of executions that the broker gave up while their executor was disconnected. A hold is released if
  * the executor's `resume` list shows that the work has ended. For running work, the broker asks the executor for a
- * report if {@link isAwaited} is true, or the job has a session or steps. The other holds expire by themselves.
+ * report if {@link isAwaited} is true, or the job has a session or steps. Holds of other running work are left to
+ * expire.
  */
 export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {

@@ -10,13 +10,17 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
- * Whether a peer may be an executor for a task. Only the owner's peers may run a `[[task]]` or queued commands. Such a
- * task is recognised by its executor, which `reelhost up` names `task:NAME`.
+ * Whether a peer may be an executor for a task. Only the owner's peers may serve a task for which the policy has an
+ * executor named `task:NAME`, as it has for each `[[task]]`. {@link mayServe} adds the rule for queued commands.
  */
 export function mayOffer(core: Core, peer: Peer, task: string): boolean {
   return !peer.isForeign || !core.policy.executors.has(`task:${task}`);
 }
 
+/**
+ * Whether a peer may run a job. Besides the rule of {@link mayOffer}, only the owner's peers may run a job that has an
+ * order, such as a queued command.
+ */
 export function mayServe(core: Core, peer: Peer, { id, definition }: Job): boolean {
   return !peer.isForeign || (!hasCommandOrder(id) && mayOffer(core, peer, definition.task));
 }

@@ -5,10 +5,11 @@
  *
  * A timer cannot detect such a drop, because a blocked client may still start a synchronous task. So the broker sends a
  * ping, and a second one after the pong. The first pong can overtake a `started`, because the client answers the ping
- * before it runs its new tasks. It cannot read the second ping without having run them, and it writes its messages in
- * order.
+ * before it runs its new tasks. The second pong cannot, because the client runs those tasks before it reads another
+ * ping, and writes its messages in order.
  *
- * Other executors may omit `started`, or send it late. Once a connection has done so, only its reports free its slots.
+ * Other executors may omit `started`, or send it late. Once an executor has done so, the broker stops probing it, and
+ * waits for its report on each cancelled execution.
  */
 import type { Execution } from '../model/execution.js';
 import type { Peer } from '../model/peer.js';

@@ -62,7 +62,10 @@ export class Execution implements StoredExecution {
   ) {}
 }
 
-/** Whether the job runs again after an orderly stop. Its executor or its submitter must have allowed a second run. */
+/**
+ * Whether the job runs again after an orderly stop. It does if it is idempotent, allows retries, or runs outside a
+ * session on an executor without `reelhost.1`. A job of a lost session never does.
+ */
 export function isRepeatable(run: Pick<Execution, 'job' | 'session' | 'idempotent' | 'extension'>): boolean {
   const { job, session, idempotent, extension } = run;
   const { sessionId, maxAttempts } = job.definition;

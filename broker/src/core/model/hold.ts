@@ -1,6 +1,6 @@
 /**
- * Defines holds and their waiters. A hold records the resources that one execution uses. It ends when the work has
- * stopped, which may be long after its job has ended.
+ * Defines holds and their waiters. A hold records the resources that one execution uses. It lasts until the work has
+ * stopped or the hold expires, which may be long after the execution's job has ended.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { StoredExecution } from './job.js';
@@ -13,7 +13,7 @@ import type { Timer } from './timers.js';
  */
 export const NO_JOB = '';
 
-/** A position in the queue, directly behind the job with this priority and order. */
+/** A position in the queue, directly behind the job with this `priority` and `order` (its rank by age). */
 export type Position = { readonly priority: number; readonly order: number };
 
 /**
@@ -36,10 +36,10 @@ export function isAhead(job: Position, { priority, order }: Position): boolean {
 export class Hold {
   /**
    * Whether the work may still run although its job has ended or was requeued, or its client has disconnected. An
-   * execution's hold needs a row of its own in the journal only from then on.
+   * execution's hold gets its own journal row only once this is set.
    */
   isLeftover = false;
-  /** Monotonic ms at which `isLeftover` was set; not durable. */
+  /** Monotonic ms at which an execution's hold became a leftover. Not durable, so it is null after a restart. */
   leftAt: number | null = null;
   /** Whether the execution itself has stopped, and the hold remains only until its steps have stopped too. */
   awaitsSteps = false;

@@ -54,8 +54,8 @@ export interface ExecutionTerms {
   /** How long the executor may be silent; 0 for the broker's default. */
   readonly silenceMs: number;
   /**
-   * Whether an interruption does not count against the job. That applies while the executor drains, as in an orderly
-   * stop, and to a prefetched job that had not started when its executor was lost.
+   * Whether an interruption is treated as an orderly stop, which does not count towards `max_interruptions`. Set while
+   * the executor drains, and for a prefetched job that had not started when its executor was lost.
    */
   readonly excused: boolean;
   readonly needs: Needs | null;
@@ -181,7 +181,7 @@ export class Job {
   state: JobState = 'available';
   /** Number of the current or last attempt, 0 before the first. */
   attempt = 0;
-  /** The attempts before the last `retry` request. They do not count against `maxAttempts`. */
+  /** How many attempts were made before the last `retry` request. They do not count against `maxAttempts`. */
   spentAttempts = 0;
   interruptions = 0;
   /** How often the executor was stopped without notice during this job; not durable. See peers/unannounced-stops.ts. */
@@ -218,7 +218,10 @@ export class Job {
   cancelId: string | null = null;
   /** Set if another user has submitted, run or cancelled this job or a dependency. See jobs/ownership.ts. */
   foreign: ForeignPart | null = null;
-  /** The id of the outermost job of the script that has submitted or last retried this job. */
+  /**
+   * The id of the job whose script has submitted or last retried this job, if any. If that script runs as a step, this
+   * is the id of the step's root job.
+   */
   fromJob: string | null = null;
   /** Null unless this job is a step of another job. */
   step: StepTerms | null = null;

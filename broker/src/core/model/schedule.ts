@@ -4,7 +4,7 @@ import { labelsOf, type Submitter } from '@reelhost/protocol/internal';
 import type { JsonText } from './job.js';
 import type { Timer } from './timers.js';
 
-/** A schedule as it was declared. Repeating an equal declaration under the same id changes nothing. */
+/** A schedule as it was declared. Repeating an equal declaration under the same id keeps its firing times. */
 export interface ScheduleDefinition {
   readonly task: string;
   readonly args: JsonText;

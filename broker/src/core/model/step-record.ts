@@ -3,7 +3,10 @@
 /** The immutable fields that identify a step. */
 export interface StepTerms {
   readonly parent: string;
-  /** The outermost job. It keeps the records, because a nested parent gets a new id each time that it runs again. */
+  /**
+   * The id of the outermost job. Step records are stored under this id, because a parent that is itself a step gets a
+   * new id each time that it runs again.
+   */
   readonly root: string;
   /** The names of the steps from the root down to this one. */
   readonly path: readonly string[];
@@ -57,7 +60,7 @@ export interface StepCourse {
   readonly programAskedAt?: number | undefined;
 }
 
-/** A step whose output has not reached its script whole. */
+/** A step whose output has not fully reached the parent's script, or that the broker could not store. */
 export interface UndeliveredStep {
   readonly askedIn: string;
   /** A clause for the job's error message. It says which step's output is missing, or that a step was not stored. */

@@ -3,7 +3,7 @@ import { Heap } from './heap.js';
 
 /** The time at which the core handles an input. */
 export interface Moment {
-  /** UTC ms; may jump. Used for due times that people choose (`run_at`, cron) and for records. */
+  /** UTC ms; may jump. Used for due times that people choose (`run_at`, cron) and for stored timestamps. */
   readonly wall: number;
   /** Monotonic ms; never jumps, and stands still during sleep. Used for every duration. */
   readonly mono: number;

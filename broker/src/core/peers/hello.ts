@@ -1,9 +1,9 @@
 /**
  * Admits connections and handles `hello`. See Tay v1, section 3.1, and docs/reference/local-protocol.md, Negotiation.
  *
- * At the connection limit, the broker closes the oldest idle connection of the program (by `runtime_id`) with the most
- * connections. So a program that leaks connections loses its own, and locks nobody else out. Part of the limit is
- * reserved for clients.
+ * At the connection limit, the broker tries to close an idle connection. It first looks at programs (by `runtime_id`)
+ * with many connections, so that a program that leaks connections loses its own. Part of the limit is reserved for
+ * clients.
  */
 
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';

@@ -1,7 +1,7 @@
 /**
  * Parses and evaluates five-field cron expressions at a fixed offset from UTC. Tay v1, section 3.3: `*`, numbers,
- * ranges, steps and lists. There are no names, and 7 is Sunday. Day of month and weekday are OR-ed when both are
- * restricted. zoned-cron.ts adds daylight saving time.
+ * ranges, steps and lists. Months and weekdays cannot be given by name, and weekday 7 is Sunday, like 0. Day of month
+ * and weekday are OR-ed when both are restricted. zoned-cron.ts adds daylight saving time.
  */
 
 /** A parsed expression: which values of each field match. */

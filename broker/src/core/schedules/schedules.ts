@@ -2,9 +2,9 @@
  * Declares, fires and cancels schedules. A firing and the schedule's next time are stored in one transaction. The id of
  * the job comes from the schedule and the due time. So a restart neither loses nor repeats a stored firing.
  *
- * Cron follows the wall clock. `every` fires when either the wall clock or the monotonic clock says so, so it is due
- * after the machine has slept. The recorded next time never moves back, because a wall clock that is behind may be
- * corrected, and the schedule would then fire early.
+ * Cron follows the wall clock. `every` fires once its interval has passed on either the wall clock or the monotonic
+ * clock, so time in which the machine sleeps counts too. The recorded next time never moves back, because a wall clock
+ * that is behind may be corrected, and the schedule would then fire early.
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
@@ -273,7 +273,7 @@ function scheduleDue(core: Core, schedule: Schedule): void {
     return;
   }
   if (busy !== undefined && definition.overlap === 'skip') {
-    // Wait instead of skipping the firing, because after a power cut the earlier job only seems to be running.
+    // Wait instead of skipping the firing, because after a power cut the earlier job may only seem to be running.
     if (isExecutorDisconnected(core, busy)) return fireIn(core, schedule, RETRY_MS);
     log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt });
     return advanceSchedule(core, schedule);
@@ -290,7 +290,10 @@ function isExecutorDisconnected(core: Core, jobId: string): boolean {
   return core.executions.get(executionId ?? '')?.connection === null;
 }
 
-/** Counts a firing, even a skipped one, against `max_firings`, so that frequent schedules cannot starve requests. */
+/**
+ * Counts a firing, even a skipped one, against `max_firings`, so that frequent schedules cannot starve requests.
+ * Returns false if this second's limit is exceeded.
+ */
 function mayFire(core: Core): boolean {
   if (core.now.mono >= core.firings.since + 1000) core.firings = { since: core.now.mono, count: 0 };
   return ++core.firings.count <= core.settings.maxFirings;

@@ -30,7 +30,7 @@ export function openSession(core: Core, peer: Peer, request: RequestOf<'open_ses
       return refuse(core, peer, request, 'session_conflict', `session ${id} belongs to another owner`);
     }
   } else if (refuseNewWork(core, peer, request, true)) return;
-  // At `max_sessions`, close the session that lost its executor first, rather than refuse a new one.
+  // At `max_sessions`, close the session that has been without its executor the longest, rather than refuse a new one.
   else if (core.sessions.size >= maxSessions && !forgetOldestLost(core)) {
     return refuseFull(core, peer, request, 'sessions', `the broker holds ${maxSessions} sessions`);
   }
@@ -181,7 +181,7 @@ export function keepLost(core: Core, session: Session): void {
   if (core.lostSessions.size > maxLostSessions) forgetOldestLost(core);
 }
 
-/** Closes the session that lost its executor first. Returns false if there is no such session. */
+/** Closes the lost session that has been without its executor the longest. Returns false if no session is lost. */
 function forgetOldestLost(core: Core): boolean {
   const [oldest] = core.lostSessions;
   if (oldest !== undefined) forget(core, oldest);
