@@ -1,6 +1,7 @@
 /**
- * Wires the modules of a bridge together, and runs them until the protocol's core asks to exit. They start in this
- * order: journal → watcher of the host's pauses → core → connection to the broker → connection to the gateway.
+ * Wires the modules of a bridge together, and runs them until the protocol's core asks to exit. The journal and the
+ * watcher of the host's pauses start first, because the core is created from their state. The core decides when to dial
+ * the gateway, and may do so before the broker is connected.
  */
 import { join } from 'node:path';
 import { eventLog } from '@reelhost/daemon/bounded-log';
@@ -49,8 +50,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
       details,
       leavesBy: coreTime(state.leavesBy, clock.now()) ?? undefined,
     });
-    // Update the file now, because a job may be accepted before the next tick, while the file still shows a paused host
-    // without jobs.
+    // Update the status file now. Otherwise it could still show a paused host without jobs after a job has been
+    // accepted.
     statusFile.update();
   };
   const gate = watchGate(

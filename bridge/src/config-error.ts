@@ -2,7 +2,7 @@
 import { Refusal } from '@reelhost/daemon/refusal';
 
 /**
- * The bridge cannot start with a setting or a file, and exits with 78. The message names the fix and holds no secret.
+ * A setting or a file is unusable. At startup, this error makes the bridge exit with 78. The message holds no secret.
  */
 export class ConfigError extends Error {
   constructor(message: string, cause?: unknown) {

@@ -31,9 +31,7 @@ export type DriverParts = {
   readonly model?: ModelServer | undefined;
   /** Called at each tick, for inputs that no event announces. */
   readonly poll?: () => readonly UpstreamInput[];
-  /**
-   * Called after each tick. Returns true if no job or request has a deadline, so that the driver may tick less often.
-   */
+  /** Called after each tick. Returns true if the bridge is idle, so that the driver may tick less often. */
   readonly afterTick?: () => boolean;
   readonly onExit: (code: number) => void;
 };

@@ -16,8 +16,8 @@ const SCHEMA_VERSION = 1;
 export type Journal = ReturnType<typeof journalOf>;
 
 /**
- * Opens the journal. A damaged file is moved aside and does not stop the runner, because the broker has the results
- * too.
+ * Opens the journal. A damaged file is moved aside and does not stop the runner, because the broker also stores the
+ * jobs' results.
  * @param rowsOutliveBoot false skips the flush of each commit, which would block the event loop and delay the renewal
  *   of leases
  */

@@ -2,7 +2,8 @@
  * Runs the bridge's process: reads the arguments, locks the state directory and chooses the exit code. The bridge opens
  * no port and executes nothing.
  *
- * Exit codes: 0 done, 2 usage, 5 already running, 75 drain cut short by a second signal, 78 configuration.
+ * Exit codes: 0 done, 2 usage, 5 already running, 75 shutdown cut short (by a second signal, or because the journal
+ * cannot be written), 78 configuration.
  */
 import { join } from 'node:path';
 import { exitOnCrash } from '@reelhost/daemon';

@@ -1,4 +1,4 @@
-/** Reads the command line. Every error message names the fix. */
+/** Reads and validates the bridge's command line. */
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
 import { readCaFile, trusting } from '@reelhost/daemon/extra-ca';
 import { usageOutput } from '@reelhost/daemon/internal';

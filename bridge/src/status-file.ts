@@ -3,8 +3,8 @@ import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost
 import type { StatusView } from './core/upstream.js';
 
 /**
- * The file is written at least this often, because released versions treat the bridge as stuck if the file is older
- * than 15 s.
+ * The file is written at least this often, because released versions of reelhost treat the bridge as stuck if the file
+ * is older than 15 s.
  */
 const REFRESH_MS = 5_000;
 
@@ -35,7 +35,7 @@ export function openStatusFile(
     const at = clock();
     const current = view(at);
     const { reason, dialAt, ...rest } = current;
-    // The fingerprint detects changes. It omits the remaining lease times, because they change constantly.
+    // Serialise the status to detect a change. Omit the remaining lease times, because they change constantly.
     const fingerprint = JSON.stringify([reason, dialAt, rest, note()], (key, value) =>
       key === 'leaseLeftMs' ? undefined : value,
     );

@@ -68,7 +68,8 @@ export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly effe
 
 /**
  * A job for the status file. `pauseLimits` is set if the host would keep the job during `pause --now`. The job must
- * then end by `finishBy`, and its suspended op continues at `continuesAt`. Both are times of the core's clock.
+ * then end by `finishBy`. `continuesAt` is set if its op is resumed before that time. Both are times of the core's
+ * clock.
  */
 export type JobView = BridgeJob & {
   readonly pauseLimits?: { readonly finishBy: number; readonly continuesAt?: number } | undefined;

@@ -1,7 +1,7 @@
 /**
  * Measures the uptime, including sleep, under WSL 2. Windows pauses the virtual machine, so both of Linux's monotonic
- * clocks stand still, and only the wall clock jumps forward on waking. Such a jump counts as sleep. The sum is stored,
- * because the next bridge of this boot must read its leases on the same clock.
+ * clocks stand still, and only the wall clock jumps forward on waking. Such a jump counts as sleep. The total sleep is
+ * stored in a file, because the next bridge of this boot must read its leases on the same clock.
  */
 import { readFileSync } from 'node:fs';
 import { writeWhole } from '@reelhost/daemon/whole-file';

@@ -36,7 +36,7 @@ const BUSY_RETRY_MS = 50;
 const BUSY_LIMIT_MS = 10_000;
 /** The bridge's requests are small, so a broker that takes longer than this counts as unresponsive. */
 const REQUEST_TIMEOUT_MS = 15_000;
-/** Limit for closing old sessions, so that it does not delay the work. */
+/** The longest wait for leftover sessions to close, before the broker is reported as connected. */
 const SWEEP_TIMEOUT_MS = 10_000;
 
 export type BrokerLinkOptions = {
@@ -271,7 +271,7 @@ export class BrokerLink {
     this.options.emit({ kind: 'sessionClosed', localId, gone });
   }
 
-  /** If the broker cannot be asked now, the op counts as unknown, and the gateway asks again. */
+  /** Looks up an op's outcome at the broker. If the lookup fails, the op is reported as unknown. */
   async #recall({ ref }: Extract<WorkEffect, { kind: 'recallOp' }>): Promise<void> {
     let outcome: OpOutcome | null = null;
     await this.#enqueuing.get(ref.localId);

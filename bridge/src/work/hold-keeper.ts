@@ -1,4 +1,7 @@
-/** Takes and releases the bridge's one hold at the broker. Its id is new in each process, and survives reconnects. */
+/**
+ * Takes and releases the bridge's one hold at the broker. The hold's id is new in each process, and survives
+ * reconnects.
+ */
 import { randomUUID } from 'node:crypto';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { HoldRequest, HoldState, WorkEvent } from '../core/work.js';

@@ -12,7 +12,7 @@ export type Identity = {
   readonly kind: 'device' | 'pool';
   /** Device id or worker name. */
   readonly name: string;
-  /** Names the device and its public key, or the pool worker, for comparison with the gateway's records. */
+  /** Names the device and its public key, or the pool worker, in the error that reports a rejected identity. */
   readonly label: string;
   readonly authFor: (gatewayHost: string, wallMs: number) => Auth;
 };

@@ -1,7 +1,7 @@
 /**
  * Takes a job from its claim to its terminal message: pulling → waiting for the host → running. The job continues
- * without a connection. Once it has started, or after a restart, it is followed but never enqueued, so it cannot run
- * twice.
+ * without a connection. Once the benchmark has started, or the runner has restarted, the runner only waits for the
+ * existing broker job. It never enqueues that job again, so the benchmark cannot run twice.
  */
 import type { ClaimedJob, Terminal } from '@reelhost/bencher-protocol';
 import { RUNNING_STAGE } from '@reelhost/daemon/benchmark';

@@ -1,9 +1,10 @@
 /**
  * Journals each terminal message, and resends it until the server acknowledges it.
  *
- * The server rejects a message by dropping the connection, without a reason. It does so for a `completed` whose
- * `running` never arrived (until its heartbeat timeout has passed), for any message over its size limit, and up to
- * Bencher 0.6.12 for a `canceled` of an ended job. So the drops decide what is sent next, and when.
+ * The server rejects a message by dropping the connection, without a reason. It rejects any message over its size
+ * limit. It also rejects a `completed` whose `running` never arrived, until its heartbeat timeout has passed. Up to
+ * Bencher 0.6.12, it rejects a `canceled` for a job that has ended. So the runner counts each message's dropped
+ * connections to decide what to send next, and when.
  */
 import { messageBytes, type Terminal } from '@reelhost/bencher-protocol';
 import { failed, shortened } from './results.js';

@@ -2,8 +2,9 @@
  * Decides when the runner polls for a job. A claim cannot be handed back, and `bencher run` gives up on a job that
  * waits. So by default the runner polls only after the broker has confirmed that the whole host is free.
  *
- * Only a close withdraws a poll, and a job that is claimed at that moment is lost. So polls are short by default, and
- * are left to expire when other work arrives. Only a longer one is withdrawn.
+ * The only way to withdraw a poll is to close the connection, which loses a job that is claimed at that moment. So
+ * polls are short by default. When other work arrives on the host, a short poll is left to expire, and only a long one
+ * is withdrawn.
  */
 import { send } from './connection.js';
 import { isDelivering } from './outbox.js';
@@ -11,8 +12,8 @@ import { pausedMessage } from './pause.js';
 import { type OpenLink, type StepContext, wantsJob } from './state.js';
 
 /**
- * Short polls cost the server no more than long ones: it checks for a job once a second either way, and its rate limit
- * counts only connections.
+ * The default poll timeout. Short polls cost the server no more than long ones, because it checks for a job once a
+ * second either way, and its rate limit counts only connections.
  */
 export const SHORT_POLL_SEC = 2;
 /** The minimum interval between polls for a job. It prevents a busy loop if the server answers `no_job` early. */

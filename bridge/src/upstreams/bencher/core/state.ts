@@ -104,7 +104,7 @@ export type State = HostState & {
   readonly startedAt: number;
   link: Link;
   generation: number;
-  /** The number of connections that have failed since the server's last message. */
+  /** The number of connections that have failed since the server last acknowledged a message or answered a poll. */
   failures: number;
   /** The number of consecutive connections that the server closed in the phase `proving`. */
   refusals: number;

@@ -31,7 +31,7 @@ export type Ending = {
   readonly closeOpId: string | null;
   /** The sequence number of the answer to `close` on the current connection. */
   closeAnswer?: number | undefined;
-  /** The ops that the job's end has left unanswered. They are answered right before the terminal message. */
+  /** The unanswered ops of a failing job, whose `op_expired` answers are delayed until just before its `fail`. */
   cutOff?: readonly RequestedOp[] | undefined;
 };
 

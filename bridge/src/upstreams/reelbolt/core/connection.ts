@@ -3,7 +3,7 @@
  *
  * Every event names the generation of its connection, and step.ts drops the events of older ones. A socket that stays
  * silent (`silentAt`, by default 45 s without jobs) is destroyed, not closed, because a frozen peer never answers a
- * close. The back-off is reset only after a connection has proved stable.
+ * close. The back-off is reset only after a connection has proved stable, or after this process has stalled.
  */
 import {
   type Auth,

@@ -1,10 +1,11 @@
 /**
  * Drains the runner, so that it takes no new work. A signal shuts the bridge down. A gateway's `drain` also shuts down
- * a pool worker. For a device it lasts only as long as the connection, and at its deadline the jobs move to a new one.
+ * a pool worker. For a device, that drain lasts only as long as the connection, and at the drain's deadline the jobs
+ * move to a new connection.
  *
  * A shutdown has these steps: send `drain`, and `ready` with 0 slots → end idle sessions soon, and running ones at the
  * deadline → send each job's `complete` or `fail` → wait briefly for their confirmation → `bye` → close with 1000 →
- * exit with 0. A second signal skips all waiting, and exits with 75.
+ * exit with 0. A second signal ends all jobs at once, and makes the exit code 75.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { backoffMs } from '../../../core/back-off.js';
@@ -20,7 +21,7 @@ import { hasCalls, holdsLease, log, openLink, type StepContext, usedSlots } from
 
 /** How long a shutdown waits for the reply to its last heartbeat before it sends `bye`. */
 const CONFIRM_MS = 3_000;
-/** A drain without a connection ends after this time at the latest, because the leases end anyway. */
+/** This long after a shutdown began, it stops waiting for a connection, because the leases will expire anyway. */
 const OFFLINE_MS = 20_000;
 /** A shutdown ends within this time after its deadline, even if something hangs. */
 const EXIT_TIMEOUT_MS = 20_000;
@@ -51,8 +52,8 @@ export function gatewayDrained(
   deadlineSec: number | undefined,
 ): void {
   recordNoise(context, 'info', 'drain.requested', { reason: reason.slice(0, 120) });
-  // ReelBolt pauses and resumes a runner remotely with these reasons. They cannot end a pause that was set on this
-  // host.
+  // ReelBolt pauses and resumes a runner remotely with these reasons. A remote resume does not end a pause that was set
+  // on this host.
   if (reason === 'paused_by_user' || reason === 'resumed_by_user') {
     context.state.isPausedByGateway = reason === 'paused_by_user';
     return;

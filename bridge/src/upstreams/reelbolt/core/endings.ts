@@ -6,9 +6,10 @@
  * The engine's `close` ends a job as succeeded, a cancel ends it as cancelled, and anything else ends it with `fail`.
  *
  * After a cancel, a gateway stops waiting for the job's ops. After `fail`, ReelBolt's gateway keeps waiting. So the
- * bridge answers those ops with `op_expired`, which makes an engine replay the session. It answers right before the
- * `fail`, so that the op has stopped and the job is over before the engine opens a new session. The gateway discards
- * answers after the `fail`. So if a busy session is between two ops, its `fail` waits briefly for the next op.
+ * bridge answers those ops with `op_expired`, which makes an engine replay the session. The bridge sends these answers
+ * right before the `fail`, so that the op has stopped and the job is over before the engine opens a new session. The
+ * gateway discards answers after the `fail`. So if a busy session is between two ops, its `fail` waits briefly for the
+ * next op.
  */
 import { CANCEL_GRACE_SEC, type Cancel, CONTAINER_JOB_TYPE, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
@@ -46,9 +47,12 @@ const LATE_COMPLETE_MS = 6_000;
 const NEXT_OP_MS = 2_000;
 /** How long ReelBolt's engine remembers that a device is online for a job type. */
 const CHOICE_CACHE_MS = 5_000;
-/** How many ops of a failing job may wait to be answered right before its `fail`. Further ops are answered at once. */
+/**
+ * The maximum number of ops whose `op_expired` answer is delayed until just before the job's `fail` message. Further
+ * ops are answered at once.
+ */
 const MAX_CUT_OFF = 16;
-/** After this many requests to close a session, its slot is given back with an error in the log. */
+/** How many times a request to close a session is repeated before the bridge logs an error and frees the slot. */
 const TEARDOWN_TRIES = 12;
 
 /**
@@ -215,8 +219,8 @@ export function unsendEndings(context: StepContext): void {
 }
 
 /**
- * After a welcome, the jobs that the gateway kept go on. All others are stopped and wait for the cancel that follows.
- * We answer that cancel even for a finished job; the gateway then discards the answer.
+ * Handles the list of resumed jobs in `welcome`. Those jobs continue. Every other job is stopped, and waits for the
+ * gateway's `cancel`. The bridge answers that cancel even for a finished job, and the gateway then discards the answer.
  */
 export function resumed(context: StepContext, link: OpenLink, kept: ReadonlyMap<string, number>): void {
   for (const job of context.state.jobs.values()) {

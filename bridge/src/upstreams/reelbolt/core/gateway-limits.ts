@@ -1,10 +1,10 @@
-/** Computes how long the gateway waits for an op and for its job, less the time that ending the job takes. */
+/** Derives the bridge's deadlines for an op and its job from the gateway's timeouts. */
 import type { Assignment, OpRequest } from './state.js';
 import type { StepContext } from './step-context.js';
 
 /** A suspended op is continued this long before the gateway's timeout for it. */
 const OP_MARGIN_MS = 3_000;
-/** A job token lasts 300 s longer than the job's timeout. The last 15 s are left for ending the job. */
+/** How long a job may outlast its timeout. Its job token lasts 300 s longer, of which 15 s are left to end the job. */
 const TOKEN_GRACE_MS = 285_000;
 /** The gateway should end a session at its age or idle timeout. If it does not, the bridge does so this much later. */
 export const BACKSTOP_MS = 15_000;

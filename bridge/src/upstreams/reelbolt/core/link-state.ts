@@ -65,13 +65,16 @@ export class OpenLink {
   hasRejectedTask = false;
   hasAcceptedSinceHeartbeat = false;
   drainSent = false;
-  /** Identifies the cause in the latest `drain`, so that our own gateway learns of a new one. */
+  /** Identifies the cause in the latest `drain`. When the cause changes, reelhost's gateway gets another `drain`. */
   drainCause = '';
   /** The gateway sent `pause`: its operator has paused this runner. */
   isPausedByOperator = false;
   /** The gateway sent `drain`: no new work on this connection. */
   gatewayDrains = false;
-  /** The deadline of the gateway's drain, or Infinity if it named none. Its jobs then move to another connection. */
+  /**
+   * The deadline of the gateway's drain, or Infinity if it named none. At that time, the jobs move to another
+   * connection.
+   */
   leaveBy = Number.POSITIVE_INFINITY;
   /**
    * The connection is stable, which resets the back-off: the gateway has answered a heartbeat that was sent at least

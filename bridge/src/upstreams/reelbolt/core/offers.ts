@@ -1,6 +1,6 @@
 /**
- * Answers `assign` with `accept` or `reject`, always within 10 s. Reasons to reject are checked at once. Before an
- * accept, the broker must answer a probe, so that a host with a frozen broker takes no jobs. The job is committed
+ * Answers `assign` with `accept` or `reject`, within 10 s or not at all. Reasons to reject are checked at once. Before
+ * an accept, the broker must answer a probe, so that a host with a frozen broker takes no jobs. The job is committed
  * before `accept` is sent. An op that comes meanwhile runs after the `accept`, or is answered before the `reject`.
  */
 import {
@@ -165,7 +165,8 @@ function accept(context: StepContext, assignId: string, job: Assignment): void {
 
 /**
  * Updates the bridge's copy of the gateway's count of free slots. The gateway subtracts one for an `assign` and adds
- * one for a `reject`, so neither needs a `ready`. Without a `ready`, it does not offer a rejected job again at once.
+ * one for a `reject`, so neither needs a `ready`. Omitting the `ready` also keeps the gateway from offering a rejected
+ * job again at once.
  */
 function expectSlots(context: StepContext, change: number): void {
   const link = openLink(context.state);

@@ -45,7 +45,7 @@ const DETAIL_LENGTH = 4_096;
  */
 const MAX_PARKED = OP_CACHE_SIZE;
 const MAX_PARKED_LENGTH = 4 * MAX_PAYLOAD_BYTES;
-/** Limits how many other requests are rejected with `op_in_flight` while one op runs. Further ones get no answer. */
+/** While one op runs, up to `MAX_REFUSED + 1` other requests are rejected. Further ones get no answer. */
 const MAX_REFUSED = 1_000;
 
 /**
@@ -102,7 +102,10 @@ function park(context: StepContext, job: Assignment, message: OpRequest): void {
   if (job.session?.state === 'open') recall(context, job, job.session, opId);
 }
 
-/** Rejects an op while another runs, as the gateway itself should have. After `MAX_REFUSED`, requests get no answer. */
+/**
+ * Rejects an op with `op_in_flight` because another op runs. After `MAX_REFUSED + 1` rejections during the same op, it
+ * sends no answer.
+ */
 function refuseBusy(context: StepContext, job: Assignment, message: OpRequest): void {
   const { jobId, op } = job;
   if (op === null || op.refused > MAX_REFUSED) return;
@@ -233,7 +236,7 @@ function closeOutcome(outcome: OpOutcome): OpOutcome {
   return closesAnyway ? { ok: true, resultText: '{}' } : outcome;
 }
 
-/** Answers `timeout` for ops that the broker did not settle in time. */
+/** Cancels the ops that the broker did not settle in time, and answers `timeout`. An overdue `close` succeeds. */
 export function expireOps(context: StepContext): void {
   for (const job of context.state.jobs.values()) {
     if (job.op === null || job.session === null || context.now < job.op.backstopAt) continue;

@@ -16,8 +16,8 @@ export function readAssignment(text: string): Assignment {
 }
 
 /**
- * Writes the row so that it also reads as a job with an expired lease. A bridge up to 0.4.0 takes every row for a job,
- * and so drops this one.
+ * Serialises cancelled work so that it also reads as a job with an expired lease. A bridge up to 0.4.0 treats every row
+ * as a job, and so drops this one.
  */
 export function writeCancelledWork(rowId: string, work: CancelledWork): string {
   return JSON.stringify({ ...work, jobId: rowId, leaseUntil: 0, session: null });

@@ -2,9 +2,10 @@
  * Detects when a job binds the bridge to one replica. At ReelBolt, a session and its waiting op belong to one replica
  * of the gateway. So a handover with such a job has two more rules:
  *
- * - The old connection stays in use until the `welcome`. If that names another replica, the new connection is dropped.
- * - The answer to a `close` waits for the new connection, because the engine chooses a runner for its next step right
- *   after it.
+ * - The old connection stays in use until the `welcome`. If the `welcome` names another replica and a job still needs
+ *   the old one, the new connection is dropped.
+ * - If the bridge reconnects to undo a `drain`, the answer to a `close` op waits for the new connection. The engine
+ *   chooses a runner for its next step right after that answer.
  */
 import { isOwnGateway } from './gateway-kind.js';
 import type { BridgeState } from './state.js';

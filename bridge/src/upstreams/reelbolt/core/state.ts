@@ -28,7 +28,7 @@ export type Settings = {
   readonly labels: readonly string[];
   /** After the gateway's `drain`, a pool worker exits, while a device keeps running. */
   readonly kind: 'device' | 'pool';
-  /** Names the device and its public key, or the pool worker, for comparison with the gateway's records. */
+  /** Names the device and its public key, or the pool worker, in the error that reports a rejected identity. */
   readonly identity: string;
   /** After this time a drain ends running work. */
   readonly drainLimitMs: number;

@@ -82,7 +82,7 @@ export function sendTerminal(context: StepContext, job: Assignment, terminal: Te
     send(context, { type: 'complete', ...ids, payload: { ...fence, outcome: terminal.outcome } });
   } else {
     const { failClass, message, retryable } = terminal;
-    // Gateways up to 0.3.0 would count an unknown code towards a quarantine.
+    // Gateways up to 0.3.0 do not know the code `handed_back`, and would count it towards a quarantine.
     const isUnknown = terminal.code === HANDED_BACK && openLink(context.state)?.gatewayKind !== 'own';
     const code = isUnknown ? 'shutting_down' : terminal.code;
     send(context, { type: 'fail', ...ids, payload: { ...fence, class: failClass, code, message, retryable } });
@@ -110,10 +110,10 @@ export function tearDown(
   effects.push({ kind: 'closeSession', localId, graceMs, reason });
 }
 
-/** A request to close a session is repeated after this time without success. */
+/** A request to close a session is repeated if the session has not closed this long after its grace period. */
 export const TEARDOWN_RETRY_MS = 5_000;
 
-/** Slots in use. A slot is free when its work has stopped, not when we asked it to stop. */
+/** Counts the slots in use. A closing session keeps its slot until its work has stopped. */
 export function usedSlots(state: BridgeState): number {
   return state.offers.size + state.teardowns.size + heldSlots(state);
 }
@@ -123,7 +123,7 @@ export function heldSlots(state: BridgeState): number {
   return [...state.jobs.values()].filter((job) => ['held', 'owed'].includes(phaseOf(state, job))).length;
 }
 
-/** Whether a request to the model server is in progress. */
+/** Whether any relayed model request is waiting, running or still sending its response. */
 export function hasCalls({ relay }: BridgeState): boolean {
   return relay !== null && relay.calls.size > 0;
 }
@@ -147,7 +147,7 @@ export function stopReasonOf(state: BridgeState): Refusal | null {
   return null;
 }
 
-/** The free slots for `ready` and heartbeats: 0 whenever we would reject an assign. */
+/** The free slots to declare in `ready` and heartbeats. The result is 0 while the host would reject every job. */
 export function freeSlots(state: BridgeState): number {
   const isClosed = stopReasonOf(state) !== null || state.capabilities.jobTypes.length === 0;
   return isClosed ? 0 : Math.max(0, state.settings.slots - usedSlots(state));

@@ -43,8 +43,9 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
 }
 
 /**
- * Returns two times for a job that the host keeps during `pause --now`. The job must end by `finishBy`. Its suspended
- * op resumes at `continuesAt`, even if the pause is not over.
+ * Returns the deadlines of a ReelBolt job during `pause --now`. The job must end by `finishBy`. `continuesAt` is set if
+ * its suspended op resumes before then, even though the pause is not over. Returns undefined for a job of reelhost's
+ * gateway, and for one with no work left.
  */
 export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number): JobView['pauseLimits'] {
   if (job.atOwnGateway !== false || !hasWorkLeft(job)) return undefined;

@@ -55,7 +55,7 @@ function giveUp(context: StepContext, job: Assignment): void {
   const { code, what } = limitOf(context, job);
   const message = `${what}; see "reelhost health" on this host`;
   const { jobId, epoch, op, session } = job;
-  // The work is done, and the bridge can close a session without an executor.
+  // Let a `close` op succeed, because the job's work is done and the bridge can close a session without an executor.
   if (op?.op === 'close' && session !== null) {
     opSettled(
       context,
