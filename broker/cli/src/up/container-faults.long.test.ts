@@ -1,9 +1,10 @@
 /** The containers of jobs and executors through timeouts, long saves, stops, crashes and a lost engine. */
 import { once } from 'node:events';
-import { symlinkSync } from 'node:fs';
+import { readFileSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { readProcess } from '@reelhost/daemon/platform';
 import { ENGINE, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { type ContainerOwner, ENDLESS, GPU, test } from '../../tests/container-owner.js';
@@ -22,7 +23,7 @@ function task({ dir }: ContainerOwner, command: string[]): string {
 /** A command whose client starts a daemon like Podman's conmon, which notes `survived` once `job.go` exists. */
 function monitoredCommand(owner: ContainerOwner, ...flags: string[]): string[] {
   const untilSaved = 'while [ -e events ] && [ ! -e job.go ]; do sleep 0.2; done';
-  owner.write('monitor.sh', `trap '' TERM\n${untilSaved}\necho monitor survived >>events\n`);
+  owner.write('monitor.sh', `trap '' TERM\necho $$ >monitor.pid\n${untilSaved}\necho monitor survived >>events\n`);
   const startMonitor = '[ "$1" != run ] || setsid --fork sh monitor.sh >/dev/null 2>&1';
   owner.write('bin/podman', `#!/bin/sh\n${startMonitor}\nexec docker "$@"\n`, 0o700);
   return ['bin/podman', ...owner.command('job', ENDLESS, ...flags).slice(1)];
@@ -103,13 +104,17 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     await owner.sees('survived');
   });
 
-  test('keeps its monitor through a stop of the host', async ({ owner }) => {
-    await owner.up('');
-    await owner.ok('submit', '--', ...monitoredCommand(owner));
+  test('loses its monitor at a stop of the host, because podman stop may not outlive the host', async ({ owner }) => {
+    await owner.up(task(owner, monitoredCommand(owner)));
+    await owner.enqueue('work', {});
     await owner.sees('started');
-    await owner.ok('stop', '--now', '--wait');
-    owner.write('job.go');
-    await owner.sees('survived');
+    const monitor = await eventually(async () => {
+      const pid = Number(readFileSync(join(owner.dir, 'monitor.pid'), 'utf8'));
+      expect(readProcess(pid)).not.toBeNull();
+      return pid;
+    });
+    await owner.ok('stop', '--wait');
+    expect(readProcess(monitor)).toBeNull();
   });
 
   test.for(['is gone', 'hangs'])('is named in a warning if its engine %s', async (fault, { owner, onTestFinished }) => {

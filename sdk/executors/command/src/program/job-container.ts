@@ -16,13 +16,16 @@ import type { Launch } from './launch.js';
 /** A program without `--stop-timeout` has this long to save. At a cancel, that is the client's 5 s and Docker's 10 s. */
 const SAVE_SEC = 15;
 
-/** Calls `run` with the program's arguments, which include a label if it starts a container. */
+/**
+ * Calls `run` with the program's arguments. If the program starts a container, they include a label, and `run` also gets
+ * a signal that fires once the job must end without waiting for that container.
+ */
 export async function withContainer<Outcome extends ChildOutcome>(
   launch: Launch,
   job: TaskContext,
   progress: TaskContext['progress'],
   taskStopping: AbortSignal | undefined,
-  run: (argv: Launch['argv']) => Promise<Outcome>,
+  run: (argv: Launch['argv'], detach?: AbortSignal) => Promise<Outcome>,
 ): Promise<Outcome> {
   const id = job.stepRules?.stable_id ?? job.jobId;
   const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
@@ -40,7 +43,7 @@ export async function withContainer<Outcome extends ChildOutcome>(
   for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
   try {
     await stopEarlier(early, job, progress, detach.signal);
-    const outcome = await run(container.argv);
+    const outcome = await run(container.argv, detach.signal);
     if (outcome.kind !== 'ended' || outcome.stopped === null) return outcome;
     const onWait = (): void => job.log.info('waiting for its container to stop');
     const warning = await stopContainer(detach.signal.aborted ? early : container, { detach: detach.signal, onWait });

@@ -67,8 +67,8 @@ export async function runProgram(
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
   enclosure: Enclosure = {},
 ): Promise<ProgramOutcome> {
-  const run = (argv: Launch['argv']): Promise<ProgramOutcome> =>
-    runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, argv !== launch.argv);
+  const run = (argv: Launch['argv'], containerDetach?: AbortSignal): Promise<ProgramOutcome> =>
+    runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, containerDetach);
   // Stopping a container runs the job's program again, which must never happen outside its sandbox.
   return enclosure.wrap === undefined ? withContainer(launch, job, progress, host.stopping, run) : run(launch.argv);
 }
@@ -80,7 +80,7 @@ async function runProcess(
   launch: Launch,
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
   { wrap, unwrap, watch }: Enclosure,
-  hasContainerLabel: boolean,
+  containerDetach: AbortSignal | undefined,
 ): Promise<ProgramOutcome> {
   const { cwd, env, umask, oomScore } = launch;
   const priority = priorityOf(host, job);
@@ -116,7 +116,8 @@ async function runProcess(
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
     // Podman's container and its monitor are in the tree. Killing them would defeat `-d`, `--stop-timeout` and `--rm`.
-    sparesDaemons: hasContainerLabel,
+    // A task that stops must kill them, because Podman has no daemon, and a service manager would kill `podman stop`.
+    sparesDaemonsUntil: containerDetach,
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;

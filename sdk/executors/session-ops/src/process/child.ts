@@ -64,10 +64,11 @@ export interface ChildRequest {
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
   /**
-   * Only the program's group and its descendants are killed and awaited. The daemons that it has started outlive the run
-   * and this process. An abort or a timeout sends them just the SIGTERM, and the caller must then end them.
+   * Until this fires, only the program's group and its descendants are killed and awaited. The daemons that it has
+   * started then outlive the run and this process. An abort or a timeout sends them just the SIGTERM, and the caller must
+   * end them.
    */
-  sparesDaemons?: boolean;
+  sparesDaemonsUntil?: AbortSignal | undefined;
   /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
   leftovers?: LeftoverGrace;
   /** For a task's sandbox. Its leftovers may finish too, but none can leave the tree. */
@@ -105,8 +106,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const startedAt = awakeClock.now();
   if (request.signal?.aborted) return endedEarly('aborted');
 
-  const { leftovers, sandbox, sparesDaemons = false } = request;
-  const marker = sparesDaemons ? `${DAEMON_PREFIX}${request.marker}` : request.marker;
+  const { leftovers, sandbox, sparesDaemonsUntil } = request;
+  const marker = sparesDaemonsUntil ? `${DAEMON_PREFIX}${request.marker}` : request.marker;
   const forksBefore = leftovers === undefined ? Number.NaN : countForks();
   let child: ReturnType<typeof launch>;
   const ownUmask = request.umask === undefined ? undefined : process.umask(request.umask);
@@ -123,7 +124,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
 
   const isTrusted = leftovers !== undefined && sandbox === undefined;
   const tree: ProcessTree = { leader: pid, marker, isTrusted };
-  const treeToKill = sparesDaemons ? { ...tree, marker: '' } : tree;
+  const withoutDaemons: ProcessTree = { ...tree, marker: '' };
+  const treeToKill = (): ProcessTree => (sparesDaemonsUntil?.aborted === false ? withoutDaemons : tree);
   guardian?.watch(pid, marker);
   const onProgress = request.stdio?.onProgress;
   const pipes = [
@@ -145,7 +147,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     terminate(tree);
     const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
     killTimer = setTimeout(() => {
-      if (signalTree(treeToKill, 'SIGKILL')) killedAfterMs = graceMs;
+      if (signalTree(treeToKill(), 'SIGKILL')) killedAfterMs = graceMs;
     }, graceMs);
   };
   const onAbort = (): void => stop('aborted');
@@ -165,18 +167,18 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const isClear =
     leftovers !== undefined && (tree.init ? await isTakenDown(tree.init) : hasLeftNothing(tree, forksBefore));
   // A stop still applies, so what is left has until its SIGKILL to write its last output.
-  const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill, leftovers);
+  const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill(), leftovers);
   exited = true;
   if (killed.length > 0 && stopped === null) {
     leftovers?.onOverdue?.();
-    terminate(treeToKill);
-    await awaitLeftovers(treeToKill, { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
+    terminate(treeToKill());
+    await awaitLeftovers(treeToKill(), { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
   }
   const durationMs = Math.round(awakeClock.now() - startedAt);
   clearTimeout(killTimer);
   endLimit?.();
   request.signal?.removeEventListener('abort', onAbort);
-  const treeGone = isClear || (await sweepTree(treeToKill));
+  const treeGone = isClear || (await sweepTree(treeToKill()));
   guardian?.release(pid);
   const isDrained = await withDeadline(drained, DRAIN_MS);
   for (const pipe of pipes) pipe.destroy();
