@@ -1,4 +1,4 @@
-/** Tracks which files of a watched folder are due, and records how their jobs have ended. */
+/** Tracks which files of a watched folder need a job, and records how their jobs have ended. */
 import { join } from 'node:path';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/awaited-jobs.js';
@@ -47,8 +47,8 @@ const TIMER_SLACK_MS = 2;
 /** The delay before retrying a file that has failed repeatedly for external causes. */
 const COOLDOWN_MS = 3_600_000;
 /**
- * If a file changes during this many successive jobs, the watch assumes that the task edits it. The limit is higher
- * with `{out}`, because such a task has another path to write to.
+ * If a file changes during this many successive jobs, the watch assumes that the task edits it. The limit is higher for
+ * a task with `{out}`, which has its own output path and so is less likely to edit its input.
  */
 const SUSPICIOUS_CHANGES = { withOut: 10, withoutOut: 2 } as const;
 const OWN_EDIT =
@@ -66,9 +66,9 @@ export class Backlog {
   readonly #encodes: EncodeAttempts;
   /** When a file may be tried again. The key identifies the file's version, see identity.ts. */
   readonly #cooldowns = new Map<string, number>();
-  /** The complete files of the last listing that have no outcome yet, by name and oldest first. */
+  /** The completely written files of the last listing that still need a job's outcome, by name and oldest first. */
   #due = new Map<string, WatchedFile>();
-  /** The names of the files that were not completely written. Only a new listing can make them due. */
+  /** The names of the files that may still be being written. Only a new listing can move them to `#due`. */
   #growing = new Set<string>();
   /** Checks whether the last listing is outdated. Undefined while there is no usable listing. */
   #isOutdated: (() => boolean) | undefined;
@@ -137,15 +137,15 @@ export class Backlog {
   }
 
   /**
-   * Avoids a new job for a file that only the task itself seems to have changed. The last job's outcome is then stored
-   * for the changed file. Returns whether that happened.
+   * If the task itself seems to have made the file's latest change, stores the last job's outcome for the changed file
+   * too, so that the change triggers no new job. Returns whether it did so.
    */
   #acceptOwnEdit(file: WatchedFile): boolean {
     const memo = this.#memory.of(file.name);
     if (memo?.edit === undefined || memo.state === 'again') return false;
     const { job, identity, isOwn } = memo.edit;
     if (identity !== this.#identities.of(file) || !(isOwn || this.#memory.editsInPlace)) return false;
-    // The warning comes first, so that a crash cannot lose it.
+    // Warn before storing the outcome, so that a crash in between cannot lose the warning.
     this.setup.reporter.report({ event: 'warning', file: file.name, job, message: OWN_EDIT });
     this.#memory.add({ ...memo, identity, attempt: 0, firstAttempt: 0 });
     this.#dropIfSettled(file.name);

@@ -1,12 +1,12 @@
 /**
  * Gives each file name one current job, so that its results come from the file's present version.
  *
- * Order of events: the job of the earlier version has ended → the fingerprints of its results are taken → the new job
- * is recorded → it is submitted. So the record identifies a job that has outlived its watch, or that `reelhost retry`
- * has queued again, even if the file has changed since.
+ * When a file changes, the watch waits for the earlier version's job to end, collects the fingerprints of that job's
+ * outputs, records the new job in its state file, and only then submits it. A later watch can thus find a job that is
+ * still running, or that `reelhost retry` has queued again, even if the file has changed since.
  *
- * The watch does not know the results of a task without `{out}`, so it finds that task's job again only while the file
- * is unchanged. The same holds for a job that a release before 0.12.0 has left without a record.
+ * Two kinds of job have no such record, and are found again only while their file is unchanged: the job of a task
+ * without `{out}`, whose outputs the watch does not know, and a job submitted by a release before 0.12.0.
  */
 import { fileErrorMessage, readOutputMarks } from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
@@ -30,7 +30,7 @@ interface KeptJob {
 const NS_PER_MS = 1e6;
 const ENDED = new Set(['completed', 'discarded', 'cancelled']);
 
-/** The job's record could not be read or written, so the job must not be submitted yet. */
+/** The watch's state file could not be read or written, so the job must not be submitted yet. */
 export class UnrecordedJobError extends CommandError {}
 
 export class CurrentJobs {
@@ -42,8 +42,8 @@ export class CurrentJobs {
   ) {}
 
   /**
-   * Completes `next` with the results and attempt numbers of earlier jobs for the same file name. Nothing is stored, so
-   * a call after an interruption finds the same jobs.
+   * Adds to `next` the fingerprints of the outputs that earlier jobs made for this file name. If the file has changed,
+   * also chooses its attempt number. Stores nothing, so the call can be repeated after an interruption.
    * @returns the attempt to begin, or the job of the file's earlier version, which must end first
    * @throws UnrecordedJobError
    */
@@ -52,8 +52,8 @@ export class CurrentJobs {
     if (!knowsResults(this.setup) || known === undefined) return next;
     const last = this.#withRetries(known);
     const { inherited } = last;
-    // Read the fingerprints that the executor has stored, because `reelhost clean` may have removed a successful job
-    // before any watch saw its outcome.
+    // Read the outputs' fingerprints from the executor's files in the state directory, not from the broker, because
+    // `reelhost clean` may have removed a successful job before any watch saw its outcome.
     const unseen = last.state === 'done' ? [] : jobsOf(last);
     const results = new Set([...last.results, ...unseen.flatMap((id) => readOutputMarks(this.stateDir, id) ?? [])]);
     if (last.identity === next.identity) return { ...next, results: [...results], inherited };
@@ -66,7 +66,8 @@ export class CurrentJobs {
       if (last.state !== 'done')
         for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
     }
-    // A file that returns unchanged, as on a reinserted memory card, keeps its old job.
+    // Start at attempt 0 if the name's previous file has left the folder or was swapped. A file that returns unchanged,
+    // as on a reinserted memory card, then finds its old job.
     const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
     const isBackupPending = last.displaces === true && last.state !== 'done';
     const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
@@ -97,7 +98,7 @@ export class CurrentJobs {
     if (last !== undefined && !isSame) for (const id of jobsOf(last)) setAwaited(this.stateDir, id, false);
   }
 
-  /** A second watch with `--retry` may have made further attempts, which only the stored record shows. */
+  /** Updates `known` from the state file, where a second watch with `--retry` may have recorded further attempts. */
   #withRetries(known: Memo): Memo {
     if (known.state === 'done') return known;
     try {
@@ -114,16 +115,19 @@ export class CurrentJobs {
     return new UnrecordedJobError(ExitCode.unhealthy, `${problem}; check that disk`, { cause });
   }
 
-  /** Takes the fingerprints from a completed encode's result, because an executor before 0.12.0 stores none. */
+  /**
+   * Returns the fingerprints of a completed encode's output files, so that the file's next job may overwrite them. The
+   * paths come from the job's result, because an executor before 0.12.0 stores no fingerprints itself.
+   */
   async #missedFingerprints(client: BrokerClient, id: string, job: KeptJob | undefined): Promise<readonly string[]> {
     if (this.setup.options.task !== undefined || job?.state !== 'completed') return [];
     return resultFingerprints(this.stateDir, id, (await client.result(id)).result, []);
   }
 
   /**
-   * Chooses the first attempt number, and thereby the job id, for this version of the file. If the file had this
-   * version before, the jobs of that time are skipped, because their results were replaced since. A job created after
-   * `supersededUpTo` comes from a concurrent watch, and is reused.
+   * Chooses the first attempt number, and thereby the job id, for this version of the file. A file that was restored to
+   * an earlier version skips that version's old jobs, because their outputs have been replaced since. A job created
+   * after `supersededUpTo` is not old: a concurrent watch has submitted it, so it is reused.
    */
   async #firstAttempt(client: BrokerClient, { name, identity }: Attempt, supersededUpTo: number): Promise<number> {
     for (let attempt = 0; ; attempt += 1) {
@@ -143,7 +147,10 @@ export class CurrentJobs {
   }
 }
 
-/** Compares the inodes too, because two files that were created within one clock tick have the same `birth`. */
+/**
+ * Whether both attempts are for one file on disk, which may have been edited. `birth` alone is not enough, because two
+ * files that were created within one clock tick share it.
+ */
 function isSameFile(last: Attempt, next: Attempt): boolean {
   return last.birth === next.birth && (last.inode ?? next.inode) === next.inode;
 }
@@ -159,7 +166,7 @@ function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): b
   return Number(next.birth) / NS_PER_MS > Math.max(supersededUpTo, last.begunAt);
 }
 
-/** The ids of all attempts at this version, because `reelhost retry` can queue any of them again. */
+/** The job ids of all attempts at this version of the file. `reelhost retry` can queue any of them again. */
 function jobsOf({ identity, attempt, firstAttempt = 0 }: Attempt): string[] {
   return Array.from({ length: attempt - firstAttempt + 1 }, (_, at) => jobIdOf(identity, firstAttempt + at));
 }

@@ -1,7 +1,7 @@
 /**
- * Counts the encodes of a file that have failed with a disk error, and those that met a shortage of memory. A disk
- * error does not count if a folder was missing during the job. That fact is stored like the counts, because `--once`
- * exits before such a job ends, and only the next run sees its failure.
+ * Counts how often a file's encodes have failed with a disk error or a memory shortage. A disk error does not count if
+ * a folder was missing during the job. The missing folder is noted in the state file (`Memo.lostFolder`), because
+ * `--once` exits before such a job ends, and only the next run sees its failure.
  */
 import { afterFailure, DISK_UNAVAILABLE, type Failure, isShortage, type NextStep } from './after-failure.js';
 import { statFile } from './folder.js';

@@ -35,11 +35,14 @@ export interface Arrival {
   readonly out: string;
   /** `{out}`, relative to the output folder. */
   readonly outName: string;
-  /** The fingerprints of the earlier results for this file name. */
+  /** The fingerprints of the outputs that earlier jobs made for this file name. An encode may overwrite those. */
   readonly results: readonly string[];
-  /** Whether the earlier results may belong to another file that had this name, and so need a backup. */
+  /** Whether the existing outputs need a backup, because they may come from another file that had this name. */
   readonly needsBackup: boolean;
-  /** The fingerprints in `results` whose files need a backup even if `needsBackup` is false. */
+  /**
+   * The fingerprints in `results` of outputs left by an earlier file with the same name. Those outputs need a backup
+   * even if `needsBackup` is false.
+   */
   readonly inherited?: readonly string[] | undefined;
 }
 
@@ -52,7 +55,7 @@ export interface Feed {
   /** Connects to a host that can do the work. @throws CommandError */
   open(signal: AbortSignal): Promise<BrokerClient>;
   submit(client: BrokerClient, arrival: Arrival): Promise<JobHandle>;
-  /** Whether a job can change its own file. True when in doubt. */
+  /** Whether a job can change the watched file that it is given. True when in doubt. */
   mayEdit(client: BrokerClient): Promise<boolean>;
 }
 

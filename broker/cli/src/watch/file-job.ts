@@ -25,7 +25,7 @@ export async function findRetried(
 }
 
 /**
- * Retries the file's last job if it has finished steps, which a new job would repeat.
+ * Retries the file's last job if some of its steps have succeeded, because a new job would repeat them.
  * @returns the attempt of that job and the steps that it skips, or undefined if the file needs a new job
  */
 export async function continueSteps(
@@ -63,8 +63,8 @@ export async function hasChangedStep(client: BrokerClient, id: string): Promise<
 }
 
 /**
- * Returns true if the job has succeeded, and false if it does not exist, see `Memo.wasDone`. Otherwise the answer is
- * undefined, because a later job for the same file may have succeeded.
+ * Returns the value for `Memo.wasDone`: true if the job has succeeded, and false if it does not exist. For a job in any
+ * other state it is undefined, because a later attempt at the same file may have succeeded.
  */
 export async function wasDone(client: BrokerClient, id: string): Promise<boolean | undefined> {
   const [job] = await findEntries(client, id);

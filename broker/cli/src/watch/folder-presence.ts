@@ -6,7 +6,9 @@ import { expandHome, isFolder, type PathOptions } from '../config/paths.js';
 import { OutMount } from './out-mount.js';
 import { stateFolderOf } from './watch-state.js';
 
-/** Paths without links. `out` is empty for a task without `--out`. */
+/**
+ * The watched folder and the output folder, with symbolic links resolved. `out` is empty for a task without `--out`.
+ */
 export interface WatchPaths {
   readonly folder: string;
   readonly out: string;

@@ -42,9 +42,15 @@ export interface Scan {
   readonly links: readonly string[];
   /** Files whose names are not UTF-8, so that no program of ours can open them. */
   readonly unnamed: readonly string[];
-  /** All other entries, except sidecar files and system files (`isHousekeeping`). */
+  /**
+   * The entries skipped for any other reason. Omits the output folder, and what `isSidecar` or `isHousekeeping`
+   * excludes.
+   */
   readonly skipped: readonly Skipped[];
-  /** By path: the folders that were listed, and the files that are skipped only because they are empty. */
+  /**
+   * The stats, by path, of each listed folder and of each file that is skipped only because it is empty. A change in
+   * them means that the listing is outdated (listing-age.ts).
+   */
   readonly sources: ReadonlyMap<string, BigIntStats>;
 }
 
@@ -209,7 +215,7 @@ export class SettleTracker {
   }
 }
 
-/** Returns the paths that a process has open for writing. Only root can see the processes of other users. */
+/** Returns the paths of the `files` that a process has open for writing. Only root sees other users' processes. */
 export async function writtenNow(files: readonly WatchedFile[]): Promise<ReadonlySet<string>> {
   if (files.length === 0) return new Set();
   return process.platform === 'linux' ? writtenOnLinux(files) : writtenByLsof(files);

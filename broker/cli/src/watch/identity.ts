@@ -1,4 +1,7 @@
-/** Computes the keys of a watch's state. The keys are stored, so a change here would encode every file again. */
+/**
+ * Computes the hashes that identify a watch, a file's version and a job. They are stored, so changing how they are
+ * computed would encode every file again.
+ */
 import { createHash } from 'node:crypto';
 import type { WatchedFile } from './folder.js';
 

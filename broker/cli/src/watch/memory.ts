@@ -10,8 +10,8 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { StateFile } from './state-file.js';
 
 /**
- * The format version, stored in a header line. A file without a header is version 1. Releases that wrote no header
- * ignore that line.
+ * The state file's format version, stored in a header line. A file without a header is version 1. Releases from before
+ * the header was introduced ignore that line.
  */
 const VERSION = 1;
 const HEADER = JSON.stringify({ version: VERSION });
@@ -25,28 +25,34 @@ export interface Memo {
   readonly birth?: string;
   /** The file's inode number. Since 0.12.0. */
   readonly inode?: string;
-  /** The file's fingerprint, see `WatchedFile`. Since 0.13.0. */
+  /** The watched file's size and mtime, see `WatchedFile`. Since 0.13.0. */
   readonly mark?: string;
   /** When the watch began this attempt, in Unix milliseconds. Since 0.13.0. */
   readonly begunAt?: number;
-  /** `again` means that this attempt has no outcome yet. Its job may exist, see current-job.ts. */
+  /** `again` means that this attempt has no outcome yet. Its job may already be submitted, see current-job.ts. */
   readonly state: 'done' | 'failed' | 'again';
   /** How often this version of the file was tried before. The job id is derived from this number. */
   readonly attempt: number;
-  /** The first attempt since this version of the file was restored. Lower attempts do not count. Since 0.12.0. */
+  /**
+   * The attempt number at which this version of the file started. Lower numbers were used before the file was changed
+   * and then restored, and do not count as tries. Since 0.12.0.
+   */
   readonly firstAttempt?: number | undefined;
-  /** When the broker created the last job of this name's earlier versions, in Unix milliseconds. Since 0.12.0. */
+  /** When the broker created the last job for an earlier version of the file, in Unix milliseconds. Since 0.12.0. */
   readonly supersededUpTo?: number | undefined;
-  /** This file was moved back into the folder, over another file whose results now need a backup. Since 0.12.0. */
+  /**
+   * True if this file was moved back into the folder and replaced another file of the same name, whose outputs now need
+   * a backup. Since 0.12.0.
+   */
   readonly displaces?: boolean | undefined;
-  /** The fingerprints of the file's results. */
+  /** The fingerprints of the outputs made for this file name. A later encode may overwrite outputs that still match. */
   readonly results: readonly string[];
   /**
-   * The fingerprints in `results` that belong to playlist segments of an earlier file of this name, see
-   * result-fingerprints.ts. Since 0.13.0.
+   * The fingerprints in `results` of playlist segments left by an earlier file with the same name. Those segments need
+   * a backup before they are overwritten, see result-fingerprints.ts. Since 0.13.0.
    */
   readonly inherited?: readonly string[] | undefined;
-  /** Set if the file changed during this job of a task. Since 0.8.0. */
+  /** Set if the watched file changed while this attempt's `--task` job ran. Since 0.8.0. */
   readonly edit?: Edit | undefined;
   /** How many of the file's encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
   readonly diskErrors?: number | undefined;
@@ -55,8 +61,8 @@ export interface Memo {
   /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
   readonly lostFolder?: boolean;
   /**
-   * True if the file has reappeared in the folder and its job had succeeded before that. Another file's job may have
-   * replaced the results meanwhile. Since 0.11.0.
+   * True if this attempt's job had already succeeded before the file reappeared in the folder. The outputs may then not
+   * be this file's, because the job of another file with this name may have replaced them. Since 0.11.0.
    *
    * Since 0.12.0 a new job stores false, so that a restarted watch does not mistake its success for an earlier one.
    */
@@ -78,13 +84,16 @@ export interface Edit {
   /** Whether the change is attributed to the task, so that it triggers no new job. */
   readonly isOwn: boolean;
   /**
-   * Whether any earlier job of this watch has left its file unchanged. Every `Edit` stores this fact again, because the
-   * state file keeps only the latest record of each watched file.
+   * Whether an earlier job of this watch has succeeded without changing its file. Each `Edit` repeats this fact,
+   * because the record of that job may be dropped when the state file is compacted.
    */
   readonly isUnusual: boolean;
 }
 
-/** A line about files that have left the folder, or whose results need no backup any more. See old-results.ts. */
+/**
+ * A line of the state file. `gone` lists the files that have left the folder, whose outputs need a backup before they
+ * are overwritten. `back` removes names from that list. See old-results.ts.
+ */
 interface PresenceChange {
   readonly gone?: readonly string[];
   readonly back?: readonly string[];
@@ -93,7 +102,7 @@ interface PresenceChange {
 /** The fields of all three kinds of line in the file: a memo, a presence change and the header. */
 export type StoredLine = Memo & PresenceChange & { readonly version?: number };
 
-/** The stored records of one watched folder with one command. */
+/** The latest `Memo` of each file that one watch has processed, kept in the watch's state file. */
 export class WatchMemory {
   readonly #file: StateFile;
   readonly #memos = new Map<string, Memo>();
@@ -130,8 +139,8 @@ export class WatchMemory {
   }
 
   /**
-   * Whether the task seems to edit its files: every successful job has changed its file, and one file has changed
-   * during too many successive jobs for a person to be the cause.
+   * Whether the task seems to edit all its input files. That requires both that no job has succeeded without changing
+   * its file, and that a change has been attributed to the task (`Edit.isOwn`).
    */
   get editsInPlace(): boolean {
     return this.#hasOwnEdit && !this.#hasLeftAlone;

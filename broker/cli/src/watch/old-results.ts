@@ -1,6 +1,7 @@
 /**
- * Protects the results of a file that has left the watched folder, because they may be all that remains of it, and
- * another file may arrive under its name. See docs/reference/schedules-and-watches.md, A file name that returns.
+ * Protects the results of a file that has left the watched folder. They may be its only remaining copy, and the job of
+ * a new file with the same name would overwrite them. See docs/reference/schedules-and-watches.md, A file name that
+ * returns.
  *
  * The watch records the name as gone, backs up the results when another file has the name, and then clears the record.
  * The ffmpeg executor makes an encode's backups, because it knows which files it replaces. A task's backups are made
@@ -19,8 +20,8 @@ import { removeAbandonedCopies } from './unfinished-copies.js';
 export class OldResults {
   #hasListed = false;
   /**
-   * The known files that were missing when the watch started. The first listing of the folder writes them to the state
-   * file. A full disk then only causes a retry, whereas it would end a watch that is still starting.
+   * The known files that were missing when the watch started. They are recorded as gone only at the first listing,
+   * where a full disk causes a retry. During the start, that error would end the watch.
    */
   #goneAtStart: readonly string[] = [];
   /** The stored records of files that were replaced by another file of the same name while no watch ran. */
@@ -33,7 +34,7 @@ export class OldResults {
     private readonly identityOf: (file: WatchedFile) => string,
   ) {}
 
-  /** Whether the results under this name may be those of another file, and the watch keeps backups. */
+  /** Whether backups are on and the existing results for this name may come from another file. */
   needBackup(name: string, displaces = false): boolean {
     return this.setup.options.backup !== false && (displaces || this.memory.hasGone(name));
   }
@@ -54,15 +55,18 @@ export class OldResults {
   }
 
   /**
-   * Finds the known files that are missing. Call this before reporting the start, because the first listing waits for a
-   * host, and new files may take those names meanwhile.
+   * Notes which files known from earlier runs are missing. Call this before reporting the start: the first listing may
+   * wait for a host, and new files may take the missing files' names meanwhile.
    */
   noteStart(): void {
     const expected = [...new Set(this.#knownNames())].filter((name) => !this.memory.hasGone(name));
     if (knowsResults(this.setup)) this.#goneAtStart = missingFiles(this.setup.folder, expected);
   }
 
-  /** Call this with each listing, and with an empty listing while the folder itself is missing. */
+  /**
+   * Records which known files have left the folder or returned. Call this with each listing, and with an empty listing
+   * while a folder of the watch is missing.
+   */
   noteListing(files: readonly WatchedFile[], running: Iterable<string>): void {
     if (this.#goneAtStart.length > 0) this.memory.move({ gone: this.#goneAtStart });
     this.#goneAtStart = [];
@@ -75,7 +79,7 @@ export class OldResults {
     this.#hasListed = true;
   }
 
-  /** Call this after storing the outcome of the file's job. */
+  /** Records whether the file has left the folder or returned. Call this after storing the outcome of its job. */
   noteOutcome(name: string): void {
     const file = statFile(this.setup.folder, name);
     this.#note(file === undefined ? [] : [file], [name]);
@@ -127,7 +131,7 @@ export class OldResults {
   }
 
   /**
-   * Whether the results belong to this file, because its job has just made them, or because the file was only
+   * Whether the existing results were made from this file. Either its job has just made them, or the file was only
    * temporarily missing, as on a disk that is mounted late.
    */
   #ownsResults(file: WatchedFile): boolean {

@@ -1,6 +1,7 @@
 /**
- * Records the mount point of an output folder. While nothing is mounted there, results would go to the underlying disk,
- * and the next mount would hide them. The record is needed because an empty parent folder need not be a mount point.
+ * Remembers the mount point of an output folder, so that a watch notices when that disk is unmounted. Results would
+ * otherwise go to the underlying disk, and the next mount would hide them. The mount point is stored in a file, because
+ * an unmounted one looks like any other empty folder.
  */
 import { opendirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -15,15 +16,18 @@ export interface Unmounted {
   readonly isEmpty: boolean;
 }
 
-/** A snapshot of the records and the mount table, so that `unmounted` and `record` see the same mounts. */
+/**
+ * Compares the mount point stored for an output folder with the system's mount table, to detect an unmounted disk. Both
+ * are read once, at construction, so that `unmounted` and `record` see the same mounts.
+ */
 export class OutMount {
   readonly #mounts = mountPoints();
   readonly #records: readonly { readonly file: string; readonly path: string }[];
 
   /**
-   * @param out a path without links
-   * @param named the path as the user gave it. It gets its own record, because a symbolic link on the share cannot be
-   * resolved while the share is unmounted
+   * @param out the output folder, with symbolic links resolved
+   * @param named the output folder as the user gave it. The mount point is stored under this path too, because a
+   * symbolic link on a share cannot be resolved while the share is unmounted
    */
   constructor(
     stateFolder: string,

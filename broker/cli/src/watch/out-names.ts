@@ -1,8 +1,9 @@
 /**
  * Gives each file its own `{out}`, because a task would overwrite the result of `a.pdf` with that of `a.docx`.
  *
- * A claim is a line at the end of a file that all watches of one output folder share. The first claim of a name wins
- * and never expires, because the result may outlast its source. A claim is flushed before the job is submitted.
+ * A claim assigns an `{out}` to a watched file. It is appended to a claims file that all watches of one output folder
+ * share, and flushed before the job is submitted. The first claim of an `{out}` wins and never expires, because the
+ * result may outlast its source.
  */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { extname, join } from 'node:path';

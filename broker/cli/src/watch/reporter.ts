@@ -50,7 +50,7 @@ export class Reporter {
   #line: ProgressLine | undefined;
   readonly #lastReported = new Map<string, string>();
 
-  /** For the listener `up`, there is no progress line and no timestamp, because `reelhost up` adds its own time. */
+  /** With the listener `up`, no progress line is drawn, and timestamps are left to `reelhost up`. */
   constructor(private readonly listener: 'terminal' | 'up' | 'program') {}
 
   report(event: WatchEvent): void {

@@ -20,7 +20,7 @@ export function outputsOf(result: unknown): { readonly path: string; readonly by
 
 /**
  * Returns the fingerprints of the job's outputs that nobody has edited since an executor wrote them. If the executor
- * has stored no fingerprints, only the size is compared.
+ * has stored no fingerprints, an output counts as unedited if it has the size given in `result`.
  * @param known the fingerprints of earlier results for this file name, which also count as unedited. A file that is put
  *   back into the folder reuses its old job, and another file's job may have rewritten the outputs since
  */
@@ -35,8 +35,8 @@ export function resultFingerprints(stateDir: string, job: string, result: unknow
 }
 
 /**
- * Returns the fingerprints of results to store after a file's job has succeeded. They include the old segments that a
- * shorter playlist has left on the disk, because a later, longer playlist must be allowed to overwrite those.
+ * Returns the output fingerprints to store after a job has succeeded. Besides the job's `own`, they cover old segments
+ * that remain on disk because the new playlist is shorter, so that a later, longer playlist may overwrite those.
  * @param wasOfAnother the earlier results came from another file of this name, so their segments still need a backup
  */
 export function fingerprintsAfter(
@@ -66,8 +66,8 @@ function hasPlaylist(paths: readonly string[]): boolean {
 }
 
 /**
- * Returns the `fingerprints` that match other files in the outputs' folders. Backups are ignored, although they keep
- * the fingerprint of their original.
+ * Returns the `fingerprints` that match a file in the outputs' folders, other than the `outputs` themselves. Backups
+ * are ignored, although they keep the fingerprint of their original.
  */
 function fingerprintsBeside(outputs: readonly string[], fingerprints: readonly string[]): readonly string[] {
   const own = new Set(outputs);

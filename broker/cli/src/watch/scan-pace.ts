@@ -1,6 +1,6 @@
 /** Decides when a watch may scan its folder again, from the time that its scans take. */
 
-/** Scanning takes at most this part of the time, however many files there are. */
+/** The fraction of the elapsed time that scanning should take at most, however many files there are. */
 const SCAN_SHARE = 0.05;
 /**
  * The longest pause after a single slow scan, which may only have waited for a hung network share. A longer pause

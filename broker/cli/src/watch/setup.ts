@@ -34,7 +34,7 @@ export interface Setup {
   readonly reporter: Reporter;
 }
 
-/** False for a task without `{out}`, which may write anywhere. */
+/** Whether the watch knows where its jobs write their results. A task without `{out}` may write anywhere. */
 export function knowsResults({ options, feed }: Setup): boolean {
   return options.task === undefined || feed.overwrites;
 }

@@ -1,6 +1,6 @@
 /**
- * Reads and writes the file of a watch's records, and detects whether another process has written to it. Watches share
- * the file without a lock, so another one may append to it or replace it between any two calls.
+ * Reads and writes a watch's state file (see memory.ts), and detects whether another process has written to it. Watches
+ * share the file without a lock, so another one may append to it or replace it between any two calls.
  */
 import { existsSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { appendDurably } from '@reelhost/daemon/internal';

@@ -1,10 +1,10 @@
 /**
- * Copies the old results of a watched task before its job. They also stay in place, because the task may add to them,
- * or fail. docs/reference/schedules-and-watches.md, The backups of a task.
+ * Backs up a task's old results before a job that may overwrite them. They are copied, not moved, because the task may
+ * add to them, or fail. See docs/reference/schedules-and-watches.md, The backups of a task.
  *
- * A backup is `.NAME.~N~`, and the files in a folder's backup end in `.~N~` too, so that a script's glob patterns do
- * not match them. A file that has not changed since its latest backup is left out. Only the backups on the disk decide
- * that, because their owner may remove them at any time.
+ * A backup is named `.NAME.~N~`. The files inside a folder's backup end in `.~N~` too, so that a script's glob patterns
+ * do not match them. A file that has not changed since its latest backup is left out. That check reads the backups
+ * themselves, not a stored list, because their owner may remove them at any time.
  *
  * Order of events: all copies are made and flushed → they get their backup names → the folder is flushed. A named
  * backup is never rolled back, because another watch may rely on it.
@@ -82,7 +82,10 @@ export async function backUpResults(out: string): Promise<string[]> {
   });
 }
 
-/** @param taken for each result, a number that is known to be in use */
+/**
+ * Copies the `results` that have changed since their latest backups to temporary paths.
+ * @param taken for each result, a backup number that is known to be in use
+ */
 async function copyChanged(
   folder: string,
   results: readonly string[],
@@ -100,7 +103,8 @@ async function copyChanged(
     const numbers = [hidden, byStem.get(backupStem(result))].map((names) => backupNumber(names?.[0] ?? ''));
     const number = Math.max(...numbers, taken.get(result) ?? 0) + 1;
     const earlier = hidden.map((name) => Buffer.from(join(folder, name)));
-    // If the result's name was truncated for its backups, ignore them, because another result may share that name.
+    // Ignore earlier backups whose names were truncated, because they may belong to another result with the same
+    // prefix.
     const change = await changeOf(Buffer.from(join(folder, result)), stem === `.${result}` ? earlier : []);
     if (change === undefined) continue;
     const path = newPath();
@@ -128,8 +132,8 @@ async function changeOf(path: Buffer, earlier: readonly Buffer[]): Promise<Chang
     const change = await changeOf(below(path, name), backups.get(innerStem(name)) ?? []);
     if (change !== undefined) within.set(name, change);
   }
-  // A newer ctime alone does not make a folder with contents count as changed. Any temporary file updates the ctime,
-  // and the backup would be empty.
+  // A non-empty folder does not count as changed just because its ctime is newer. Any temporary file in it updates the
+  // ctime, and the new backup would contain nothing.
   const isKept =
     latest?.stats.isDirectory() === true &&
     (isNewer(latest, entry) || (names.length > 0 && latest.stats.mode === entry.stats.mode));
@@ -151,8 +155,8 @@ async function isUnchanged(file: Entry, backup: Entry): Promise<boolean> {
     );
     return target === kept;
   }
-  // If the mtime precedes the file's creation, a program such as tar has set it, and other files may have the same one.
-  // Compare the bytes then, because renaming a folder can put such a file at this path without updating its ctime.
+  // Compare the bytes if the mtime precedes the file's creation. A program such as tar has then set the mtime, so
+  // another file may share it, and renaming a folder can put that file at this path with an old ctime.
   return theirs.isFile() && (ours.mtimeNs >= ours.birthtimeNs || (await haveSameBytes(file.path, backup.path)));
 }
 

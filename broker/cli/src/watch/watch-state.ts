@@ -27,7 +27,10 @@ export function stateFolderOf(options: PathOptions): string {
   return join(runningHost(options).stateDir, 'watched');
 }
 
-/** Records all files as gone because their folder is missing, see old-results.ts. Skips a watch that never ran. */
+/**
+ * Records all files known to the watch as gone, because their folder is missing (see old-results.ts). Does nothing if
+ * the watch has never run or has no output folder.
+ */
 export function noteAllGone(watch: Watch): void {
   const files = stateFilesOf(watch);
   if (!existsSync(files.memory) || watch.out === '') return;

@@ -1,9 +1,11 @@
 /**
- * Runs `reelhost watch FOLDER --out FOLDER`, which encodes every file that arrives in a folder and never changes it.
+ * Runs `reelhost watch FOLDER --out FOLDER`, which encodes each file that arrives in a folder, or passes it to a task.
+ * The watch itself never changes a watched file, but a `--task` job may.
  *
- * Each file gets one job (feed.ts), whose id is derived from the folder, the command, and the file's name, inode, size
- * and mtime. So after any crash, the next poll finds the same job at the broker, and no file is encoded twice. Two
- * watches of one folder share their jobs. current-job.ts orders the jobs of a file's successive versions.
+ * A file's job (feed.ts) has an id derived from both folders, the command, the attempt number, and the file's name,
+ * size, mtime and inode (no inode on a share or FAT). So after a crash the next poll finds the same job at the broker
+ * instead of submitting another, and two watches with the same folders and command share their jobs. current-job.ts
+ * orders the jobs of a file's successive versions.
  *
  * The watch submits the job once the file has stopped changing and has no writer, and then stores the outcome. A file
  * that fails is reported, and ignored until it changes or until `--retry`. If the cause is external, such as a full
@@ -85,7 +87,7 @@ class Watcher {
   /** Ends the watch. Jobs that were submitted keep running. */
   stop(): void {
     if (this.#isStopped) process.exit(INTERRUPTED);
-    // Exit without waiting for a host that is still starting, because all state is already on disk.
+    // Exit without waiting for a host that is still starting, because the watch's state is already on disk.
     if (this.#isOpening) process.exit(ExitCode.done);
     this.#isStopped = true;
     this.#stopping.abort();
@@ -106,7 +108,8 @@ class Watcher {
     if (options.attached !== true && !this.#isStopped) await this.#host();
     let wasBusy = false;
     while (!this.#isStopped) {
-      // Count the running jobs first. The scan omits their files, even if a job ends during the scan.
+      // Count the running jobs before the scan. The scan omits their files even if a job ends meanwhile, so a later
+      // count could make the watch seem idle.
       const inWork = this.#running.size;
       const { ready, waiting, growing } = await this.#scan(this.#isHeld() ? 0 : options.atOnce - inWork);
       // Check the mount, because the empty mount point of a removed memory card would look as if all files were done.
@@ -233,8 +236,8 @@ class Watcher {
   }
 
   /**
-   * Waits for the job of the file's earlier version, while the file stays due. That job's outcome is not reported,
-   * because it says nothing about the current version.
+   * Waits for the job of the file's earlier version to end, so that a later poll can begin the current version. That
+   * job's outcome is not reported, because it says nothing about the current version.
    */
   #waitForEarlier(client: BrokerClient, job: JobHandle, file: string): void {
     const reason = `waiting for the job of its earlier version; to skip that: reelhost cancel ${shortId({ id: job.jobId })}`;
@@ -242,9 +245,13 @@ class Watcher {
     this.#occupySlot(file, this.#outcomeOf(client, job, file));
   }
 
-  /** @returns false if a folder has gone, or if a task's old results cannot be kept, which fails only this file */
+  /**
+   * Backs up the earlier results that a task's job may overwrite.
+   * @returns whether the job may be submitted. False if a folder is missing, or if the backup fails, which also fails
+   * this file
+   */
   async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
-    // Skip the backup if another watch has already submitted the job, because the results may be the new ones.
+    // Skip the backup if another watch has already submitted the job, which may have overwritten the old results.
     if ((await findEntries(client, id)).length > 0) return true;
     try {
       await this.#backlog.oldResults.backUpForTask(memo.name, id, outName);
@@ -290,7 +297,8 @@ class Watcher {
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       reporter.report({ event: 'warning', file: memo.name, job: job.jobId, message });
     const mayEdit = await this.setup.feed.mayEdit(client);
-    // The job may have noticed a missing folder before the next poll.
+    // The job may have failed because a folder is missing. Check now, so that the failure does not count against the
+    // file.
     if (outcome.state === 'discarded') this.#checkFolders();
     this.#open.delete(memo);
     this.#backlog.record(memo, job.jobId, outcome, mayEdit);
