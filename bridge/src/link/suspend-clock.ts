@@ -4,8 +4,8 @@
  *
  * `performance.now` stops during a suspend on Linux. `os.uptime` continues, but is coarse and slow to read. So the time
  * comes from the fine clock, which is moved forward when the coarse one is ahead. The coarse clock is read once a
- * second, and whenever the wall clock has jumped. That detects a suspend at once, because the wall clock and the uptime
- * both jump before any process runs again.
+ * second, and whenever the wall clock has jumped. That usually detects a suspend at once, because the wall clock and
+ * the uptime both jump before any process runs again.
  */
 import { readFileSync } from 'node:fs';
 import { release, uptime } from 'node:os';

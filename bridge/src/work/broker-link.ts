@@ -36,7 +36,7 @@ const BUSY_RETRY_MS = 50;
 const BUSY_LIMIT_MS = 10_000;
 /** The bridge's requests are small, so a broker that takes longer than this counts as unresponsive. */
 const REQUEST_TIMEOUT_MS = 15_000;
-/** The longest wait for leftover sessions to close, before the broker is reported as connected. */
+/** The longest wait for leftover sessions to close. The wait delays all work, because the link is not ready yet. */
 const SWEEP_TIMEOUT_MS = 10_000;
 
 export type BrokerLinkOptions = {

@@ -128,8 +128,8 @@ function restoreExecution(core: Core, job: Job): Execution {
 
 function continueExecution(core: Core, execution: Execution): void {
   const { job, extension } = execution;
-  // A temporary broker interrupts only work that has certainly ended, because it cannot wait for an executor. If the
-  // job is subject to `max_interruptions`, the next host decides, because only it knows that limit.
+  // A temporary broker interrupts only work that counts as ended, because it cannot wait for an executor. If the job is
+  // subject to `max_interruptions`, the next host decides, because only that host knows the limit.
   const isDecided = core.isBorrowed ? hasEnded(core, execution) && !restartsForFree(execution) : !extension;
   if (isDecided) return interrupt(core, execution);
   waitForExecutor(core, execution);

@@ -124,7 +124,7 @@ export class Journal implements Archive {
   }
 
   /**
-   * Writes the changes of one commit batch, all or none. After {@link wal}, the caller must still flush them.
+   * Writes the changes of one commit batch, all or none. If {@link wal} has returned a log, the caller must flush it.
    * @throws SqliteError; nothing was written, and the caller may try again
    * @throws Refusal if another broker has taken over the journal; nothing was written
    */

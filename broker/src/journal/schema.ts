@@ -8,8 +8,8 @@ import type { Database } from 'better-sqlite3';
 /**
  * `jobs` has one small row per job, inserted when the job is enqueued and updated when it changes, as at its start.
  * Texts over {@link INLINE_BYTES} go to `payloads`. `outcomes` has one row per finished job. It is added when the job
- * ends, and overrides the job's row, so a success needs no update of `jobs`. Retention and `retry` delete both rows.
- * `state` is an index into JOB_STATES; 7 is a {@link TOMBSTONE}, which a job becomes through `remove`, for example.
+ * ends, and overrides the job's row, so a success usually needs no update of `jobs`. Retention and `retry` delete both
+ * rows. `state` is an index into JOB_STATES; 7 is a {@link TOMBSTONE}, as after a `remove` request.
  *
  * A job without an outcome is unfinished. `meta.frontier` divides the jobs, so that a start finds the unfinished ones
  * without a walk over the history. `open_jobs` lists the unfinished jobs before the frontier. A start reads all jobs

@@ -55,8 +55,8 @@ const COARSE_MS = 2_000;
 /** Eviction continues down to this share of the limit, so that the next scans need not sort and evict again. */
 const LOW_WATER = 0.95;
 /**
- * Output that other jobs still need is never evicted. It uses up at most this share of the total limit, so that it
- * cannot displace all other output.
+ * Output that other jobs still need is never evicted. However large it is, it counts for at most this share of the
+ * total limit, so that it cannot displace all other output.
  */
 const NEEDED_SHARE = 0.5;
 

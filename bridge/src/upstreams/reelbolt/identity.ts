@@ -12,7 +12,10 @@ export type Identity = {
   readonly kind: 'device' | 'pool';
   /** Device id or worker name. */
   readonly name: string;
-  /** Names the device and its public key, or the pool worker, in the error that reports a rejected identity. */
+  /**
+   * Names the device and its public key, or the pool worker. The error for a rejected identity shows this text, so that
+   * the owner can compare it with the gateway's records.
+   */
   readonly label: string;
   readonly authFor: (gatewayHost: string, wallMs: number) => Auth;
 };

@@ -198,8 +198,8 @@ function holdBack(core: Core, job: Job): void {
 
 /**
  * Sets a waiting job's resources aside, so that later jobs cannot take them. A job that waits for a slot of its
- * executor or queue claims only if it is exclusive or has been short of resources before. Later jobs could starve such
- * a job by taking the slot and the resources alternately.
+ * executor or queue claims only if it is exclusive or has been short of resources before. Without the claim, later jobs
+ * could starve such a job by taking the slot and the resources alternately.
  */
 function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget: Budget): void {
   if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;

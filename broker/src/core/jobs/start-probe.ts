@@ -8,8 +8,8 @@
  * before it runs its new tasks. The second pong cannot, because the client runs those tasks before it reads another
  * ping, and writes its messages in order.
  *
- * Other executors may omit `started`, or send it late. Once an executor has done so, the broker stops probing it, and
- * waits for its report on each cancelled execution.
+ * Other executors may omit `started`, or send it late. Once an executor has done so, the broker stops probing that
+ * connection, and waits for the executor's report on each cancelled execution.
  */
 import type { Execution } from '../model/execution.js';
 import type { Peer } from '../model/peer.js';

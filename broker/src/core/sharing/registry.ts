@@ -76,7 +76,7 @@ function registryFields(core: Core, subscriber: Peer, prefix: string): string {
 /**
  * All executors as JSON text, with the tasks whose key begins with `prefix`. If that is too large for a frame, the
  * executors with the most tasks are shown without them. So one executor with too many tasks cannot hide the others. If
- * `held` is given, each executor's entry lists its running jobs too.
+ * `held` is given, each executor's entry also lists its running jobs, except coordinators.
  */
 export function runtimesText(
   core: Core,

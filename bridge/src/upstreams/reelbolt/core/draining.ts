@@ -21,7 +21,7 @@ import { hasCalls, holdsLease, log, openLink, type StepContext, usedSlots } from
 
 /** How long a shutdown waits for the reply to its last heartbeat before it sends `bye`. */
 const CONFIRM_MS = 3_000;
-/** This long after a shutdown began, it stops waiting for a connection, because the leases will expire anyway. */
+/** A shutdown waits for a connection at most this long after its start, because the leases will expire anyway. */
 const OFFLINE_MS = 20_000;
 /** A shutdown ends within this time after its deadline, even if something hangs. */
 const EXIT_TIMEOUT_MS = 20_000;

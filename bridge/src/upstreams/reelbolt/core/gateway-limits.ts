@@ -4,7 +4,10 @@ import type { StepContext } from './step-context.js';
 
 /** A suspended op is continued this long before the gateway's timeout for it. */
 const OP_MARGIN_MS = 3_000;
-/** How long a job may outlast its timeout. Its job token lasts 300 s longer, of which 15 s are left to end the job. */
+/**
+ * How long a job that was suspended may outlast its timeout. The job token lasts 300 s longer than the timeout, and the
+ * last 15 s are left for ending the job.
+ */
 const TOKEN_GRACE_MS = 285_000;
 /** The gateway should end a session at its age or idle timeout. If it does not, the bridge does so this much later. */
 export const BACKSTOP_MS = 15_000;

@@ -103,8 +103,8 @@ function park(context: StepContext, job: Assignment, message: OpRequest): void {
 }
 
 /**
- * Rejects an op with `op_in_flight` because another op runs. After `MAX_REFUSED + 1` rejections during the same op, it
- * sends no answer.
+ * Rejects an op with `op_in_flight` because another op runs. The gateway should have rejected the request itself. After
+ * `MAX_REFUSED + 1` rejections during the same op, the bridge sends no answer.
  */
 function refuseBusy(context: StepContext, job: Assignment, message: OpRequest): void {
   const { jobId, op } = job;

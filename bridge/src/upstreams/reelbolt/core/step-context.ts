@@ -113,7 +113,7 @@ export function tearDown(
 /** A request to close a session is repeated if the session has not closed this long after its grace period. */
 export const TEARDOWN_RETRY_MS = 5_000;
 
-/** Counts the slots in use. A closing session keeps its slot until its work has stopped. */
+/** Counts the slots in use. A closing session keeps its slot until its work has stopped or the bridge gives up. */
 export function usedSlots(state: BridgeState): number {
   return state.offers.size + state.teardowns.size + heldSlots(state);
 }
