@@ -104,15 +104,21 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     await owner.sees('survived');
   });
 
-  test('loses its monitor at a stop of the host, because podman stop may not outlive the host', async ({ owner }) => {
-    await owner.up(task(owner, monitoredCommand(owner)));
-    await owner.enqueue('work', {});
+  // A service manager would kill `podman stop` once the host has exited.
+  test.for(['runs', 'is cancelled'])('loses its monitor if the host stops while its job %s', async (job, { owner }) => {
+    const up = await owner.up(task(owner, monitoredCommand(owner)));
+    const id = await owner.enqueue('work', {});
     await owner.sees('started');
     const monitor = await eventually(async () => {
       const pid = Number(readFileSync(join(owner.dir, 'monitor.pid'), 'utf8'));
       expect(readProcess(pid)).not.toBeNull();
       return pid;
     });
+    if (job === 'is cancelled') {
+      await owner.ok('cancel', id);
+      await up.says('waiting for its container');
+      expect(readProcess(monitor)).not.toBeNull();
+    }
     await owner.ok('stop', '--wait');
     expect(readProcess(monitor)).toBeNull();
   });

@@ -66,7 +66,7 @@ export interface ChildRequest {
   /**
    * Until this fires, only the program's group and its descendants are killed and awaited. The daemons that it has
    * started then outlive the run and this process. An abort or a timeout sends them just the SIGTERM, and the caller must
-   * end them.
+   * end them. If this signal then fires, they are killed, even if the run has returned.
    */
   sparesDaemonsUntil?: AbortSignal | undefined;
   /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
@@ -178,6 +178,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   clearTimeout(killTimer);
   endLimit?.();
   request.signal?.removeEventListener('abort', onAbort);
+  if (stopped !== null)
+    sparesDaemonsUntil?.addEventListener('abort', () => signalTree({ marker, isTrusted }, 'SIGKILL'));
   const treeGone = isClear || (await sweepTree(treeToKill()));
   guardian?.release(pid);
   const isDrained = await withDeadline(drained, DRAIN_MS);
