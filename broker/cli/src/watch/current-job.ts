@@ -6,7 +6,7 @@
  * still running, or that `reelhost retry` has queued again, even if the file has changed since.
  *
  * Two kinds of job have no such record, and are found again only while their file is unchanged: the job of a task
- * without `{out}`, whose outputs the watch does not know, and a job submitted by a release before 0.12.0.
+ * without `{out}`, whose outputs the watch does not know, and a job whose outcome a release before 0.12.0 never saw.
  */
 import { fileErrorMessage, readOutputMarks } from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
@@ -66,8 +66,8 @@ export class CurrentJobs {
       if (last.state !== 'done')
         for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
     }
-    // Start at attempt 0 if the name's previous file has left the folder or was swapped. A file that returns unchanged,
-    // as on a reinserted memory card, then finds its old job.
+    // Start at attempt 0 if the name's previous file has left the folder, or was replaced while no watch ran. A file
+    // that returns unchanged, as on a reinserted memory card, then finds its old job.
     const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
     const isBackupPending = last.displaces === true && last.state !== 'done';
     const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
@@ -116,8 +116,8 @@ export class CurrentJobs {
   }
 
   /**
-   * Returns the fingerprints of a completed encode's output files, so that the file's next job may overwrite them. The
-   * paths come from the job's result, because an executor before 0.12.0 stores no fingerprints itself.
+   * Returns the fingerprints of a completed encode's unedited outputs, so that the file's next job may overwrite them.
+   * The paths come from the job's result, because an executor before 0.12.0 stores no fingerprints itself.
    */
   async #missedFingerprints(client: BrokerClient, id: string, job: KeptJob | undefined): Promise<readonly string[]> {
     if (this.setup.options.task !== undefined || job?.state !== 'completed') return [];
@@ -166,7 +166,7 @@ function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): b
   return Number(next.birth) / NS_PER_MS > Math.max(supersededUpTo, last.begunAt);
 }
 
-/** The job ids of all attempts at this version of the file. `reelhost retry` can queue any of them again. */
+/** The job ids from `firstAttempt` to `attempt`. All are needed, because `reelhost retry` can queue any again. */
 function jobsOf({ identity, attempt, firstAttempt = 0 }: Attempt): string[] {
   return Array.from({ length: attempt - firstAttempt + 1 }, (_, at) => jobIdOf(identity, firstAttempt + at));
 }

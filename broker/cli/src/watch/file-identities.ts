@@ -26,8 +26,8 @@ export class FileIdentities {
   noteListing(files: readonly WatchedFile[], keepsInodes: boolean): void {
     this.#keepsInodes = keepsInodes;
     if (keepsInodes) return;
-    // Store a new identity, without the inode number, for each finished file whose identity includes it. The old
-    // identity would not match after the next mount.
+    // Store a new identity, without the inode number, for each successfully processed file whose identity includes it.
+    // The old identity would not match after the next mount.
     const migrated = files.flatMap((file) => {
       const memo = this.memory.of(file.name);
       if (memo?.state !== 'done' || memo.identity !== identityOf(this.command, file, false)) return [];

@@ -52,7 +52,10 @@ export interface Memo {
    * a backup before they are overwritten, see result-fingerprints.ts. Since 0.13.0.
    */
   readonly inherited?: readonly string[] | undefined;
-  /** Set if the watched file changed while this attempt's `--task` job ran. Since 0.8.0. */
+  /**
+   * Set if the watched file changed while its last `--task` job ran. The record of a new job keeps this value until
+   * that job ends, so that successive changes can be counted. Since 0.8.0.
+   */
   readonly edit?: Edit | undefined;
   /** How many of the file's encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
   readonly diskErrors?: number | undefined;

@@ -21,7 +21,7 @@ export class OldResults {
   #hasListed = false;
   /**
    * The known files that were missing when the watch started. They are recorded as gone only at the first listing,
-   * where a full disk causes a retry. During the start, that error would end the watch.
+   * where a full disk causes a retry (except under `--once`). During the start, that error would end any watch.
    */
   #goneAtStart: readonly string[] = [];
   /** The stored records of files that were replaced by another file of the same name while no watch ran. */

@@ -247,8 +247,8 @@ class Watcher {
 
   /**
    * Backs up the earlier results that a task's job may overwrite.
-   * @returns whether the job may be submitted. False if a folder is missing, or if the backup fails, which also fails
-   * this file
+   * @returns whether the job may be submitted. False if a folder is missing. Also false if the backup fails for another
+   * reason, and the file is then recorded as failed
    */
   async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
     // Skip the backup if another watch has already submitted the job, which may have overwritten the old results.
@@ -297,8 +297,8 @@ class Watcher {
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       reporter.report({ event: 'warning', file: memo.name, job: job.jobId, message });
     const mayEdit = await this.setup.feed.mayEdit(client);
-    // The job may have failed because a folder is missing. Check now, so that the failure does not count against the
-    // file.
+    // The job may have failed because a folder is missing. Check before recording the outcome, so that an encode's
+    // disk error does not count against the file.
     if (outcome.state === 'discarded') this.#checkFolders();
     this.#open.delete(memo);
     this.#backlog.record(memo, job.jobId, outcome, mayEdit);
