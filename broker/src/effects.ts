@@ -49,7 +49,10 @@ export class Effects {
     this.giveReceipt(connection);
   }
 
-  /** Acknowledges sent bytes to the core's flow control, if it has asked for that and the send buffer is not full. */
+  /**
+   * Tells the core how many sent bytes the connection has accepted, so that its flow control can send more. Does
+   * nothing unless the core has asked for this receipt and the send buffer has space.
+   */
   giveReceipt(connection: Connection): void {
     const { id, receiptBytes: bytes } = connection;
     if (bytes === 0 || connection.isFull || !connection.isWritable) return;
@@ -97,7 +100,10 @@ export class Effects {
     }
   }
 
-  /** Queues a message for the end of the commit batch. Returns the connection, if it is still there. */
+  /**
+   * Queues a message, which is written at the end of the commit batch. Returns the connection, or undefined if it is
+   * gone. `isPaced` marks a message that the core's flow control has already counted.
+   */
   #send(to: number, text: string, isPaced: boolean): Connection | undefined {
     const connection = this.parts.open.get(to);
     if (connection?.queue(text, isPaced) === true) this.#dirty.add(connection);

@@ -28,8 +28,8 @@ export class SystemEntropy implements Entropy {
   #count = 0;
 
   /**
-   * Ids rise with time, like those of UUID version 7: 48 bits of UTC ms, 24 bits of a counter, 56 random bits. So a new
-   * id goes to the end of the journal's index. An entirely random one would dirty another page of it with every job.
+   * Returns a new job id: 48 bits of UTC ms, a 24-bit counter and 56 random bits, much like a UUID of version 7. Ids
+   * rise with time, so they are appended to the journal's index. Random ids would dirty another page for each job.
    */
   jobId(): string {
     this.#count = (this.#count + 1) & 0xffffff;

@@ -12,8 +12,8 @@ import { awakeClock } from '@reelhost/protocol/internal';
 const FILE = 'broker.slept';
 
 /**
- * Starts recording the time that the machine sleeps. Returns the offset in ms that converts this process's `awakeClock`
- * to the clock of the journal's timeouts.
+ * Starts saving the machine's total sleep time in the state directory. Returns an offset in ms. Add it to
+ * `awakeClock.now()` to get a time that later brokers can compare with their own, until the machine reboots.
  */
 export function startHostClock(stateDir: string, log: Logger): number {
   const path = join(stateDir, FILE);

@@ -1,7 +1,9 @@
 /**
- * Finds the processes of executors for the core, and checks whether they still run. A pid in `hello` is that of the
- * executor's own PID namespace, so it is translated here first. An uncertain match counts as not found, because the
- * wrong process would free a resource too early, or hold it for hours. Nothing here sends a signal.
+ * Finds the processes of executors for the core, and checks whether they still run. It never sends a signal.
+ *
+ * An executor's `hello` message gives its pid in its own PID namespace, so that pid is translated to the broker's. An
+ * uncertain match counts as not found. Watching the wrong process would free a resource too early, or hold it for
+ * hours.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { bootId, processesWithVariable } from '@reelhost/daemon/internal';
@@ -23,7 +25,8 @@ export function hostProcesses(): Processes {
     if (process.platform !== 'linux') return namespace === null && pid > 1 ? pid : null;
     if (!isProcOurs) return null;
     if (namespace === namespaceOf('self')) return pid;
-    // The executor is connected, so it is one of these processes, unless its PID namespace is not visible from here.
+    // Find the processes that have this pid in their own PID namespace. The executor is connected, so it is among them,
+    // unless the broker cannot see its namespace.
     const named = allPids().filter((each) => ownPidOf(each) === pid);
     if (namespace !== null) return named.find((each) => namespaceOf(each) === namespace) ?? null;
     const isCertain = named.length === 1 && named[0] === pid && pid > 1;
@@ -43,7 +46,8 @@ export function hostProcesses(): Processes {
     hasLeftPrograms: cachedBriefly(({ pid, mark }: HostProcess, instanceId: string | null) => {
       const [start, bootPrefix = ''] = mark.split('.');
       if ((process.platform === 'linux' && !isProcOurs) || !boot.startsWith(bootPrefix)) return false;
-      // Built-in executors, including those of 0.2.0, put their own pid and start time in their programs' environment.
+      // Built-in executors mark the programs that they start with `REELHOST_CHILD`, which has the executor's pid and
+      // start time. Release 0.2.0 already did so.
       if (processesWithVariable('REELHOST_CHILD', `${pid}:${start}:`).length > 0) return true;
       return instanceId !== null && processesWithVariable('REELHOST_OWNER', `${instanceId}:`).length > 0;
     }),

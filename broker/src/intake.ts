@@ -1,9 +1,9 @@
 /**
  * Parses received bytes into frames and requests, and passes them to the core.
  *
- * Each commit batch takes a limited number of frames from a connection. The rest is read into the next batch while this
- * one is flushed. So a peer that sends faster than it reads delays only itself. The limit also overlaps the work: the
- * broker handles about half of the jobs while the other half waits for the disk or for executors.
+ * Each commit batch takes a limited number of frames from a connection, and the rest waits for the next batch. So a
+ * peer that sends faster than it reads delays only itself. The limit also keeps the broker busy during a flush: it can
+ * handle about half of the jobs while the other half waits for the disk or for executors.
  */
 import type { Logger } from '@reelhost/daemon';
 import { type Envelope, type ErrorCode, parseRequest, readEnvelope, reportIds } from '@reelhost/protocol';
@@ -11,7 +11,10 @@ import { readWorking } from '@reelhost/protocol/internal';
 import { type Engine, type Moment, type PeerView, readingContexts, type Settings } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
-/** A commit batch takes as many frames from a connection as there are running executions, within these bounds. */
+/**
+ * The bounds on the number of frames that one commit batch takes from a connection. Between them, that number equals
+ * the number of running executions.
+ */
 const FEWEST_FRAMES = 32;
 const MOST_FRAMES = 512;
 /** A commit batch takes no more requests from a connection once its replies exceed this many characters. */

@@ -11,7 +11,7 @@ import type { Connections } from './connections.js';
 import type { Effect } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 
-/** Replies to requests that changed something: the change may still become durable. */
+/** Replies to requests that change something. If one is late, the change may still reach the disk. */
 const CHANGE_REPLIES: ReadonlySet<string> = new Set(['enqueued', 'cancelled', 'scheduled', 'schedule_cancelled']);
 /** Replies to requests that can simply be repeated. */
 const QUERY_REPLIES: ReadonlySet<string> = new Set(['status', 'result', 'schedules', 'schedule_status', 'error']);

@@ -25,8 +25,8 @@ import { lockOverBorrowers, registerBorrower } from './state/borrowers.js';
 import { takeLock } from './state/locks.js';
 
 /**
- * Runs the broker, and resolves with its exit code. `parentGone` resolves if the supervisor dies. The broker then stops
- * as soon as the supervisor's executors have reported their running jobs.
+ * Runs the broker, and resolves with its exit code. `parentGone` resolves if the supervising process dies. That
+ * process's executors then stop too, and the broker exits once they have reported how their running jobs ended.
  */
 export async function run(argv: string[], parentGone = new Promise<void>(() => undefined)): Promise<number> {
   const options = parseOptions(argv);
@@ -117,8 +117,8 @@ function refuseSocketInState(socketLocation: SocketPlace, stateDirectory: string
 }
 
 /**
- * Locks the state directory first, and only then takes over and locks the socket path. A running host may be listening
- * there without a lock, and must keep that socket if this broker cannot lock the state directory.
+ * Locks the state directory, and then the socket path. The order matters, because locking the path also takes it from a
+ * running host that listens there without a lock. That host must keep its socket if the first lock fails.
  */
 function takeLocks(stateDirectory: string, socketPath: string): LifeLock[] {
   const stateLock = takeLock(join(stateDirectory, 'broker.lock'));

@@ -154,7 +154,7 @@ function readValue(key: LimitKey, text: string): number {
   throw new InvalidArgumentError(`${limitName(key)} must be a whole number in ${min}..${max}${units}`);
 }
 
-/** The table for `--limits`: name, default, range, unit, what it bounds. */
+/** Formats the table that `--limits` prints, with each limit's name, default, range, unit and meaning. */
 function limitsTable(): string {
   const line = (name: string, value: string, range: string, unit: string, bounds: string): string =>
     `${name.padEnd(26)}  ${value.padEnd(9)}  ${range.padEnd(21)}  ${unit.padEnd(5)}  ${bounds}\n`;

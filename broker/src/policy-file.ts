@@ -1,7 +1,7 @@
 /**
- * Reads the policy file, which has the host's resources and its rules for tasks and executors. Also listens on the
- * executors' sockets that the file names. The socket identifies a connecting executor, whichever protocol version that
- * executor speaks.
+ * Reads the policy file, which has the host's resources and its rules for tasks and executors. The file can give an
+ * executor a socket of its own, and this module listens on those sockets too. The broker then recognises an executor by
+ * the socket to which it connects, which works with every protocol version.
  */
 import { lstatSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -43,7 +43,7 @@ export function firstPolicy(path: string | undefined, mainSocket: string): HostP
 
 export type Privacy = ExecutorPolicy['private_socket'];
 
-/** The `private_socket` of each socket, by its path. */
+/** Maps the path of each executor's socket to its `private_socket` setting, which can restrict it to the owner. */
 function socketsOf({ executors = {} }: HostPolicy): Map<string, Privacy> {
   const sockets = new Map<string, Privacy>();
   for (const { socket, private_socket: privacy } of Object.values(executors)) {

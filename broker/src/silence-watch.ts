@@ -20,7 +20,10 @@ export class SilenceWatch {
 
   constructor(private readonly connections: Connections) {}
 
-  /** Sends pings and enforces timeouts. Runs at least four times per ping interval, pong timeout and frame timeout. */
+  /**
+   * Sends pings and enforces timeouts. Call it at least four times within the shortest of the ping interval, the pong
+   * timeout and the frame timeout.
+   */
   check(): void {
     const { engine, settings, open, held, take } = this.connections;
     const now = awakeClock.now();

@@ -1,10 +1,10 @@
 /**
- * Limits the memory that all connections together take with unfinished frames and unread replies.
+ * Limits the total memory that all connections use for unfinished frames and unread replies.
  *
- * Each connection has its own limits, but a hundred of them could still exhaust the memory. Above the total limit, the
- * broker closes connections until the rest fits. Among those that hold at least the average, it chooses the one with
- * the oldest unfinished frame. That removes stuck frames one by one, and spares new connections, those that hold
- * little, and a large frame that is just arriving. A peer that does not read its replies is cut off without an error.
+ * Each connection has its own limits, but a hundred of them could still exhaust the memory. So above the total limit,
+ * the broker closes connections one by one until the rest fits. It considers those that buffer at least the average,
+ * and closes the one with the oldest unfinished frame. That favours new or small connections, and a large frame that
+ * has just begun to arrive, over a stuck frame. A peer that does not read its replies gets no error message first.
  */
 import type { ErrorCode } from '@reelhost/protocol';
 import type { Connections } from './connections.js';
@@ -21,7 +21,10 @@ export class UnreadBound {
     private readonly fault: (connection: Connection, code: ErrorCode, message: string) => void,
   ) {}
 
-  /** Notes received bytes after their complete frames were handled. Recounts only if the limit may be exceeded. */
+  /**
+   * Adds newly received bytes to the estimate of buffered bytes, and calls {@link check} if the estimate exceeds the
+   * limit. Call it after the complete frames among those bytes have been handled.
+   */
   received(bytes: number): void {
     this.#atMost += bytes;
     if (this.#atMost > this.connections.settings.maxUnreadTotalBytes) this.check();

@@ -1,4 +1,4 @@
-/** Measures the free disk space for the core, and maintains the reserve file that is released when the disk is full. */
+/** Reports the free disk space to the core, and refuses new work while the disk is full. See {@link SpaceReserve}. */
 import type { Logger } from '@reelhost/daemon';
 import type { Input } from '../core/index.js';
 import type { SpaceReserve } from '../state/space-reserve.js';
@@ -22,8 +22,8 @@ export function spaceMeter(reserve: SpaceReserve, take: (input: Input) => void, 
 }
 
 /**
- * Refuses new work while the disk has no room for the file that reserves space for running jobs' results. `shrinkWal`
- * frees space by truncating the journal's WAL.
+ * Returns a maintenance task that refuses new work while the disk is too full for the reserve file and its margin. That
+ * file sets space aside for the results of running jobs. `shrinkWal` frees space by truncating the journal's WAL.
  */
 export function diskGuard(reserve: SpaceReserve, degradation: Degradation, shrinkWal: () => void): MaintenanceTask {
   return {

@@ -1,6 +1,6 @@
 /**
- * Logs how many jobs a count or size limit has removed early. A busy host removes jobs constantly, so each line is a
- * total.
+ * Logs how many finished jobs retention has removed early to meet its count or size limit. A busy host removes jobs
+ * constantly, so the totals are logged at most once a minute.
  */
 import type { Logger } from '@reelhost/daemon';
 import type { MaintenanceTask } from './housekeeping.js';

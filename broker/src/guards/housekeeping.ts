@@ -8,7 +8,7 @@ import type { Degraded, Input } from '../core/index.js';
 export interface MaintenanceTask {
   /** The interval until the task's next run. It may change with each run. */
   readonly everyMs: number;
-  /** Whether the task has work left, in which case even an idle broker keeps its interval. */
+  /** Whether the task has work left. If so, the broker does not count as idle, and runs the task every `everyMs`. */
   readonly hasBacklog?: boolean;
   /** Runs the task once. The task must handle its own errors. */
   run(): void;
@@ -24,9 +24,9 @@ const BUSY_AFTER_WRITE_MS = 2000;
 const SLACK_MS = 20;
 
 /**
- * Runs all maintenance tasks from one timer. A busy broker keeps the interval of each. An idle broker runs them rarely,
- * and {@link catchUp} runs those that are overdue before the next input. So an idle broker decides on measurements that
- * are as fresh as a busy one's.
+ * Runs all maintenance tasks from one timer. While the broker is busy, each task runs at its own interval. While it is
+ * idle, the timer fires only every `IDLE_ROUND_MS`. {@link catchUp} then runs the overdue tasks before the core gets
+ * its next input, so that the core does not act on stale measurements, such as of the free disk space.
  */
 export class Housekeeping {
   /** Monotonic ms at which each task is due. */

@@ -38,13 +38,15 @@ export class JournalGuard implements MaintenanceTask {
   run(): void {
     const { path } = this.opened;
     if (statOf(path)?.size === 0) {
-      // Stop now, because the next start sets the file aside, and every job accepted until then would be lost too.
+      // The journal was emptied, so stop now. The next start replaces it with a new one, and any job accepted before
+      // then would be lost too.
       return this.onLost(new DamagedJournalError(`${path} was emptied while it was in use`));
     }
     const { inPlace } = this;
     const message = `${path} was removed or replaced while it was in use; start the broker again`;
     this.degradation.report('journal', inPlace ? null : { code: 'journal_error', message });
-    // Require two checks in a row, because a folder that is being removed exists for a moment without its files.
+    // Count the journal as moved only after two checks in a row. While its whole folder is being removed, a single
+    // check may find the folder without the journal.
     this.#movedTimes = inPlace || statOf(dirname(path)) === undefined ? 0 : this.#movedTimes + 1;
     // If the journal is gone but its folder exists, exit, so that the next start can create a journal there.
     const isMoved = this.#movedTimes === 2;
@@ -93,7 +95,10 @@ export function walGuard(
 
 /** The pause before retention continues, when its last run has left work undone. */
 const SLICE_PAUSE_MS = 40;
-/** The usual interval of retention. It is short, because a session's jobs can have megabytes of arguments each. */
+/**
+ * The usual interval between retention runs. It is short, because a session can fill the journal quickly: each of its
+ * jobs can have megabytes of arguments.
+ */
 const PAUSE_MS = 1000;
 
 export function retention(

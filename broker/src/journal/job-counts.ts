@@ -1,8 +1,9 @@
 /**
- * Counts finished jobs by state. The first query counts them all; later changes adjust the numbers. A new count would
- * walk over the whole history for every status and every clean-up.
+ * Keeps the number of finished jobs by state in memory. Only the first query counts the journal's rows, because a
+ * recount for every status request and retention run would read the whole history.
  *
- * The numbers change after a commit that ends jobs, makes tombstones, or deletes jobs for retention or a retry.
+ * The numbers are then adjusted after each commit that ends jobs, turns them into tombstones, or deletes them for
+ * retention or a retry.
  */
 import { JOB_STATES } from '@reelhost/protocol';
 import type { Database } from 'better-sqlite3';
@@ -17,8 +18,8 @@ export interface Counted {
 }
 
 /**
- * An SQL test for whether a row of `jobs` is a step. It reads `terms`, because the row in `steps` is removed before the
- * step's job.
+ * An SQL test for whether a row of `jobs` is a step. It reads the job's own column `terms` and not the table `steps`,
+ * because a step's row in that table is removed before its job is.
  */
 export const IS_STEP = `iif(json_valid(terms), json_type(terms, '$.step') IS 'object', 0)`;
 
@@ -51,7 +52,10 @@ export class JobCounts {
     return total;
   }
 
-  /** Counts the finished jobs of a commit. None is counted twice, because a job is written only once after its end. */
+  /**
+   * Adds the finished jobs among `jobs` to the counts, after a commit has written them. No job is counted twice,
+   * because a job is written only once after it has ended.
+   */
   written(jobs: Iterable<Job>): void {
     for (const { completedAt, state, step } of jobs)
       if (completedAt !== null) this.#add(STATE_NUMBER[state] as number, step !== null, 1);

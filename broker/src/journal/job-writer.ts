@@ -95,7 +95,7 @@ export class JobWriter {
   #writeChange(job: Job): void {
     const { seq, attempt, dueAt, interruptions } = job;
     const state = STATE_NUMBER[job.state];
-    // The last execution of an ended job stays, because it tells when the job began.
+    // Keep the column `execution` when the job ends, because it records when the job's last run began.
     const hasEnded = job.completedAt === null ? 0 : 1;
     this.sql(
       'UPDATE jobs SET state = ?, attempt = ?, due_at = ?, interruptions = ?, execution = iif(?, execution, ?), error = ? WHERE seq = ?',

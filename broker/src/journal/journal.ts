@@ -53,7 +53,7 @@ export type Durability = 'full' | 'normal';
 const BUSY_TIMEOUT_MS = 10_000;
 /** WAL pages (4 KiB each) after which SQLite starts a checkpoint. */
 const CHECKPOINT_PAGES = 2000;
-/** Bytes of arguments and results after which {@link Journal.onGrown} is called. */
+/** {@link Journal.onGrown} is called each time that the committed arguments and results add up to this many bytes. */
 const GROWN_BYTES = 1_048_576;
 /** Size to which SQLite cuts the WAL file after a checkpoint. */
 const WAL_LIMIT_BYTES = 16_777_216;
@@ -74,7 +74,10 @@ export class Journal implements Archive {
   readonly #frontier: Frontier;
   readonly #jobs: JobWriter;
   #log: LogSync | null = null;
-  /** The journal's count of broker starts, as this broker has set it in {@link claim}. Null before that call. */
+  /**
+   * The journal's count of broker starts right after this broker's {@link claim}, or null before it. If the stored
+   * count differs later, another broker has taken over.
+   */
   #claimed: string | null = null;
 
   /** @throws SqliteError if the file is damaged, Refusal if a newer release wrote it */
@@ -124,7 +127,8 @@ export class Journal implements Archive {
   }
 
   /**
-   * Writes the changes of one commit batch, all or none. If {@link wal} has returned a log, the caller must flush it.
+   * Writes the changes of one commit batch in one transaction. Once {@link wal} has returned a `LogSync`, the caller
+   * must flush with it to make the commit durable.
    * @throws SqliteError; nothing was written, and the caller may try again
    * @throws Refusal if another broker has taken over the journal; nothing was written
    */
@@ -259,7 +263,7 @@ export class Journal implements Archive {
     return row.endState === TOMBSTONE ? 'expired' : jobOf(row);
   }
 
-  /** The ids that have no job, or only a tombstone. */
+  /** Returns those of `ids` whose job is not in the journal, or was erased and is only a {@link TOMBSTONE}. */
   missingAmong(ids: readonly string[]): Set<string> {
     return this.#filterIds(ids, `jobs.seq IS NULL OR outcomes.state = ${TOMBSTONE}`);
   }
@@ -269,7 +273,9 @@ export class Journal implements Archive {
     return this.#filterIds(ids, `outcomes.state = ${STATE_NUMBER['completed']} AND outcomes.failure IS NULL`);
   }
 
-  /** Looks all ids up in one query, which reads no other job. */
+  /**
+   * Returns those of `ids` that meet the SQL `condition`. It uses one query, which reads only the rows of these jobs.
+   */
   #filterIds(ids: readonly string[], condition: string): Set<string> {
     const text = `SELECT value FROM json_each(?) LEFT JOIN jobs ON jobs.id = value LEFT JOIN outcomes USING (seq) WHERE ${condition}`;
     return new Set(this.#sql(text).pluck().all(JSON.stringify(ids)) as string[]);
@@ -368,7 +374,10 @@ export class Journal implements Archive {
     return new Map(rows.map(({ key, value }) => [key.slice(prefix.length), JSON.parse(value)]));
   }
 
-  /** Loads everything unfinished. @throws DamagedJournalError when arguments are missing: such a job must never run */
+  /**
+   * Loads the unfinished jobs, the open sessions, the holds and the schedules.
+   * @throws DamagedJournalError if an unfinished job's arguments are missing, because it must never run without them
+   */
   load(): StoredState {
     const jobs = this.#frontier.unfinished().map(jobOf);
     for (const job of jobs) if (job.args === null) this.readArgs(job);
@@ -415,9 +424,9 @@ export class Journal implements Archive {
   }
 
   /**
-   * From this call on, commits do not wait for the disk. The caller must flush the log before it sends a reply about
-   * them. Everything committed earlier is already on the disk. Returns null with durability `normal`, which never
-   * flushes.
+   * Makes the caller responsible for flushing the WAL, and returns the object that flushes it. Later commits no longer
+   * wait for the disk, so the caller must flush before it replies about them. Earlier commits are already on the disk.
+   * Returns null with durability `normal`, under which commits are not flushed.
    */
   wal(): LogSync | null {
     if (this.durability === 'normal' || this.#log !== null) return this.#log;

@@ -6,9 +6,11 @@ import { type JobRow, jobOf, LIST_JOBS, STATE_NUMBER, sessionOf } from './rows.j
 import { TOMBSTONE } from './schema.js';
 
 /**
- * Lists all jobs, those that ended in one state, or the `failed` ones. The core itself lists the jobs in an unfinished
- * state. `id` is a session or an id prefix. Both are found through an index, and a prefix of four characters matches
- * only a small part of the jobs.
+ * Returns a page of jobs, newest first. With `state`, it lists the jobs that ended in that state, where `failed` means
+ * any failure. The core answers a request for an unfinished state itself.
+ *
+ * Without `state`, `id` may give a session's id or a prefix of a job id. Both lookups use an index, and even a prefix
+ * of four characters matches few of the jobs.
  */
 export function listJobs(database: Database, request: PageRequest): JobPage {
   const { state, limit, cursor, id, tasks } = request;
@@ -31,8 +33,8 @@ export function listSteps(database: Database, { id, limit, cursor }: PageRequest
 }
 
 /**
- * Selects the steps of a root job that have failed since a time, latest first. It returns several, so that the caller
- * can find the failed steps nested in the latest one.
+ * Selects a job's failed steps, latest first. Its parameters are the id of the outermost job and the earliest end time.
+ * It returns several steps, so that the caller can find the failed steps that are nested in the latest one.
  */
 export const FAILED_STEPS = `${LIST_JOBS} WHERE jobs.id IN (SELECT job FROM steps WHERE root = ?)
   AND +outcomes.failure IS NOT NULL AND +outcomes.completed_at >= ? ORDER BY +outcomes.completed_at DESC, +jobs.seq LIMIT 64`;

@@ -1,10 +1,9 @@
 /**
- * Flushes the write-ahead log to the disk, so that commits survive a power cut.
+ * Flushes the write-ahead log (WAL) to the disk, so that commits survive a power cut.
  *
- * SQLite itself would flush at each COMMIT and block the whole process. Instead the journal runs with
- * `synchronous = NORMAL`, where SQLite flushes only around checkpoints. The file cannot be damaged by that. The broker
- * flushes each commit batch here before it sends any message about it. After a checkpoint there is nothing left to
- * flush.
+ * If SQLite flushed at each COMMIT, it would block the whole process. So the journal runs with `synchronous = NORMAL`,
+ * under which SQLite flushes only around checkpoints. That setting cannot corrupt the database. The broker then flushes
+ * each commit batch with this module before it sends any message about the batch.
  */
 import { closeSync, fdatasync, fdatasyncSync, openSync } from 'node:fs';
 import type { Effect } from '../core/index.js';
@@ -24,7 +23,10 @@ export class LogSync {
     this.#file = openSync(`${databasePath}-wal`, 'r');
   }
 
-  /** Whether the last flush was so short that the thread pool would add noticeably to its cost. */
+  /**
+   * Whether the last flush was so fast that the next one may run on the main thread, to save the thread pool's
+   * overhead.
+   */
   get isQuick(): boolean {
     return this.#lastMs < QUICK_MS;
   }
@@ -61,9 +63,9 @@ interface CommitBatch {
 }
 
 /**
- * Queues the commit batches (`turns`) that are not flushed yet, oldest first. A batch's effects are carried out when it
- * and all earlier batches are flushed, whichever flush ends first. A failed flush ends the broker, because the content
- * of the disk is then unknown.
+ * Holds back the effects of commit batches until the batches are on the disk. `turns` lists the waiting batches, oldest
+ * first. Flushes can end in any order, so a batch also waits for all earlier ones. A failed flush ends the broker,
+ * because the content of the disk is then unknown.
  */
 export class DiskQueue {
   readonly turns: CommitBatch[] = [];

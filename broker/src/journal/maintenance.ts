@@ -33,14 +33,17 @@ const SLICE_MS = 8;
 const BATCH = 64;
 /** How many jobs' arguments one statement deletes. The number is small, because each job can have megabytes of them. */
 const ARGS_BATCH = 4;
-/** With more free pages than this, the file shrinks. */
+/** Free pages are returned to the file system only while the journal has more than this many. */
 const FREE_PAGES = 256;
 const VACUUM_PAGES = 128;
 
 export class Maintenance {
   readonly #sql: Sql;
   readonly #sizeLimit: SizeLimit;
-  /** Finished jobs that sort before this key exceed the size limit and are being removed. Null if there are none. */
+  /**
+   * The cutoff for the size limit: finished jobs that sort before this key are being removed. Null while no such
+   * removal is in progress.
+   */
   #oversized: EndKey | null = null;
 
   constructor(
@@ -75,7 +78,10 @@ export class Maintenance {
     return this.#sql(`DELETE FROM sessions WHERE id IN (${old})`).run(before, BATCH).changes > 0;
   }
 
-  /** Removes some of the jobs beyond `maxJobs`. The latest jobs stay, even if older ones cannot be removed. */
+  /**
+   * Removes a batch of the oldest finished jobs if there are more than `maxJobs`. The latest `maxJobs` jobs always
+   * stay, even if some older ones cannot be removed.
+   */
   #dropSurplus(): boolean {
     const surplus = this.jobCounts.total() - this.retention.maxJobs;
     const dropped = surplus > 0 ? this.#dropBatch(endedBefore(Number.MAX_SAFE_INTEGER), surplus) : 0;
@@ -101,8 +107,8 @@ export class Maintenance {
   }
 
   /**
-   * Removes a batch of the finished jobs that sort before `before`, and returns how many it removed. `oldest` limits
-   * the candidates to that number of jobs, counted from the one that ended first.
+   * Removes a batch of the finished jobs that sort before the key `before`, and returns how many it removed. `oldest`
+   * is a count: only that many of the earliest finished jobs are considered.
    */
   #dropBatch(before: EndKey, oldest = Number.MAX_SAFE_INTEGER): number {
     const jobs = this.#finished(before, oldest);

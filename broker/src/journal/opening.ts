@@ -21,7 +21,7 @@ export interface OpenedJournal extends Pick<Identity, 'instance' | 'generation'>
   readonly nextSeq: number;
   /** Path of the damaged journal that was set aside, or null. */
   readonly setAside: string | null;
-  /** Accepted work of the last run that is missing, or null. */
+  /** Describes commits of the previous broker that are missing from the journal. Null if no loss was found. */
   readonly lost: LostLog | null;
   readonly mark: InUseMarker;
 }

@@ -68,8 +68,8 @@ function fieldOf(column: string): string {
 
 const JOB_FIELDS = JOB_COLUMNS.map(fieldOf);
 /**
- * A template with every field of a row, because V8 turns an object into a slow dictionary if so many fields are added
- * one by one.
+ * A template from which each new row is copied. Adding so many fields one by one would make V8 store the row as a slow
+ * dictionary.
  */
 const EMPTY_ROW = {
   ...Object.fromEntries(JOB_FIELDS.map((name) => [name, null])),
@@ -89,7 +89,10 @@ export const SELECT_JOBS = `SELECT ${JOB_COLUMNS.map((column, at) => `jobs.${col
 /** {@link SELECT_JOBS} without the jobs' results, which would be most of the data in a long listing. */
 export const LIST_JOBS = SELECT_JOBS.replace('outcomes.result,', 'NULL AS result,');
 
-/** Builds a row from an array of values. Arrays are read three times as fast as objects, and a start may read many. */
+/**
+ * Builds the row of an unfinished job from its values, in the order of `JOB_COLUMNS`. A starting broker may read many
+ * such jobs, and the SQLite library returns arrays three times as fast as objects.
+ */
 export function unfinishedRow(values: readonly unknown[]): JobRow {
   const row: Record<string, unknown> = { ...EMPTY_ROW };
   for (const [at, name] of JOB_FIELDS.entries()) row[name] = values[at];
@@ -107,7 +110,8 @@ export function termsText(job: Job): string | null {
   if (
     isPlain &&
     spent === 0 &&
-    // Omit `terms` only if the submitter `program` can be inferred when the row is read back.
+    // A row without `terms` has no submitter, and `assumedSubmitter` supplies one when the row is read. So omit `terms`
+    // only if both the real and the assumed submitter are `program`.
     origin.submitter === 'program' &&
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
     (newPriority ?? job.cancelId ?? job.fromJob ?? foreign ?? suspension ?? step ?? undeliveredStep) === null &&

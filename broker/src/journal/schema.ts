@@ -6,18 +6,19 @@ import { Refusal } from '@reelhost/daemon/refusal';
 import type { Database } from 'better-sqlite3';
 
 /**
- * `jobs` has one small row per job, inserted when the job is enqueued and updated when it changes, as at its start.
- * Texts over {@link INLINE_BYTES} go to `payloads`. `outcomes` has one row per finished job. It is added when the job
- * ends, and overrides the job's row, so a success usually needs no update of `jobs`. Retention and `retry` delete both
- * rows. `state` is an index into JOB_STATES; 7 is a {@link TOMBSTONE}, as after a `remove` request.
+ * The SQL that builds the journal's tables, with one entry per schema version. The main tables are these:
  *
- * A job without an outcome is unfinished. `meta.frontier` divides the jobs, so that a start finds the unfinished ones
- * without a walk over the history. `open_jobs` lists the unfinished jobs before the frontier. A start reads all jobs
- * after it, a thousand at most. See {@link Frontier}.
- *
- * `dependencies` links the id of a job to the number of each job that names it in `after` and has not succeeded.
- * `holds` has the executions that may still run although their jobs have gone on without them.
- * `steps` has the latest job of each step, under the id of its outermost job. Its `course` is JSON.
+ * - `jobs` has one small row per job, which is inserted when the job is enqueued and updated when it changes.
+ * - `payloads` has the arguments and results that exceed {@link INLINE_BYTES}.
+ * - `outcomes` has one row per finished job. It overrides the job's row, so a success usually needs no update of
+ *   `jobs`. Retention and `retry` delete both rows. `state` is an index into JOB_STATES, or 7 for a {@link TOMBSTONE}.
+ * - `open_jobs` lists the unfinished jobs whose `seq` is below `meta.frontier`. A starting broker reads those and the
+ *   thousand or so later jobs, instead of the whole history. See {@link Frontier}.
+ * - `dependencies` links a job's id (`parent`) to the `seq` of each job that names it in `after` (`child`). The row
+ *   stays until the child has succeeded.
+ * - `holds` has the executions that may still be running although their jobs have ended or were requeued.
+ * - `steps` has the latest job of each step, under the id of the outermost job (`root`). Its column `course` is JSON
+ *   that records the order in which steps were requested and ended.
  */
 const MIGRATIONS: readonly string[] = [
   `CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
@@ -53,7 +54,8 @@ const MIGRATIONS: readonly string[] = [
    UPDATE outcomes SET failure = 'its program ended with an error' WHERE state = 4
      AND ifnull(result, (SELECT body FROM payloads WHERE key = seq * 2 + 1)) GLOB '*"exitCode":[1-9]*';
    CREATE INDEX outcomes_by_failure ON outcomes (completed_at) WHERE failure IS NOT NULL;`,
-  // Migration 4 matched `exitCode` at any depth and missed negative ones. Only the top level counts.
+  // Corrects the column `failure`. Migration 4 took an `exitCode` at any depth of a result for a failure, and missed
+  // negative codes. Only a nonzero `exitCode` at the top level is a failure.
   `UPDATE outcomes SET failure = (
      SELECT CASE WHEN NOT json_valid(text) THEN NULL
        WHEN json_type(text, '$.exitCode') IN ('integer', 'real') AND json_extract(text, '$.exitCode') <> 0

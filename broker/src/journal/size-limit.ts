@@ -21,8 +21,8 @@ const PAGE_JOBS = 256;
 /** The estimated size of a job's ids, numbers and index entries. */
 const ROW_BYTES = 200;
 /**
- * The pause between two measurements of the finished jobs' total size, per job measured. It limits the measuring to a
- * few percent of the broker's time.
+ * After the finished jobs' sizes have been added up, the next measurement waits this long for each job that was read.
+ * That limits the measuring to a few percent of the broker's time.
  */
 const PAUSE_MS_PER_JOB = 0.1;
 /** If the journal grows by this share of its limit, the jobs' sizes are measured again without the usual pause. */
@@ -45,8 +45,8 @@ const PAGE = `SELECT completed_at, outcomes.state, outcomes.seq, iif(${IS_OUTSID
 export class SizeLimit {
   #count: { before: EndKey; bytes: number } | null = null;
   /**
-   * `changes` and `usedBytes` are SQLite's `total_changes()` and the journal's size when the jobs were last measured.
-   * `restsUntil` is the end of the pause before the next measurement.
+   * Describes the last measurement of the jobs' sizes. `changes` is SQLite's `total_changes()` at its start, and
+   * `usedBytes` is the journal's smallest size since then. `restsUntil` is when the pause before the next one ends.
    */
   #last = { changes: -1, usedBytes: 0, restsUntil: 0 };
 
@@ -56,9 +56,10 @@ export class SizeLimit {
   ) {}
 
   /**
-   * Adds the sizes of up to `PAGE_JOBS` more finished jobs to a running total. Once that exceeds `maxBytes`, returns a
-   * key, and the jobs that sort before it must be removed. Returns 'counting' if another call is needed, and null if
-   * there is nothing to remove for now. `now` is monotonic ms.
+   * Continues to add up the sizes of finished jobs, newest first and at most `PAGE_JOBS` per call. If the sum exceeds
+   * `maxBytes`, returns a cutoff key: the jobs that sort before it must be removed. Returns 'counting' if another call
+   * is needed, and null if there is nothing to remove for now. `usedBytes` is the journal's size, and `now` is
+   * monotonic ms.
    */
   advance(usedBytes: number, now: number): EndKey | 'counting' | null {
     const count = usedBytes > this.maxBytes ? (this.#count ?? this.#begin(usedBytes, now)) : null;

@@ -50,7 +50,10 @@ export interface LostLog {
 /** Length of the marker file. Each update overwrites it in place with one write. */
 const MARKER_BYTES = 160;
 const HEADER_BYTES = 32;
-/** SQLite is assumed to reset the WAL at most this often between two updates of `broker.sqlite.in-use`. */
+/**
+ * The most times that SQLite is assumed to restart the WAL between two updates of `broker.sqlite.in-use`. Each restart
+ * adds one to the WAL's salt, so a WAL whose salt is further ahead counts as another journal's.
+ */
 const MAX_RESTARTS = 1024;
 
 export class InUseMarker {
@@ -87,8 +90,8 @@ export class InUseMarker {
     if (text === this.#written) return;
     this.#file ??= openSync(markerPath(this.path), 'w', 0o600);
     writeSync(this.#file, text.padEnd(MARKER_BYTES), 0);
-    // Flush the first write. If a power cut brought back an earlier marker, this run's log would seem to be another
-    // journal's.
+    // Flush this broker's first write of the marker. Otherwise a power cut could bring back an earlier marker, and the
+    // next start would mistake the current WAL for another journal's.
     if (this.#written === '') {
       fdatasyncSync(this.#file);
       flushFolderSync(dirname(this.path));
@@ -126,8 +129,8 @@ export function readMarker(path: string): Marker | null {
 }
 
 /**
- * Sets aside a log that does not continue from the marker's position, before SQLite reads it. Returns its new path, or
- * null.
+ * Renames the WAL unless its header shows that it is the one that `marker` describes, or a successor of it. Call this
+ * before SQLite opens the journal, because SQLite would apply any WAL. Returns the new path, or null if nothing moved.
  */
 export function setForeignLogAside(path: string, marker: Marker, stamp: string): string | null {
   const wal = `${path}-wal`;

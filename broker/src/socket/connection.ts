@@ -13,8 +13,9 @@ import type { Settings } from '../core/index.js';
 const PAUSE_BYTES = 1_048_576;
 
 /**
- * The broker stops reading a slow peer's requests only after more than this many characters have piled up for it.
- * Execute messages and outcomes do not count, so that a stream of results does not delay the peer's cancel request.
+ * A second condition for pausing a slow peer, besides `PAUSE_BYTES`: more than this many characters must have been
+ * queued since its send buffer last had space. Execute messages and job outcomes do not count, so that a stream of
+ * results does not keep the broker from reading the peer's cancel request.
  */
 const UNPACED_CHARS = 65_536;
 
@@ -33,7 +34,7 @@ export class Connection {
   diskWaitMs = 0;
   /** When the current unfinished frame began (monotonic ms), or `Number.MAX_VALUE` if there is none. */
   unfinishedSince = Number.MAX_VALUE;
-  /** The characters of the replies to this connection's frames in the commit batch numbered `turn`. */
+  /** The total length, in characters, of the replies to this connection in the commit batch numbered `turn`. */
   repliedChars = 0;
   #texts: string[] = [];
   /** False once the connection has broken the protocol or is being closed. */
@@ -43,12 +44,15 @@ export class Connection {
   #ending = false;
   /** When the send buffer became full (monotonic ms), or `Number.MAX_VALUE` if it is not full. */
   fullSince = Number.MAX_VALUE;
-  /** The sent bytes to acknowledge to the core's flow control, as soon as the send buffer is not full. */
+  /**
+   * The number of sent bytes for which the core's flow control awaits a receipt. It gets the receipt as soon as the
+   * send buffer has space.
+   */
   receiptBytes = 0;
   /** The characters queued since the send buffer last had free space, not counting execute messages and outcomes. */
   #unpacedChars = 0;
 
-  /** `onDrained` is called when the peer has emptied a full socket. */
+  /** `onDrained` is called when the send buffer, having been full, is empty again. */
   constructor(
     readonly id: number,
     private readonly socket: Socket,
@@ -74,7 +78,10 @@ export class Connection {
     return this.socket.writableNeedDrain;
   }
 
-  /** Whether the peer has left enough data unread to matter for `max_unread_total_bytes`. */
+  /**
+   * Whether the peer has left so much data unread that the broker should check the limit for all connections together,
+   * `max_unread_total_bytes`.
+   */
   get holdsMuch(): boolean {
     return this.waitingBytes > PAUSE_BYTES;
   }

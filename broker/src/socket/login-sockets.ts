@@ -2,9 +2,9 @@
  * Listens on the paths where Tay's clients look for a broker. The main socket is elsewhere, so that it survives a
  * logout (ADR 0028).
  *
- * While the owner is logged in, the broker listens in `XDG_RUNTIME_DIR`, where each executor's socket has a second path
- * too. From the first logout on, it also listens on `tay.sock` beside the main socket. It never takes a path from
- * another broker.
+ * While the owner is logged in, the broker also listens in `XDG_RUNTIME_DIR`, with one extra socket for the main socket
+ * and one for each executor's socket. After the first logout, it listens on `tay.sock` beside the main socket as well.
+ * It never takes a path from another broker.
  */
 import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -118,8 +118,9 @@ export class LoginSockets implements MaintenanceTask {
 }
 
 /**
- * An optional listening socket. Its connections stay open if its file is removed. With `claim: 'borrowed'`, the broker
- * uses the path without locking it. A lock file there then means that another broker owns the path, even a stopped one.
+ * A socket on which the broker listens whenever it can, besides the main one. Its connections stay open if its file is
+ * removed. With `claim: 'own'`, the broker locks the path. With `claim: 'borrowed'` it takes no lock, and does not use
+ * the path if a lock file exists, because another broker then owns the path, even while that broker is stopped.
  */
 class ExtraSocket {
   #lock: LifeLock | undefined;

@@ -1,8 +1,9 @@
 /**
- * Decides whether a connection to a shared socket is the owner's, by looking up the peer's user. Each lookup starts a
- * process, so only a few run at once, and the other connections wait in order. A connection that waits too long is
- * closed, and the peer can reconnect. Treating it as another user's would be worse, because its jobs would stay marked
- * as that user's.
+ * Looks up the user behind each connection to a shared socket, to decide whether it is the host's owner. Each lookup
+ * starts a process, so only a few run at once, and the other connections wait in order.
+ *
+ * A connection that waits too long is closed, and the peer can reconnect. Assuming that the peer is another user would
+ * be worse, because the owner's jobs would then stay marked as another user's.
  */
 import type { Socket } from 'node:net';
 import type { Logger } from '@reelhost/daemon';
@@ -20,8 +21,8 @@ interface Waiter {
 }
 
 /**
- * Tests whether the user of a peer can be looked up. The result holds until the broker ends, so the test gets a longer
- * timeout than a normal lookup, in case the host starts slowly.
+ * Tests whether this system can look up the user behind a connection. The broker keeps the answer until it exits. So
+ * the test gets a longer timeout than a normal lookup, in case the host is slow while it starts.
  */
 export async function canLookUpPeers({ helloTimeoutMs }: Limits, log: Logger): Promise<boolean> {
   const problem = await peerLookupProblem(helloTimeoutMs);

@@ -28,8 +28,8 @@ export class SocketServer {
 
   /**
    * @param mode 0o600 or 0o660
-   * @param onConnection gets a paused socket. If the peer may be another user, it also gets a function that decides
-   * this from the peer's user id.
+   * @param onConnection is called with each new connection, which is paused. If the peer may be another user than the
+   * owner, it also gets `foreignTest`, which decides that from the peer's user id.
    */
   constructor(
     private readonly path: string,

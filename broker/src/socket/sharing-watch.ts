@@ -1,7 +1,9 @@
 /**
- * Determines whether another user may have made a connection to a socket. The socket's present mode is not enough,
- * because a connection can wait in the kernel's backlog while `chmod` makes the socket private again. So after any
- * change of the file, the user of each connection is looked up until the backlog has been empty once.
+ * Decides whether a new connection may come from another user than the owner, so that its user must be looked up.
+ *
+ * The socket's current mode is not enough. Another user can connect while the socket is shared, and still wait in the
+ * kernel's listen backlog after `chmod` has made it private. So after any change of the socket file, every peer's user
+ * is looked up until the socket is private and the backlog has been empty once.
  */
 import { type BigIntStats, lstatSync } from 'node:fs';
 import type { Server } from 'node:net';
@@ -17,9 +19,12 @@ export const isNotOwner: ForeignTest = (uid) => uid === undefined || uid !== pro
 
 export class SharingWatch {
   readonly #inode: bigint | undefined;
-  /** The socket file's ctime when it was last known to be private, and no other user was in its listen backlog. */
+  /**
+   * The socket file's ctime when the socket was last known to be private, with no other user's connection waiting to be
+   * accepted. While the ctime stays the same, only the owner can have connected.
+   */
   #cleanAt: bigint | undefined;
-  /** Whether the socket was shared, and its backlog has not been empty since it became private again. */
+  /** Whether the socket has been seen open to other users, whose connections may still be waiting to be accepted. */
   #wasShared: boolean;
   #arrivals = 0;
   #isSettling = false;
@@ -43,7 +48,8 @@ export class SharingWatch {
    */
   check(): ForeignTest | undefined {
     const entry = entryAt(this.path);
-    // Another file at the path says nothing about this socket, which a link or a bind mount may still reach.
+    // Ignore the file at the path if it has replaced this socket's file. Peers may still reach this socket through a
+    // link or a bind mount, whatever the mode of the new file.
     const own = entry?.ino === this.#inode ? entry : undefined;
     if (own !== undefined) {
       if (admitsOthers(own)) this.#wasShared = true;
@@ -51,8 +57,8 @@ export class SharingWatch {
       else if (!this.#isSettling) void this.#settle(own.ctimeNs);
     }
     if (this.#wasShared) return isNotOwner;
-    // The socket was not seen to be shared, and a mere `touch` may have changed its file. So a peer counts as another
-    // user only if it could not have opened a private socket.
+    // Nothing shows that the socket was opened to other users: a mere `touch` also changes its file. So distrust only a
+    // peer whose user is known and could not have opened a private socket.
     const admitted = [process.geteuid?.(), 0, Number(own?.uid)];
     return (uid) => uid !== undefined && !admitted.includes(uid);
   }

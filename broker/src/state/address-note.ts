@@ -1,7 +1,8 @@
 /**
- * Writes `broker.address.json` in two steps. The content is flushed early, so that the flush does not use up the time
- * that executors have to reconnect. The file gets its final name only once the broker listens. Errors are only logged,
- * because the broker must also run with a full disk.
+ * Writes `broker.address.json`, which tells other processes where the broker listens. The content is written and
+ * flushed early in the start, because a later flush would use up the time that executors have to reconnect. The file
+ * gets its final name only once the broker listens. Errors are only logged, because the broker must also run with a
+ * full disk.
  */
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -15,7 +15,10 @@ import { processMark } from '@reelhost/daemon/processes';
 
 const PREFIX = 'broker.borrower.';
 const RETRY_MS = 20;
-/** How long to retry the lock, because an exiting temporary broker holds it a little longer than it is registered. */
+/**
+ * How long to retry the lock if no temporary broker is registered. One that is exiting removes its registration file
+ * shortly before its lock is released.
+ */
 const RELEASE_MS = 100;
 const RELEASE_AFTER_KILL_MS = 5_000;
 

@@ -1,8 +1,11 @@
 /**
- * Copies and removes orders, the files that store a queued command. The environment and standard input are removed when
- * the job has succeeded. All files are removed before retention forgets the job, because otherwise anybody could
- * enqueue its id again and run the command. Files left by a crash are removed at the next start, before the socket
- * opens. A schedule's order is copied for each of its jobs, and is removed with the schedule.
+ * Copies and removes orders, the files that store a queued command.
+ *
+ * - The files with the environment and standard input are removed when the job has succeeded.
+ * - All of a job's files are removed before retention deletes the job. Otherwise anybody could enqueue a job with the
+ *   same id, and so run the command again.
+ * - Files left by a crash are removed at the next start, before the socket opens.
+ * - A schedule's order is copied for each of its jobs, and is removed with the schedule.
  */
 import { close, closeSync, copyFileSync, fsyncSync, linkSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -83,7 +86,10 @@ export class CommandOrders implements MaintenanceTask {
     this.#attempt(() => this.forget(jobId));
   }
 
-  /** Removes the order files that nothing needs. Before the core is restored, the caller must pass the stored state. */
+  /**
+   * Removes the order files that no job or schedule needs. At the broker's start, while the core is still empty, pass
+   * the journal's jobs and schedules as `stored`.
+   */
   sweep(stored?: Pick<StoredState, 'jobs' | 'schedules'>): void {
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {

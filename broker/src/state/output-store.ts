@@ -31,10 +31,11 @@ export interface KnownJobs {
   /** Whether the job has become a tombstone in the journal, for example through `remove`. */
   isRemoved?(jobId: string): boolean;
   /**
-   * Whether the job's output must stay for a job that has not succeeded: a dependent job, or a step's outermost job.
+   * Whether the job's output must be kept because another job may still read it. A job needs the output of its
+   * dependencies and of its steps until it has succeeded.
    */
   isNeeded(jobId: string): boolean;
-  /** Whether the job is a step whose parent still runs, and so may be reading the step's output. */
+  /** Whether the job is a step whose parent job still runs. The parent may then be reading the step's output. */
   mayBeRead?(jobId: string): boolean;
 }
 
@@ -50,13 +51,13 @@ const OVERHEAD_BYTES = 16 * BLOCK_BYTES;
 const SLICE_MS = 5;
 /** The pause after listing the output directory, as a multiple of the time that the listing took. */
 const LISTING_PAUSE = 50;
-/** Some file systems have coarse times, so a directory counts as changed for this long. */
+/** The output directory counts as changed for this long after its mtime, because some file systems round that time. */
 const COARSE_MS = 2_000;
 /** Eviction continues down to this share of the limit, so that the next scans need not sort and evict again. */
 const LOW_WATER = 0.95;
 /**
- * Output that other jobs still need is never evicted. However large it is, it counts for at most this share of the
- * total limit, so that it cannot displace all other output.
+ * Output that other jobs still need is never evicted. It counts towards the total limit only up to this share of that
+ * limit, so that it cannot displace all other output.
  */
 const NEEDED_SHARE = 0.5;
 
@@ -64,15 +65,15 @@ export class OutputStore implements MaintenanceTask {
   readonly everyMs = 500;
   /** The size and last write time of each job's output, by job id. */
   readonly #entries = new Map<string, Entry>();
-  /** Jobs to measure, or to remove if the journal has forgotten them. */
+  /** The jobs whose output the next scan must measure, or delete if the job is no longer in the journal. */
   readonly #changed = new Set<string>();
   /** The open writers, by execution id. */
   readonly #writers = new Map<string, OutputWriter>();
-  /** While the stored output exceeds its total limit, the jobs whose output must stay because other jobs need it. */
+  /** The jobs whose output was not evicted because other jobs need it. Empty while all output fits the total limit. */
   #needed: string[] = [];
   /**
-   * Finished steps whose stored standard output cannot be replayed. The client that reads such output normally deletes
-   * it. This store deletes it if that client was killed.
+   * Finished steps whose stored standard output is marked as unusable for a replay. The client that reads such output
+   * normally deletes it. In case that client was killed, this store deletes it once the step's parent job has stopped.
    */
   readonly #unreplayable = new Set<string>();
   #bytes = 0;

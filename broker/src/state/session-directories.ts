@@ -42,7 +42,8 @@ export class SessionDirectories {
   /** Creates a session's directory unless it exists. @throws the error of the file system. */
   make(sessionId: string): void {
     const path = this.pathOf(sessionId);
-    // Do not flush, because that would block the broker. The executor that writes there flushes the directory entry.
+    // Do not flush the new directory, because that would block the broker. The executor that writes into the directory
+    // flushes its entry.
     makePrivateFolder(path, { flush: false });
     chmodSync(path, 0o700);
   }

@@ -11,9 +11,10 @@ const BLOCK_BYTES = 1_048_576;
 
 export class SpaceReserve {
   /**
-   * @param marginBytes must be free in addition to the reserve file, or new work would only fill the disk again
-   * @param reclaim may free space before each measurement of the disk. It returns the freed bytes that the file system
-   * does not report yet.
+   * @param marginBytes the space that must stay free besides the reserve file, so that new work does not fill the disk
+   * again at once
+   * @param reclaim is called before each measurement of the disk, and may delete files to free space. It returns the
+   * number of freed bytes that the file system does not report as free yet.
    */
   constructor(
     private readonly path: string,
