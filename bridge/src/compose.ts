@@ -50,8 +50,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
       details,
       leavesBy: coreTime(state.leavesBy, clock.now()) ?? undefined,
     });
-    // Update the status file now. Otherwise it could still show a paused host without jobs after a job has been
-    // accepted.
+    // Update the status file now. After a resume, the bridge may accept a job before the next tick, and the file would
+    // still show a paused host without jobs.
     statusFile.update();
   };
   const gate = watchGate(
@@ -93,8 +93,8 @@ export async function serve(options: BridgeOptions): Promise<number> {
       driver = new Driver({ upstream, now: clock.now, log, journal, link, work, model, poll, afterTick, onExit });
       driver.input({ kind: 'timePassed' });
       emitPause(gate.current());
-      // Read the owner's cancels before connecting to the broker. A job that was cancelled while no bridge ran must be
-      // handed back before the gateway gets the outcome of its op.
+      // Read the owner's cancels before connecting to the broker. The owner may have cancelled a job while no bridge
+      // ran. That job must be handed back before the broker can report its op's outcome, which would go to the gateway.
       for (const input of poll()) driver.input(input);
       work.start();
     });

@@ -7,7 +7,7 @@ import type { DialOptions, Endpoint } from './link/socket-link.js';
 import type { ModelTarget } from './model/model-target.js';
 
 export type UpstreamDefinition = {
-  /** The value of `--protocol`, and the name of its queue at the broker. */
+  /** The protocol's name. It is the value of `--protocol`, and also names the broker queue for the protocol's jobs. */
   readonly protocol: string;
   /**
    * Each protocol has its own `<stem>.sqlite`, `<stem>.lock` and status file, so several can share a state directory.
@@ -20,8 +20,8 @@ export type UpstreamDefinition = {
   /** Validates the parsed flags and the files that they name. @throws ConfigError */
   readonly configure: (command: Command) => ConfiguredUpstream;
   /**
-   * Runs the checks of `reelhost doctor` once the server is reachable. They must not take a job. `skewMs` is the local
-   * clock minus the server's. `dial` throws ConfigError.
+   * Runs the protocol's checks for `reelhost doctor`, once the server is reachable. The checks must not take a job.
+   * `skewMs` is the local clock minus the server's. `dial` returns the connection options, or throws ConfigError.
    */
   readonly check: (server: { skewMs: number | null; dial: () => DialOptions }) => Promise<CheckResult[]>;
 };

@@ -29,7 +29,7 @@ export type DriverParts = {
   readonly link: SocketLink;
   readonly work: BrokerLink;
   readonly model?: ModelServer | undefined;
-  /** Called at each tick, for inputs that no event announces. */
+  /** Called at each tick to collect the inputs that must be polled, such as the owner's cancels. */
   readonly poll?: () => readonly UpstreamInput[];
   /** Called after each tick. Returns true if the bridge is idle, so that the driver may tick less often. */
   readonly afterTick?: () => boolean;
@@ -50,7 +50,10 @@ export class Driver {
   #ticksSinceInput = 0;
   #unlogged: LogEffect[] = [];
   #isOver = false;
-  /** The rows and effects of an input whose permanent journal rows could not be written. Later inputs wait for them. */
+  /**
+   * A step's rows and effects, kept for a retry because the commit failed and one of the rows must outlive a reboot. No
+   * further input is processed until the commit succeeds.
+   */
   #held: UpstreamStep | null = null;
 
   constructor(private readonly parts: DriverParts) {}
@@ -107,8 +110,9 @@ export class Driver {
       this.parts.journal.commit(step.rows);
     } catch (error) {
       if (this.#held === null) this.parts.log('error', 'journal.failed', { code: codeOf(error) });
-      // The disk is probably full. Rows that expire with a lease may stay unwritten, because only a restarted bridge
-      // reads them, and the lease still fences the job. If a row is permanent, the effects must wait for its commit.
+      // The disk is probably full. The bridge can continue without rows that expire with a lease: only a restarted
+      // bridge reads them, and the lease still fences the job. But if a row must outlive a reboot, hold back the step's
+      // effects until the commit succeeds.
       if (step.rows.some((row) => row.validUntil === FOREVER)) {
         this.#held = step;
         return;

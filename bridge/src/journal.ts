@@ -18,8 +18,9 @@ export type Journal = ReturnType<typeof journalOf>;
 /**
  * Opens the journal. A damaged file is moved aside and does not stop the runner, because the broker also stores the
  * jobs' results.
- * @param rowsOutliveBoot false skips the flush of each commit, which would block the event loop and delay the renewal
- *   of leases
+ *
+ * If `rowsOutliveBoot` is false, commits are not flushed to the disk. A flush blocks the event loop, and so would delay
+ * the renewal of leases.
  */
 export function openJournal(
   path: string,

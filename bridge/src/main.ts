@@ -1,6 +1,6 @@
 /**
  * Runs the bridge's process: reads the arguments, locks the state directory and chooses the exit code. The bridge opens
- * no port and executes nothing.
+ * no port. The only program that it runs is the owner's command to unload a model.
  *
  * Exit codes: 0 done, 2 usage, 5 already running, 75 shutdown cut short (by a second signal, or because the journal
  * cannot be written), 78 configuration.
@@ -51,7 +51,10 @@ export async function run(argv: string[]): Promise<number> {
   }
 }
 
-/** Runs the checks of `reelhost doctor` for the protocol that `argv` selects. An empty `argv` dials nothing. */
+/**
+ * Runs the checks of `reelhost doctor` for the protocol that `argv` selects. If `argv` is empty, no connection is
+ * opened.
+ */
 export async function checkUpstream(argv: readonly string[], skewMs: number | null): Promise<CheckResult[]> {
   const dial = (): BridgeOptions['dial'] => {
     const options = readOptions(argv);

@@ -13,14 +13,17 @@ export type BridgeOptions = Exclude<ReturnType<typeof readOptions>, number>;
 
 type Raw = { socket?: string; stateDir: string; caFile?: string; logLevel: LogLevel; check: boolean };
 
-/** The protocol decides which flags exist, so it is read first. {@link readOptions} reports an unknown one. */
+/**
+ * Returns the protocol that `--protocol` selects. That flag is read first, because it decides which other flags exist.
+ * An unknown name yields the default protocol here, and {@link readOptions} reports it.
+ */
 export function definitionOf(argv: readonly string[]): UpstreamDefinition {
   const early = new Command().option('--protocol [name]');
   early.parseOptions([...argv]);
   return UPSTREAMS.find(({ protocol }) => protocol === early.opts()['protocol']) ?? UPSTREAMS[0];
 }
 
-/** Returns an exit code after --help (0) or wrong usage (2). @throws ConfigError */
+/** Returns the parsed options, or an exit code: 0 after --help, and 2 for wrong usage. @throws ConfigError */
 export function readOptions(argv: readonly string[]) {
   const command = new Command('reelhost bridge')
     .description('Connect to a gateway and run its jobs through the local broker')
@@ -53,7 +56,11 @@ export function readOptions(argv: readonly string[]) {
   return { stateDir, logLevel, check, socketPath, definition, dial, identity, model, create };
 }
 
-/** Finds the socket at the start, so that a wrong path is an error and not an endless wait. @throws ConfigError */
+/**
+ * Resolves the path of the broker's socket at startup, so that an invalid path causes an error instead of an endless
+ * wait.
+ * @throws ConfigError
+ */
 function socketOf(path: string | undefined): string {
   try {
     return resolveSocketPath(path);

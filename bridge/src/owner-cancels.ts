@@ -7,7 +7,10 @@ import { join } from 'node:path';
 import { type BridgeCancelFile, HOST_FILES, readHostFile } from '@reelhost/daemon/host-files';
 import type { UpstreamInput } from './core/upstream.js';
 
-/** Returns a function that lists the cancels each time the file has changed. An unreadable file has none. */
+/**
+ * Returns a function that polls the file. It returns all listed cancels if the file has changed since the last call,
+ * and nothing if the file is unchanged or unreadable.
+ */
 export function pollOwnerCancels(stateDir: string): () => UpstreamInput[] {
   const path = join(stateDir, HOST_FILES.bridgeCancel);
   let seen = '';

@@ -16,8 +16,8 @@ export interface StatusFile {
 }
 
 /**
- * Writes the file for the first time. `facts` are its constant fields. `view` and `note` are called at each update.
- * `clock` is the clock that the view's times refer to.
+ * Creates the status file. `facts` are its constant fields. At each update, `view` supplies the upstream's status and
+ * `note` the details of a pause. The times in the status refer to `clock`.
  */
 export function openStatusFile(
   file: { readonly stateDir: string; readonly name: keyof typeof HOST_FILES },

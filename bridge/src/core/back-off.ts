@@ -2,7 +2,10 @@
 
 const FIRST_MS = 1_000;
 const CAP_MS = 60_000;
-/** The longest wait while a job or its result depends on reconnecting. At least four dials fit into a 45 s lease. */
+/**
+ * The longest wait while a job or its result depends on reconnecting. It allows at least four dials within one 45 s
+ * lease.
+ */
 const URGENT_CAP_MS = 5_000;
 
 /** Exponential back-off with full jitter. The jitter is applied after the cap, so that capped waits still vary. */

@@ -6,7 +6,8 @@ export type HttpReply =
   | { readonly ok: false; readonly problem: string };
 
 /**
- * An event of one connection. An upstream numbers its connections by `generation`, and ignores older ones.
+ * An event of one connection. `generation` is the connection's number, by which an upstream recognises and ignores the
+ * events of older connections.
  *
  * `linkUpgraded` reports an open WebSocket. Its `skewMs` is the local clock minus the server's, or null if the server
  * sent no date.
@@ -33,7 +34,7 @@ export type LinkEvent = {
    * `mark` is the sequence number of the answered ping. The peer has read everything that was sent before that ping.
    */
   | { readonly kind: 'pongReceived'; readonly mark?: number }
-  /** `wallMs`: the local wall clock at this event. */
+  /** The reply to an `httpGet`. `wallMs` is the local wall-clock time at which it arrived. */
   | { readonly kind: 'httpAnswered'; readonly reply: HttpReply; readonly wallMs: number }
 );
 

@@ -3,7 +3,10 @@
  * header. A `reason` is the bridge's own text, and quotes nothing that the server sent.
  */
 
-/** `call` numbers a request to the model server. A request emits no event after its end, failure or abort. */
+/**
+ * A command for the model server. `call` is a request's number, which the request's events repeat. A request emits no
+ * more events once it has ended, failed or been aborted.
+ */
 export type ModelEffect =
   | { readonly kind: 'listModels' }
   | { readonly kind: 'unloadModel'; readonly timeoutMs: number }

@@ -1,4 +1,7 @@
-/** Declares the context of a state machine's step, and handles the inputs that mean the same to every upstream. */
+/**
+ * Declares the context in which an upstream handles one input: its state, the time, and the rows and effects that it
+ * produces. Also handles the inputs about the host, which every upstream treats alike.
+ */
 import type { JournalRow, LogEffect, LogFields, StatusView, UpstreamEffect, UpstreamInput } from './upstream.js';
 
 export type StepContextOf<State> = {

@@ -7,9 +7,9 @@ import type { LinkEffect, LinkEvent } from './link.js';
 import type { ModelEffect, ModelEvent } from './model-server.js';
 import type { WorkEffect, WorkEvent } from './work.js';
 
-/** Why the host is paused. Times are those of the core's clock, or null if unknown. */
+/** Why the host is paused. `since` and `until` are times on the bridge's monotonic clock, or null if unknown. */
 export type PauseDetails = {
-  /** `owner` if the owner has paused the host. Otherwise it names the `[guest]` rule that has. */
+  /** `owner` if the owner has paused the host. Otherwise, the code of the `[guest]` rule that has paused it. */
   readonly code: string;
   readonly note: string | null;
   readonly since: number | null;
@@ -23,7 +23,10 @@ export type UpstreamInput =
   | ModelEvent
   /** A timer tick. It comes several times a second, or once a second while the bridge is idle. */
   | { readonly kind: 'timePassed' }
-  /** `holdsRunning` means that running jobs must stop too. `isPausedNow` means that `pause --now` is the cause. */
+  /**
+   * The host's pause has begun, ended or changed. If `holdsRunning` is true, the pause also applies to jobs that are
+   * already running. `isPausedNow` is true if the owner has used `pause --now`.
+   */
   | {
       readonly kind: 'pauseChanged';
       readonly paused: boolean;
@@ -55,10 +58,16 @@ export type UpstreamEffect =
   | LogEffect
   | { readonly kind: 'exit'; readonly code: number };
 
-/** The most that a restarted bridge's clock can differ from that of the previous process, within one boot. */
+/**
+ * The most by which the clocks of two bridge processes can differ within one boot. A restarted bridge shortens the
+ * leases from its journal by this much.
+ */
 export const RESTART_MARGIN_MS = 1_000;
 
-/** A journal row with this `validUntil` outlives a reboot. The accompanying effects wait until it is on the disk. */
+/**
+ * The `validUntil` of a journal row that never expires, even at a reboot. If a step writes such a row, its effects wait
+ * until the row is on the disk.
+ */
 export const FOREVER = Number.MAX_SAFE_INTEGER;
 
 /** A row of the journal, which expires at `validUntil` or at a reboot. A null `text` removes the row. */
@@ -67,9 +76,9 @@ export type JournalRow = { readonly id: string; readonly validUntil: number; rea
 export type UpstreamStep = { readonly rows: readonly JournalRow[]; readonly effects: readonly UpstreamEffect[] };
 
 /**
- * A job for the status file. `pauseLimits` is set if the host would keep the job during `pause --now`. The job must
- * then end by `finishBy`. `continuesAt` is set if its op is resumed before that time. Both are times of the core's
- * clock.
+ * A job for the status file. `pauseLimits` is set if the host would keep the job during `pause --now`. `finishBy` is
+ * the time by which the job must then end. `continuesAt` is set if its suspended op would resume earlier, despite the
+ * pause. Both are times on the bridge's monotonic clock.
  */
 export type JobView = BridgeJob & {
   readonly pauseLimits?: { readonly finishBy: number; readonly continuesAt?: number } | undefined;

@@ -1,6 +1,9 @@
 /** Declares the effects that an upstream sends to the broker, and the events that come back. Effects are idempotent. */
 
-/** The reason for closing a session whose lease was lost. It leaves open whether the job will run again elsewhere. */
+/**
+ * The reason recorded for a session that is closed because its lease was lost. It does not imply that the job will run
+ * again on another host.
+ */
 export const LEASE_LOST = 'lease_lost';
 
 /** A session at the broker. `jobId` and `epoch` identify the gateway's job and its lease. Events echo them. */
@@ -26,7 +29,10 @@ export type OpOutcome =
 
 export type Progress = { readonly stage: string; readonly percent?: number; readonly detail?: string };
 
-/** An executor that is connected to the broker. `tasks` has each task's attributes and, if declared, its ops. */
+/**
+ * An executor that is connected to the broker. `tasks` maps the name of each of its tasks to the attributes and ops
+ * that the executor has declared for it.
+ */
 export type RegisteredRuntime = {
   readonly name?: string | undefined;
   /** Set while the executor is on standby. */
@@ -53,8 +59,8 @@ export type HoldRequest = {
   readonly units: Readonly<Record<string, readonly string[]>>;
   readonly timeoutMs: number;
   /**
-   * The sequence numbers of the model requests that wait for the hold, oldest first. Each request keeps its place ahead
-   * of jobs that arrive later. The broker's reply applies only to the first request.
+   * The sequence numbers of the model requests that wait for the hold, oldest first. The broker queues each request
+   * ahead of jobs that arrive later. If it grants the hold, only the first request may start.
    */
   readonly waiters: readonly number[];
 };
@@ -101,7 +107,8 @@ export type WorkEffect =
     }
   | { readonly kind: 'cancelOp'; readonly ref: OpRef }
   /**
-   * Looks up the outcome of an earlier op, and starts nothing. It first waits for the session's pending `enqueueOp`.
+   * Looks up the outcome of an earlier op without running it. If the broker has not yet confirmed an `enqueueOp` of the
+   * same session, the lookup waits for that.
    */
   | { readonly kind: 'recallOp'; readonly ref: OpRef };
 
@@ -117,7 +124,7 @@ export type WorkEvent =
   | { readonly kind: 'spaceChanged'; readonly lowSpace: number | null }
   /** `isHostTaken` is true while a job holds the whole host or waits for it. */
   | { readonly kind: 'hostChanged'; readonly isHostTaken: boolean }
-  /** `isBusy`: other work runs, a session is open, or the broker cannot tell. */
+  /** The reply to `probeHost`. `isBusy` is true if other work runs, a session is open, or the broker cannot tell. */
   | { readonly kind: 'hostProbed'; readonly isBusy: boolean }
   | { readonly kind: 'runtimesChanged'; readonly runtimes: readonly RegisteredRuntime[] }
   | { readonly kind: 'brokerProbed'; readonly jobId: string; readonly epoch: number; readonly alive: boolean }
@@ -125,14 +132,20 @@ export type WorkEvent =
   | {
       readonly kind: 'sessionRefused';
       readonly ref: SessionRef;
-      /** `used` means that an older session has the id, and `lost` that the broker has lost the session. */
+      /**
+       * Why the session could not be opened. `used`: an older session has the same id. `lost`: the broker has lost the
+       * session. `full`: the disk is full.
+       */
       readonly why: 'used' | 'lost' | 'full';
       readonly message: string;
     }
   /** `gone` is true once all work of the session has stopped. */
   | { readonly kind: 'sessionClosed'; readonly localId: string; readonly gone: boolean }
   | { readonly kind: 'opProgressed'; readonly ref: OpRef; readonly progress: Progress }
-  /** `conflict` means that an op with this id ran before with other arguments. `outcome` is then that op's. */
+  /**
+   * An op has ended. `conflict` is true if an op with the same id but other arguments ran earlier. `outcome` is then
+   * the outcome of that earlier op.
+   */
   | {
       readonly kind: 'opSettled';
       readonly ref: OpRef;

@@ -8,7 +8,10 @@ import { type RouteOptions, routeOf } from './route.js';
 
 const MAX_BODY_BYTES = 65_536;
 
-/** `path` is relative to the WebSocket's URL. Only `signal` bounds the time. Never rejects. */
+/**
+ * Fetches `path`, which is relative to the WebSocket's URL. The request has no timeout apart from `signal`. A failure
+ * is returned in the reply, so the promise never rejects.
+ */
 export async function httpGet(server: RouteOptions, path: string, signal: AbortSignal): Promise<HttpReply> {
   try {
     const url = new URL(path, server.url.href.replace(/^ws/, 'http'));

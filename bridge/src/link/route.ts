@@ -19,7 +19,11 @@ export type Route = {
   readonly options: Pick<RequestOptions, 'ca' | 'agent'>;
 };
 
-/** `signal` also ends the wait for a silent proxy. @throws if the proxy's URL is invalid */
+/**
+ * Returns how to reach the server, directly or through a proxy. `signal` aborts the connection to a proxy, even one
+ * that has not answered yet.
+ * @throws if the proxy's URL is invalid
+ */
 export function routeOf({ url, ca, environment }: RouteOptions, signal?: AbortSignal): Route {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const shared = { ...DIAL_OPTIONS, ...(ca !== undefined && { ca: [...ca] }) };

@@ -33,7 +33,10 @@ export const UPGRADE_FIX = 'it must forward the Upgrade and Connection headers';
 export type Endpoint = {
   readonly url: URL;
   readonly subprotocol?: string;
-  /** Called for each dial, so a new credential needs no restart. @throws ConfigError */
+  /**
+   * Returns the headers of the upgrade request. It is called for each dial, so a new credential needs no restart.
+   * @throws ConfigError
+   */
   readonly headers?: () => Record<string, string>;
   readonly maxMessageBytes: number;
 };
@@ -146,7 +149,7 @@ export class SocketLink {
     if (socket?.readyState === WebSocket.OPEN) socket.ping(sequenceNumber?.toString());
   }
 
-  /** Emits `httpAnswered`, unless that connection ends first. */
+  /** Starts an HTTP GET to the server. Emits `httpAnswered`, unless connection `generation` ends first. */
   get(generation: number, path: string): void {
     const current = this.#open.get(generation);
     if (current === undefined) return;

@@ -23,7 +23,7 @@ const COARSE_POLL_MS = 1_000;
 
 const SYSTEM = { fineMs: () => performance.now(), coarseMs: () => uptime() * 1_000, wallMs: () => Date.now() };
 
-/** The clocks of this host. Under WSL the file `sleepPath` keeps the time that it has slept. */
+/** Returns this host's time sources. Under WSL, the total time spent asleep is saved in the file `sleepPath`. */
 export function systemClocks(sleepPath: string): typeof SYSTEM {
   // This also matches a container on Docker Desktop, which runs on WSL's kernel and sleeps in the same way.
   if (!/microsoft/i.test(release())) return SYSTEM;

@@ -4,7 +4,10 @@ import { type DialOptions, SocketLink, UPGRADE_FIX } from './socket-link.js';
 
 const ANSWER_WITHIN_MS = 8_000;
 
-/** Finds a proxy that strips the upgrade, and reports nothing else. It sends neither credential nor subprotocol. */
+/**
+ * Tries a WebSocket upgrade without a credential or subprotocol. Returns a failed check if a proxy strips the upgrade,
+ * and an empty list for any other outcome.
+ */
 export function checkUpgrade(dial: () => DialOptions): Promise<CheckResult[]> {
   return new Promise<CheckResult[]>((resolve) => {
     const { subprotocol: _subprotocol, headers: _headers, ...anonymous } = dial();

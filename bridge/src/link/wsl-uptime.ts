@@ -12,12 +12,17 @@ const JUMP_MS = 5_000;
 export interface SleepRecord {
   readonly schema: 'reelhost.bridge-sleep/1';
   readonly boot: string;
-  /** The wall clock minus the uptime, when it was last seen to jump. */
+  /**
+   * The wall-clock time minus the uptime, measured at the last jump of the wall clock, or else at the first reading.
+   */
   readonly leadMs: number;
   readonly sleptMs: number;
 }
 
-/** Returns a clock in milliseconds, which stores its total sleep in the file `path`. */
+/**
+ * Returns a function that gives the uptime in ms, including time spent asleep. The total sleep time is saved in the
+ * file `path`. A total that was saved in another boot than `boot` is ignored.
+ */
 export function wslUptime(path: string, boot: string, uptimeMs: () => number, wallMs: () => number): () => number {
   let record = readRecord(path, boot);
   return () => {
@@ -29,7 +34,8 @@ export function wslUptime(path: string, boot: string, uptimeMs: () => number, wa
       try {
         writeWhole(path, `${JSON.stringify(record)}\n`, { flush: false });
       } catch {
-        // A failed write is harmless, because the next bridge detects the same jump from the older record.
+        // A failed write is harmless. The next bridge process compares the clocks with the older values in the file,
+        // and so detects the same jump.
       }
     }
     return now + record.sleptMs;

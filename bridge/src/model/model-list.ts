@@ -7,8 +7,8 @@ const LIST_MS = 10_000;
 const MAX_LIST_BYTES = 4 * 1024 * 1024;
 
 /**
- * Maps a model's `owned_by` to the kind of server. Ollama comes first, because it reports each model's namespace, and
- * one of those could have the name of another server.
+ * Maps a model's `owned_by` field to the kind of server. The first match wins. Ollama is first because it puts the
+ * model's namespace in that field, and a namespace could be named like another server.
  */
 const KINDS: ReadonlyMap<unknown, string> = new Map([
   ['library', 'ollama'],

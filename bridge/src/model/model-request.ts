@@ -20,7 +20,11 @@ export class KeyError extends ModelError {}
 
 export type ModelRequest = { readonly path: string; readonly body: string | null; readonly isStream: boolean };
 
-/** Resolves when the headers of a usable response have come. @throws an error for {@link reasonOf} */
+/**
+ * Sends a request to the model server, and resolves once the response's headers have arrived. Rejects on a redirect, an
+ * invalid status or a compressed response.
+ * @throws an error that {@link reasonOf} can describe
+ */
 export function requestModel(
   target: ModelTarget,
   { path, body, isStream }: ModelRequest,

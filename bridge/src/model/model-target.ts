@@ -9,7 +9,10 @@ export type ModelTarget = {
   /** The server's URL, without `/v1` and without a trailing slash. */
   readonly base: string;
   readonly allowsRemote: boolean;
-  /** Called for each request, so a new key needs no restart. @throws ConfigError */
+  /**
+   * Returns the API key, or null if none is configured. It is called for each request, so a new key needs no restart.
+   * @throws ConfigError
+   */
   readonly apiKey: () => string | null;
   /** The command that makes the server free its GPU memory. */
   readonly unload?: readonly string[] | undefined;
@@ -17,7 +20,10 @@ export type ModelTarget = {
 
 const REMOTE_FIX = 'to use a server on another host, set allow_remote in [model] (--model-allow-remote)';
 
-/** No error repeats the URL, which may hold a password. @throws ConfigError */
+/**
+ * Validates the model server's URL and key file. No error quotes the whole URL, because it may hold a password.
+ * @throws ConfigError
+ */
 export function modelTarget(text: string, allowsRemote: boolean, keyFile: string | undefined): ModelTarget {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || !['http:', 'https:'].includes(url.protocol)) {

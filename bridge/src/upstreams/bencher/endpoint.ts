@@ -5,7 +5,11 @@ import { ConfigError, readNamedFile } from '../../config-error.js';
 
 const KEY_PREFIX = 'bencher_runner_';
 
-/** A path in `host` is kept, for a server behind a reverse proxy. @throws ConfigError */
+/**
+ * Returns the URL of the runner's WebSocket. Any path in the URL `host` is kept, because the server may be behind a
+ * reverse proxy.
+ * @throws ConfigError
+ */
 export function channelUrl(host: string, runner: string, allowsHttp: boolean): URL {
   const url = URL.canParse(host) ? new URL(host) : undefined;
   if (url?.protocol !== 'https:' && url?.protocol !== 'http:') {

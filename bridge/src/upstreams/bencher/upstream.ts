@@ -18,7 +18,7 @@ type Flags = {
   drainLimitSec: number;
 };
 
-/** Bencher's own runner uses the same poll timeout. */
+/** The default poll timeout with `--claim-while-busy`. It equals that of Bencher's own runner. */
 const LONG_POLL_SEC = 55;
 const MIB = 1_048_576;
 const MAX_INBOUND_BYTES = 8 * MIB;

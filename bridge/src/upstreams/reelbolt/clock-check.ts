@@ -5,7 +5,7 @@ import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-
 const SKEW_REFUSED_SEC = 120;
 const SKEW_NOTICE_SEC = 30;
 
-/** `skewMs`: the local clock minus the gateway's. */
+/** Checks `skewMs`, which is the local clock minus the gateway's, or null if the gateway sent no date. */
 export function checkClock(skewMs: number | null): CheckResult {
   if (skewMs === null) return skip('clock', 'the answer of the gateway has no date');
   const skewSec = Math.round(skewMs / 1_000);

@@ -40,7 +40,10 @@ export function upgraded({ state, now, effects }: StepContext, skewMs: number | 
   effects.push({ kind: 'ping', generation: state.generation });
 }
 
-/** Records that the server is alive. The first frame proves that it has accepted the key, and so opens the link. */
+/**
+ * Records that the server is alive. The first pong or message proves that the server has accepted the runner's key, so
+ * the link then counts as open.
+ */
 export function frameReceived(context: StepContext): void {
   const { state, now } = context;
   const link = openLink(state);

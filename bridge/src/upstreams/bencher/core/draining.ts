@@ -11,8 +11,8 @@ import { failed } from './results.js';
 import { log, openLink, type StepContext } from './state.js';
 
 /**
- * How long a shutdown waits for acks. Together with stopping the job and closing the connection, this fits into the
- * 10 s that `reelhost up` adds to the drain limit.
+ * How long a shutdown waits for the server's acks. `reelhost up` allows 10 s beyond the drain limit, which must cover
+ * this wait, stopping the job and closing the connection.
  */
 const DELIVER_MS = 4_000;
 

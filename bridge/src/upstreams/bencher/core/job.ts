@@ -76,8 +76,8 @@ export function settled(context: StepContext, id: string, outcome: OpOutcome): v
 }
 
 /**
- * Cancels the current job at the broker. The server then gets the message `terminal`. If the benchmark's result arrives
- * first, the server gets that instead, unless `isFinal` is set.
+ * Cancels the current job at the broker, and then reports `terminal` to the server. If the benchmark finishes before
+ * the cancel takes effect, its result is reported instead. With `isFinal`, such a result is discarded.
  */
 export function stop(context: StepContext, terminal: Terminal, isFinal = false): void {
   const { job, cancelling } = context.state;
@@ -96,14 +96,14 @@ export function expire(context: StepContext): void {
 }
 
 /**
- * Fails a running benchmark if a pause stops running work. The protocol cannot hand a job back, and the server would
- * store the distorted timings of a `completed`.
+ * Fails a running benchmark if the host's pause applies to running jobs. Bencher's protocol cannot hand a job back. If
+ * the benchmark completed after the pause, the server would store its distorted timings.
  */
 function interrupt(context: StepContext, job: Job): void {
   const error = interruption(context.state);
   if (error === null) return;
-  // After a restart, the benchmark may have ended long before the pause. So wait for the broker, and keep any result
-  // that it has.
+  // If the job was restored from the journal, its benchmark may have ended long before the pause. So wait until the
+  // broker is ready, and keep the result if the broker has one.
   const isRestored = job.claim === null;
   if (isRestored && context.state.broker !== 'ready') return;
   stop(context, failed(job.uuid, error), !isRestored);

@@ -11,13 +11,13 @@ import { failed, shortened } from './results.js';
 import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type StepContext } from './state.js';
 
 /**
- * How long the server may reject a `completed` whose `running` it has missed. The values are its default heartbeat
- * timeout of 90 s and its longest one, each with a margin.
+ * How long the server may keep rejecting a `completed` message if it never received the job's `running` message. That
+ * lasts for its heartbeat timeout. `usual` is the default timeout of 90 s, and `longest` the maximum, each plus 5 s.
  */
 const UNSTARTED_MS = { usual: 95_000, longest: 905_000 };
 /**
- * This long before the job's timeout, the runner switches from `UNSTARTED_MS.longest` to `UNSTARTED_MS.usual`. That
- * leaves time to send a `failed` message, which explains why the result does not arrive.
+ * Once the job's timeout is this close, the runner waits out rejections only for `UNSTARTED_MS.usual`, instead of
+ * `UNSTARTED_MS.longest`. That leaves time to send a `failed` message, which explains why the result does not arrive.
  */
 const EXPLAIN_MARGIN_MS = 120_000;
 /**
@@ -28,21 +28,24 @@ const UNSTARTED_RESEND_MS = 15_000;
 /** The wait before a resend, indexed by `Delivery.drops`. */
 const RESEND_MS = [0, 2_000, 4_000, 8_000, 15_000, 30_000, 30_000, 30_000];
 /**
- * The first and the longest wait between the resends that follow those of `RESEND_MS`. The wait doubles each time, and
- * the unacknowledged message no longer delays new jobs.
+ * The first and the longest wait between resends once `RESEND_MS` is used up. The wait doubles each time. From then on,
+ * the unacknowledged message no longer keeps the runner from polling for new jobs.
  */
 const PARKED_MS = { first: 300_000, last: 86_400_000 };
 /** After this many dropped connections, the cause is probably the message and not the network. */
 const SUSPECT_DROPS = 3;
 /**
- * After this many dropped connections, the runner sends a `failed` message in place of a large result. `replaceable`
- * applies if the server is known to accept the result after that message. Otherwise `final` applies, which gives a
- * temporary problem of the server about a minute to pass.
+ * After this many dropped connections, the runner sends a `failed` message in place of a large result. It uses
+ * `replaceable` if the server is known to let a later result replace that failure. Otherwise the failure may be
+ * permanent, so it uses `final`, which gives the server about a minute to recover from a temporary problem.
  */
 const EXPLAIN_DROPS = { replaceable: 4, final: 6 };
 /** How long a new connection waits for the server's version before it resends a repeatedly dropped message. */
 const VERSION_MS = 3_000;
-/** A delivery that is dropped after this long counts as timed out, and not as rejected. */
+/**
+ * If the connection drops this long or longer after a message was sent, the runner assumes that the transfer timed out,
+ * and not that the server rejected the message.
+ */
 const TIMED_OUT_MS = 60_000;
 /** The message size that every server is assumed to accept. */
 export const MIN_MESSAGE_BYTES = 16_384;
@@ -104,8 +107,8 @@ export function explanationAcknowledged(context: StepContext, { server }: OpenLi
     return remove(context, jobId);
   }
   delivery.isExplained = true;
-  // Resend the result at once. A server before 0.6.13 rejects it for a job that is still `claimed`, but accepts it now
-  // that the job has failed.
+  // The result is now resent at once. A server before 0.6.13 rejects it while the job is `claimed`, but accepts it
+  // after the job has failed. Raise `drops` so that another rejection starts the long waits of `PARKED_MS`.
   delivery.drops = Math.max(delivery.drops, RESEND_MS.length);
 }
 
@@ -121,8 +124,8 @@ export function dropped(context: StepContext, delivery: Delivery, afterMs: numbe
   delivery.firstDropAt ??= now;
   const sinceMs = now - delivery.firstDropAt;
   const timeoutMs = now < delivery.timeoutAt - EXPLAIN_MARGIN_MS ? UNSTARTED_MS.longest : UNSTARTED_MS.usual;
-  // A server that has missed `running` drops the connection on any `completed` for a while. Do not count such a drop,
-  // because the message's content did not cause it.
+  // A server that never received the job's `running` message rejects its `completed` for a while, whatever the content.
+  // Do not count such a drop, because shortening the message would not help.
   const mayBeUnstarted = event === 'completed' && state.startedJob !== jobId && sinceMs < timeoutMs;
   const waitMs = mayBeUnstarted ? Math.min(2 * sinceMs, UNSTARTED_RESEND_MS) : resendMs(delivery.drops);
   delivery.sendAt = now + waitMs;

@@ -1,6 +1,6 @@
 /**
- * Turns the executor's result into a terminal message within the server's limit. Text that the server parses is never
- * cut in a `completed`, because the server would record some of the metrics and report success.
+ * Turns the executor's result into a terminal message within the server's size limit. A `completed` message never has
+ * truncated benchmark results, because the server would record only some of the metrics and still report success.
  */
 import { type ClaimedJob, type Iteration, messageBytes, type Terminal } from '@reelhost/bencher-protocol';
 import type { BenchmarkIteration, BenchmarkResult } from '@reelhost/daemon/benchmark';
@@ -26,7 +26,7 @@ export function failed(job: string, error: string, results: readonly Iteration[]
   return { event: 'failed', job, results, error: cut(error, MAX_ERROR_CHARS) };
 }
 
-/** `resultText` is the executor's result as JSON. */
+/** Builds the job's `completed` or `failed` message from `resultText`, the executor's result as JSON. */
 export function terminalOf(job: string, resultText: string, measures: Measures, maxBytes: number): Terminal {
   let result: BenchmarkResult;
   let results: Iteration[];
@@ -107,7 +107,7 @@ function metricsOf(
     metrics.set(name, { ...metrics.get(name), 'file-size': { value: bytes } });
   }
   const entries = [...metrics].map(([name, measures]) => [name, bmfVersion === 1 ? [{ measures }] : measures]);
-  // Without metrics, still send an empty set of output files, because the server would otherwise parse stdout.
+  // Send `{}` rather than undefined if there are no metrics. Without an `output` field, the server would parse stdout.
   return metrics.size === 0 ? {} : { 'metrics.json': JSON.stringify(Object.fromEntries(entries)) };
 }
 

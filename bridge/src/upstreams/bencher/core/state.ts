@@ -37,12 +37,15 @@ export type Job = {
   readonly claim: ClaimedJob | null;
   /** The job's timeout. Undefined if the job was restored from a journal of release 0.4.0 or earlier. */
   readonly timeoutSec?: number | undefined;
-  /** For a job that was restored from the journal, this is the time of the restart. */
+  /** When the runner claimed the job or, for a job restored from the journal, when the runner restarted. */
   readonly claimedAt: number;
   /** The server is known to cancel the job if it waits beyond its timeout. */
   hasClaimDeadline: boolean;
   stage: 'pulling' | 'waiting' | 'running';
-  /** Set once the local job is being cancelled. With `isFinal`, a result that arrives meanwhile is discarded. */
+  /**
+   * Set while the job is being cancelled at the broker. `terminal` is the message to send once it has stopped, or at
+   * the time `by` at the latest. With `isFinal`, a result that arrives meanwhile is discarded.
+   */
   stop: { readonly terminal: Terminal; readonly by: number; readonly isFinal: boolean } | null;
 };
 
@@ -51,9 +54,9 @@ export type Delivery = {
   readonly terminal: Terminal;
   /** How often the server accepted the connection, got the message and did not acknowledge it. */
   drops: number;
-  /** When the message was first dropped, even if `drops` did not count that time. Null before then. */
+  /** When a connection first dropped with this message unacknowledged, or null. Drops that `drops` omits count here. */
   firstDropAt: number | null;
-  /** When the job's timeout ends, counted from its claim. If that is unknown, this is a time in the past. */
+  /** The time of the job's claim plus its timeout. If the timeout is unknown, this is a time in the past. */
   readonly timeoutAt: number;
   /** The server has acknowledged a `failed` message that explains why the job's result does not arrive. */
   isExplained: boolean;
@@ -68,13 +71,16 @@ export type Pending = { readonly job: string; readonly sentAt: number } & (
   | { readonly kind: 'terminal' | 'explanation'; readonly delivery: Delivery }
 );
 
-/** An open connection, whose `phase` mirrors the server's state. `paused` is a long poll that yields no job. */
+/**
+ * An open connection. `phase` mirrors the server's state for this connection. In the phase `paused`, the runner has
+ * reported a pause, which the server treats as a long poll that never yields a job.
+ */
 export type OpenLink = {
   phase: 'idle' | 'polling' | 'paused' | 'executing';
   readonly openedAt: number;
   /**
-   * Null until the server reports its version. Adding `wallLeadMs` to a time of the core's monotonic clock gives the
-   * local wall-clock time.
+   * The server's version, or null until the server has reported it. `wallLeadMs` is the local wall clock minus the
+   * bridge's monotonic clock.
    */
   server: (ServerVersion & { readonly wallLeadMs: number }) | null;
   /** How often the runner has asked for the server's version on this connection, and when it asks next. */
@@ -92,7 +98,8 @@ export type OpenLink = {
 export type Link =
   | { readonly phase: 'down'; readonly dialAt: number }
   /**
-   * The link is `proving` until a pong shows that the key is accepted, because the server upgrades before it checks.
+   * In the phase `proving`, the WebSocket is open, but the server may still reject the runner's key, because it checks
+   * the key only after the upgrade. The first pong proves that it has accepted the key. `by` is the phase's deadline.
    */
   | { readonly phase: 'dialling' | 'proving' | 'closing'; readonly by: number }
   | OpenLink;
@@ -108,7 +115,10 @@ export type State = HostState & {
   failures: number;
   /** The number of consecutive connections that the server closed in the phase `proving`. */
   refusals: number;
-  /** When the connections made so far no longer count against the server's rate limit. */
+  /**
+   * The state of the limiter for new connections. Each connection moves this time forward by `BUDGET.everyMs`
+   * (connection.ts), and the runner delays its next dial while the time is too far ahead.
+   */
   budgetAt: number;
   problem: Problem | null;
   skewMs: number | null;

@@ -1,4 +1,4 @@
-/** Translates the state for `bencher.status.json`. Other programs read the names of the states. */
+/** Builds the status for `bencher.status.json`. Keep the values of its `state` stable: other programs read them. */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import type { StatusView } from '../../../core/upstream.js';
 import { REFUSAL_FIX } from './connection.js';

@@ -16,7 +16,10 @@ import { hostProbed } from './polling.js';
 import { openLink, type State, type StepContext } from './state.js';
 import { versionAnswered } from './version.js';
 
-/** `now` never goes back; `random` is in [0, 1). */
+/**
+ * Applies one input to `state`, and returns the rows to commit and the effects to carry out. `now` must never go back,
+ * and `random` is in [0, 1).
+ */
 export function step(state: State, input: UpstreamInput, now: number, random: number): UpstreamStep {
   const context: StepContext = { state, now, random, rows: [], effects: [] };
   if (state.ended) return context;
@@ -59,7 +62,10 @@ function applyLink(context: StepContext, event: LinkEvent): void {
   }
 }
 
-/** This upstream opens no session, so the events of sessions and ops do not occur. */
+/**
+ * Handles an input that does not come from the link. Events of sessions and ops never occur, because the Bencher runner
+ * opens no session.
+ */
 function applyLocal(context: StepContext, input: Exclude<UpstreamInput, LinkEvent>): void {
   const { state } = context;
   trackHost(context, input);

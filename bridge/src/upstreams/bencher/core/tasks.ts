@@ -12,12 +12,15 @@ const MAX_TIMEOUT_MS = 86_400_000;
  */
 const BACKSTOP_MS = 120_000;
 /**
- * The time that a job gets beyond its timeout. By default the server cancels it 60 s after the timeout, and drops its
- * output. The other 15 s are for stopping the job and sending the result.
+ * How long the runner lets a job exceed its timeout. By default the server cancels a job 60 s after its timeout, and
+ * drops its output. This value leaves 15 s to stop the job and send the result before then.
  */
 export const GRACE_SEC = 45;
 
-/** The benchmark's id at the broker is the job's UUID, so a repeated job does not run again. */
+/**
+ * Returns the id of the broker job for the current stage: the image pull or the benchmark. The id derives from the
+ * job's UUID, so a benchmark that is submitted twice runs only once.
+ */
 export function taskIdOf({ uuid, stage }: Pick<Job, 'uuid' | 'stage'>): string {
   const id = uuid.replaceAll('-', '').toLowerCase();
   return stage === 'pulling' ? pullIdOf(id) : id;
@@ -31,7 +34,8 @@ export function requestOf(claim: ClaimedJob, isPull: boolean): TaskRequest {
   const { uuid, spec, config } = claim;
   const secrets: Record<string, string> = {};
   const hide = (value: string): string => {
-    // The name includes the job's UUID, so that the job's author cannot write a reference to this secret in advance.
+    // The secret's name includes the job's UUID. Whoever submits the job cannot know that in advance, and so cannot put
+    // a reference to the secret into the job.
     const name = `${uuid}-${Object.keys(secrets).length}`;
     secrets[name] = value;
     return `reelhost-secret:${name}`;

@@ -1,7 +1,7 @@
 /**
- * Tracks the offered tasks that `hello` has declared to reelhost's gateway, but that have no executor now. They stay
- * listed as blocked while their executor restarts, so their jobs wait as they would for a busy host. See Failures in
- * docs/reference/fleet-tasks.md.
+ * Tracks tasks that have lost their executor since the bridge offered them to reelhost's gateway in `hello`. While the
+ * executor restarts, the bridge reports such a task as blocked, so its jobs wait as they would for a busy host. See
+ * Failures in docs/reference/fleet-tasks.md.
  */
 import { OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import type { RegisteredRuntime } from '../../../core/work.js';
@@ -11,7 +11,7 @@ import { openLink, type StepContext } from './step-context.js';
 /** A task is withdrawn if its executor is disconnected for longer than this. */
 const RESTART_WITHIN_MS = 60_000;
 
-/** Notes since when each task of the owner's configuration has had no executor. */
+/** Updates `unservedSince`, which records when each task that the owner offers was first seen without an executor. */
 export function trackUnservedTasks({ state, now }: StepContext, runtimes: readonly RegisteredRuntime[]): void {
   const offers = runtimes.flatMap(({ tasks }) => tasks[OFFERS_TASK]?.attributes?.['offers'] ?? []);
   const unserved = (offers as ({ task?: unknown; problem?: unknown } | null)[]).flatMap((offer) =>

@@ -12,7 +12,7 @@ import { encode, fenceOf, keepJob, log, nextId, openLink, type StepContext, send
 /** Longest code and longest text of an error, in characters. */
 const CODE_LENGTH = 256;
 const TEXT_LENGTH = 4_096;
-/** For these ops an answer that is too large means that the file is too large. */
+/** The ops that return a file's content. If their answer is too large, the error is `file_too_large`. */
 const READING_OPS: ReadonlySet<string> = new Set(['read', 'readFile']);
 
 type Failure = Extract<OpOutcome, { ok: false }>;
@@ -52,8 +52,8 @@ export function answer(
     written = write(tooLarge(op, sizes));
   } else if (!written.ok) written = write(problem('invalid_result', 'the answer cannot be sent', false));
   if (!written.ok) return true;
-  // An ending job's small answer may overtake those of other jobs, because it causes no further request, and must
-  // arrive before the job's `fail`.
+  // If the job is ending, let its small answer overtake the queued answers of other jobs. It must arrive before the
+  // job's `fail`, and it cannot trigger another large request (see `noteRequest` in pacing.ts).
   const keepsTurn = job.ending === null && link.unpacedJobs.has(job);
   const message: Answer = { job, opId, messageId: id, text: written.text, bytes: written.payloadBytes, keepsTurn };
   // A successful `close` ends the job, so the job's queued answers are no longer needed.

@@ -21,7 +21,10 @@ export type RequestedOp = { readonly sessionId: string; readonly opId: string; r
 
 /** How a job ends. See phase.ts. */
 export type Ending = {
-  /** Null if the gateway did not resume the job. No message is then sent, unless the gateway sends a cancel. */
+  /**
+   * The job's terminal message. It is null if the gateway did not resume the job after a reconnect. The bridge then
+   * sends no terminal message, unless the gateway cancels the job.
+   */
   readonly terminal: Terminal | null;
   /** The terminal message is sent when the local work has stopped, or at this time if it has not. */
   sendBy: number;
@@ -31,17 +34,22 @@ export type Ending = {
   readonly closeOpId: string | null;
   /** The sequence number of the answer to `close` on the current connection. */
   closeAnswer?: number | undefined;
-  /** The unanswered ops of a failing job, whose `op_expired` answers are delayed until just before its `fail`. */
+  /**
+   * Ops that are unanswered when the job fails. The bridge answers them with `op_expired` just before it sends `fail`.
+   */
   cutOff?: readonly RequestedOp[] | undefined;
 };
 
-/** The session of a job, once the first op named it. */
+/** A job's session. It is created by the job's first op request, which carries the session's id. */
 export type Session = {
   /** The session's id at the gateway. */
   readonly sessionId: string;
   /** The session's id at the broker. It derives from `sessionId`, with a suffix if an earlier epoch used that id. */
   localId: string;
-  /** `reopening` means that an earlier bridge process had the session open, so a new, empty one must not replace it. */
+  /**
+   * The state is `reopening` if the session was restored from the journal. The bridge must then find the existing
+   * session at the broker, and must not replace it with a new, empty one.
+   */
   state: 'opening' | 'reopening' | 'open';
   /** Absolute path of the session directory. Empty while the session opens. */
   dir: string;
@@ -52,14 +60,14 @@ export type RunningOp = {
   readonly op: string;
   /** The arguments as JSON text, with a reference in place of each presigned URL. */
   readonly argsText: string;
-  /** The op requests an offered task, and the gateway has named itself as a reelhost gateway. */
+  /** True if the op runs an offered task and the gateway has identified itself as reelhost's own. */
   readonly mayRunTask: boolean;
   /** The presigned URLs by the name of their reference. They stay in memory. */
   readonly secrets: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   /** At this time the bridge answers `timeout` if the broker has not. */
   backstopAt: number;
-  /** Number of other requests refused because of this op. */
+  /** The number of other op requests that were refused with `op_in_flight` while this op was running. */
   refused: number;
   /** Unsent progress. Only the latest is kept. */
   pending: Progress | null;
@@ -89,14 +97,21 @@ export type Assignment = {
   atOwnGateway?: boolean;
   readonly acceptedAt: number;
   /**
-   * The job may outlast its timeout, because the host kept it during `pause --now`. This is also set for a Remotion
-   * session that the host kept while draining. A job with `suspendedMs` gets the same extension.
+   * If true, the job may outlast its timeout and run until its job token expires. It is set when the host keeps a
+   * ReelBolt job during `pause --now`, or a Remotion session while draining, even if no op was suspended. A job that
+   * has `suspendedMs` gets the same extension.
    */
   wasSuspended?: boolean;
-  /** The job's total suspended time up to `suspendedAt`, which is set only during a suspension. */
+  /**
+   * The total time for which the job has been suspended. During a suspension, `suspendedAt` is the time at which this
+   * total was last updated. Otherwise `suspendedAt` is unset.
+   */
   suspendedMs?: number;
   suspendedAt?: number | undefined;
-  /** Until when the gateway waits for the running op. `isRepeat` is true if the op's first request has timed out. */
+  /**
+   * The gateway waits for the answer to op `opId` until the time `until`. `isRepeat` is true if the gateway has
+   * requested the op again after an earlier request timed out.
+   */
   wait?: { readonly opId: string; readonly until: number; readonly isRepeat: boolean } | undefined;
   /** The end of the lease: 45 s after the assignment arrived, or after the last answered heartbeat was sent. */
   leaseUntil: number;

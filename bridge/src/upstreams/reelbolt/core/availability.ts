@@ -28,8 +28,9 @@ const GRACE_MS: Readonly<Record<Blocker, number>> = {
   work_cancelled: 0,
 };
 /**
- * A reason for `drain` is flapping if it returns within this time. Each consecutive return doubles how long the reason
- * must be gone before the bridge reconnects to take work again. A pause never counts as flapping.
+ * A reason for `drain` counts as flapping if it recurs within this time after the bridge has recovered from it. The
+ * bridge then reconnects to take work only once the reason has stayed away for a while, and doubles that wait with each
+ * recurrence. A pause never counts as flapping.
  */
 const FLAPPING_MS = 60_000;
 const FIRST_STABILIZATION_MS = 2_000;
@@ -94,8 +95,9 @@ function blockersOf(state: BridgeState): Blocker[] {
 }
 
 /**
- * Whether the host sends `drain` to avoid being assigned the replay of a job that its owner has cancelled
- * (hand-back.ts). reelhost's gateway needs no drain, because it offers a rejected job to another host.
+ * Whether the host must send `drain` because its owner has cancelled a job. The `drain` keeps the gateway from
+ * assigning that job's replay to this host (hand-back.ts). reelhost's gateway needs no `drain`, because it offers a
+ * rejected job to another host.
  */
 export function drainsForCancel(state: BridgeState): boolean {
   return state.cancelledWork.size > 0 && openLink(state) !== null && !isOwnGateway(state);
@@ -172,8 +174,8 @@ export function announceSlots(context: StepContext): void {
   const reported = isOwnGateway(context.state) ? context.state.blockedOps : undefined;
   const blockedOps = absent.length === 0 ? reported : [...absent, ...(reported ?? [])].slice(0, MAX_BLOCKED_OPS);
   if (link === null || (link.announced === free && link.announcedBlocked === blockedOps?.join())) return;
-  // Declare the free slots in a heartbeat instead of `ready`. ReelBolt's gateway reduces the count in `ready` by every
-  // job accepted since the last heartbeat, even if that job has ended.
+  // Declare the free slots in a heartbeat instead of `ready`. From the count in a `ready`, ReelBolt's gateway subtracts
+  // one for each job accepted since the last heartbeat, even if that job has ended.
   if (free > 0 && link.hasAcceptedSinceHeartbeat && !isOwnGateway(context.state)) return sendHeartbeat(context);
   send(context, {
     type: 'ready',

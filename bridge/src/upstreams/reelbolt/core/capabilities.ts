@@ -42,10 +42,12 @@ export const MAX_BLOCKED_OPS = 64;
 const MAX_LIST_ENTRIES = 2_048;
 
 /**
- * Derives the capabilities from the executors registered at the broker. Any executor of a job type may get the job, so
- * the lowest version and the smallest `maxOutputBytes` are announced. An executor without `maxOutputBytes` has no
- * limit. `CONTAINER_JOB_TYPE` needs a container engine (specification: Capabilities, first rule). `named` lists further
- * job types that the gateway knows.
+ * Derives the capabilities from the executors registered at the broker. `named` lists job types that the gateway knows
+ * beyond those of the specification.
+ *
+ * Any executor of a job type may get the job, so the lowest version and the smallest `maxOutputBytes` are announced. An
+ * executor without `maxOutputBytes` has no limit. `CONTAINER_JOB_TYPE` is announced only if its executor has a
+ * container engine (specification: Capabilities, first rule).
  */
 export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: readonly string[] = []): Capabilities {
   const served = runtimes.flatMap((runtime) =>

@@ -17,8 +17,9 @@ export const REDIAL = {
   /** The wait after close code 4409, which means that another connection has authenticated as this runner. */
   supersededMs: [60_000, 90_000],
   /**
-   * The wait after a second close with 4409 (superseded). If two hosts authenticate as one runner, the other host's
-   * first and second waits together fit into `conflictWindowMs`, so the conflict is detected.
+   * The wait after a second close with 4409 (superseded). Its maximum plus that of `supersededMs` must stay below
+   * `conflictWindowMs`. Otherwise two hosts that authenticate as one runner could keep replacing each other without
+   * detecting the conflict.
    */
   supersededAgainMs: [420_000, 480_000],
   /**

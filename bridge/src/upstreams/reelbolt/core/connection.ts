@@ -31,7 +31,7 @@ import { holdsLease, log, nextId, openLink, type StepContext, send } from './ste
 /** The timeout of a dial, including the upgrade. The shorter `DIAL_HELD_MS` applies while the bridge holds a lease. */
 export const DIAL_MS = 10_000;
 const DIAL_HELD_MS = 5_000;
-/** Limit for the answer to `hello`. */
+/** How long the bridge waits for the gateway's `welcome` after it has sent `hello`. */
 export const WELCOME_MS = 10_000;
 /** How long the gateway may take to answer the bridge's close frame, before the socket is destroyed. */
 const CLOSE_MS = 2_000;
@@ -161,8 +161,8 @@ function backOffAfterTakeover(context: StepContext, firstPauseMs: number): void 
   const { state, now } = context;
   const recent = [...state.supersededAt.filter((at) => at > now - REDIAL.conflictWindowMs), now];
   const pauseMs = recent.length === 1 ? firstPauseMs : between(REDIAL.supersededAgainMs, context.random);
-  // Shift the times so that the wait before the next dial does not count towards `conflictWindowMs`. Another host can
-  // replace this bridge's connection only while the bridge is connected.
+  // Move the recorded takeover times forward by the wait before the next dial, so that the wait does not count towards
+  // `conflictWindowMs`. No takeover can happen while this bridge is disconnected.
   state.supersededAt = recent.map((at) => at + pauseMs);
   goDown(context, pauseMs);
   if (recent.length < REDIAL.conflictCount) return;
@@ -176,10 +176,10 @@ function backOffAfterTakeover(context: StepContext, firstPauseMs: number): void 
 }
 
 /**
- * Returns when to drop a connection on which the gateway is silent. With jobs, that is after two heartbeat intervals,
- * so that their leases leave time to resume at another gateway. Only a heartbeat's reply renews a lease. So while a
- * reply is missing, the connection may be dropped sooner, before the first lease expires. A large message in transit
- * extends the time (pacing.ts).
+ * Returns the time at which to drop the connection if the gateway stays silent. While the bridge holds leases, that is
+ * usually after two heartbeat intervals, which leaves time to resume the jobs at another gateway. If a heartbeat is
+ * unanswered, it may be sooner, because only the reply renews the leases and the bridge must reconnect before one
+ * expires. A large message in transit extends the time (pacing.ts).
  */
 function silentAt(state: BridgeState, link: OpenLink): number {
   const { deadAfterMs, lastSeenAt } = link;
@@ -200,7 +200,10 @@ function silentWithJobsAt(state: BridgeState, link: OpenLink): number {
   return Math.min(withJobs, Math.max(earliestTimeoutAt, firstLeaseEnd - MOVE_MS));
 }
 
-/** Gives up a connection that does not open, or is silent. `wasStalled`: this process has not run for a while. */
+/**
+ * Drops a connection that has not opened in time or has gone silent. `wasStalled` is true if this process has not run
+ * for a while, for example because the host slept. The bridge then redials without a back-off.
+ */
 export function expireLink(context: StepContext, wasStalled: boolean): void {
   const { state, now } = context;
   const { link } = state;
