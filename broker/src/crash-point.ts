@@ -1,10 +1,13 @@
 /**
- * Defines the points at which a broker under test kills itself with SIGKILL, as a power cut would.
- * REELHOST_BROKER_CRASH_AT = `<phase>:<step>` chooses one. Outside tests it is not set and costs one comparison per
- * commit batch.
+ * Lets a test make the broker kill itself with SIGKILL at a chosen point of a commit batch. This simulates a crash of
+ * the process. It does not simulate a power cut, because unflushed writes survive in the kernel's page cache.
  *
- * Phases of a batch: `received` (decided, nothing durable), `committed` (durable, nothing sent), `sent`. Steps:
- * `enqueue` (a new job), `start` (a job went to an executor), `settle` (a job ended).
+ * `REELHOST_BROKER_CRASH_AT=<phase>:<step>` chooses the point. If it is unset, a batch costs only a few null checks.
+ *
+ * - The step selects a batch by its event: `enqueue` (a new job), `start` (a job went to an executor) or `settle` (a
+ *   job ended).
+ * - The phase is the moment in that batch: `received` (before the commit), `committed` (after the commit, before any
+ *   message is sent) or `sent` (after the messages are sent).
  */
 import type { Records } from './core/index.js';
 

@@ -1,20 +1,25 @@
 /**
  * Runs the core: turns received bytes into its inputs, commits its records and carries out its effects.
  *
- * One commit batch: everything that has arrived becomes inputs → (setImmediate) the core starts jobs → all records are
- * committed in one transaction → the journal's log is flushed to the disk → all effects are carried out in order → one
- * write per connection. Inputs that arrive during a flush form the next batch, which is committed without waiting if it
- * is large enough. At most two batches wait for a flush, and their effects are carried out in order.
+ * A commit batch has these stages:
  *
- * The next batch is in one of these modes:
+ * 1. All requests that have arrived are passed to the core as inputs.
+ * 2. At the end of the event loop iteration, the core starts jobs.
+ * 3. All records are committed in one transaction, and the journal's write-ahead log is flushed to the disk.
+ * 4. All effects are carried out in order, with one write per connection.
  *
- *   mode        meaning                                             left by
- *   idle        nothing has happened since the last commit          an input: planned, or flushing
- *   planned     runs at the end of this round of the event loop     its end: committing
- *   flushing    waits until an earlier batch is flushed             it is flushed: committing; many records: planned
- *   committing  its records are being written                       success: idle; failure: blocked
- *   blocked     its records cannot be written: no request is read   a timer: committing
- *   stopped     the connections are closed                          nothing
+ * Inputs that arrive during a flush form the next batch, which is committed without waiting if it is large enough. At
+ * most two batches wait for a flush, and their effects are carried out in order.
+ *
+ * The batch that is collecting inputs is in one of these modes:
+ *
+ *   mode        meaning                                         next mode
+ *   idle        nothing has happened since the last commit      planned or flushing, on an input
+ *   planned     runs at the end of this event loop iteration    committing
+ *   flushing    waits until an earlier batch is flushed         committing after that flush; planned if nearly full
+ *   committing  its records are being written                   idle on success; blocked on failure
+ *   blocked     the commit has failed, and no request is read   committing, after a delay
+ *   stopped     the connections are closed                      none
  */
 
 import type { Socket } from 'node:net';
@@ -56,7 +61,8 @@ const STALL_GRACE_MS = 50;
 /** The delay before a failed commit is retried. */
 const COMMIT_RETRY_MS = 250;
 /**
- * On a fast disk, a batch of at most this many jobs is flushed on the main thread, which would have little else to do.
+ * A batch that changes at most this many jobs is flushed synchronously if the disk is fast. Under such a light load,
+ * the main thread has little else to do.
  */
 const FEW_JOBS = 2;
 /** A batch that reaches this share of its maximum size is committed even while the previous one is being flushed. */
@@ -103,7 +109,7 @@ export class Driver {
   #nextConnection = 1;
   /** When the next commit batch began to wait for an earlier flush or a retry of its commit (monotonic ms), or null. */
   #waitingSince: number | null = null;
-  /** The number of commit batches so far, by which the intake resets its per-batch limits. */
+  /** Counts the commit batches. `Intake` resets a connection's per-batch limits when this number changes. */
   #batchCount = 0;
   #timer: NodeJS.Timeout | undefined;
   #wakeAt = Number.POSITIVE_INFINITY;
@@ -143,7 +149,10 @@ export class Driver {
     }, everyMs);
   }
 
-  /** `path`: the executor's own socket, if the peer did not connect to the main one. */
+  /**
+   * Starts serving a new connection. `path` is set if the peer connected to an executor's dedicated socket, and not to
+   * the main one. `isForeign` says that the peer runs as another user.
+   */
   accept(socket: Socket, path?: string, isForeign = false): void {
     const id = this.#nextConnection++;
     const connection: Connection = new Connection(id, socket, this.parts.settings, () => {

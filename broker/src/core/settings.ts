@@ -91,7 +91,7 @@ export const LIMITS = {
   maxSessionGraceMs: row('ms', 20_000, 0, HOUR, '`invalid_session`', 'the longest `grace_ms`'),
   maxCancelWaitMs: row('ms', 20_000, 0, HOUR, '`invalid_request`', 'the longest `wait_ms` of a `cancel`'),
   maxSessions: row('count', 4_096, 1, 1_000_000, '`capacity`', 'sessions that are not closed'),
-  // The minimum equals the default, because gateways rely on the answers to the last 256 ops.
+  // This cannot be set below its default, because gateways expect a host to keep the results of the last 256 ops.
   sessionResults: row('count', 256, 256, 100_000, '`job_expired`', 'results kept per session'),
   lostSessionMs: row('ms', DAY, 0, 365 * DAY, '`session_closed`', 'how long a lost session waits to be closed'),
   maxLostSessions: row('count', 256, 0, 1_000_000, '`session_closed`', 'lost sessions; the oldest are closed'),
@@ -223,7 +223,7 @@ export function settingsOf(
 
 export const DEFAULT_SETTINGS = settingsOf({}) as Settings;
 
-/** The most JSON values and bytes that one entry of `hello.resume` takes, provided that a broker made its ids. */
+/** The largest size of one entry of `hello.resume`, in JSON values and in bytes, if a broker generated its ids. */
 const RESUME_ENTRY_VALUES = 5;
 const RESUME_ENTRY_BYTES = 256;
 const HELLO_VALUES = 32;

@@ -54,7 +54,7 @@ export class Core {
   readonly recent: RecentJobs;
   readonly sessions = new Map<string, Session>();
   readonly schedules = new Map<string, Schedule>();
-  /** The recorded names of tasks whose jobs have started. jobs/task-names.ts lists the exceptions. */
+  /** The names of the tasks for which a job has ever started. See jobs/task-names.ts for the exceptions. */
   readonly taskNames: Set<string>;
   readonly lanes = new ReadyLanes();
   readonly outages = new Outages();
@@ -67,8 +67,8 @@ export class Core {
   /** The ops that each executor has declared, as stored in the journal, by executor name. See sharing/kept-ops.ts. */
   readonly keptOps: Map<string, OpLists>;
   /**
-   * The monotonic ms until which a disconnected executor that serves specific ops may reconnect. Meanwhile its jobs may
-   * reach an executor that lists no ops. If that one answers `unsupported_op`, the retry costs no attempt.
+   * The time (monotonic ms) until which the broker expects an executor that declares `ops` to reconnect. Meanwhile its
+   * jobs may go to another executor. If that one answers `unsupported_op`, the job is retried without using an attempt.
    */
   ownersAwayUntil = Number.NEGATIVE_INFINITY;
   /** The monotonic ms until which executors that ran jobs for the previous broker may reconnect and resume them. */
@@ -93,8 +93,8 @@ export class Core {
   /** How many jobs a named executor had when its connection ended. Kept until `executor_exited` arrives. */
   readonly jobsAtExit = new Map<string, number>();
   /**
-   * Jobs whose executor was stopped too often by a signal from outside reelhost. They fail when that executor
-   * reconnects. See peers/unannounced-stops.ts.
+   * The jobs during which a signal from outside reelhost has stopped the executor too often. They fail when that
+   * executor reconnects. See peers/unannounced-stops.ts.
    */
   readonly stoppedTooOften = new Set<Job>();
   /** How many jobs a named executor has finished since its supervisor last reported its exit. */
@@ -115,7 +115,10 @@ export class Core {
   readonly owedOutcomes = new Map<string, Set<Peer>>();
   /** The connections of `watch_registry`, each with the task prefix that it has requested. */
   readonly registrySubscribers = new Map<Peer, string>();
-  /** The connections of `watch_ends`. `sentAt`: monotonic ms of the last push. */
+  /**
+   * The clients that have sent `watch_ends`. `ends` counts the finished jobs and sessions that a client has not been
+   * sent yet. `sentAt` is when it got its last summary, in monotonic ms.
+   */
   readonly endWatchers = new Map<Peer, { ends: EndTally | null; sentAt: number }>();
   registryDirty = false;
   /** When the subscribers of `watch_registry` were last sent the list of executors, in monotonic ms. */
@@ -126,9 +129,9 @@ export class Core {
   dispatchWanted = false;
   nextPush = 0;
   residentArgsBytes = 0;
-  /** Characters of all replies since the last commit batch ended. */
+  /** The total length of the replies in the current commit batch, in characters. */
   repliedChars = 0;
-  /** UTF-16 units of all secrets that are held for unfinished jobs. */
+  /** The total length of the secrets that the broker keeps for unfinished jobs, in UTF-16 units. */
   secretsHeld = 0;
   /** When this broker started, in monotonic ms. */
   startedAt = 0;
@@ -149,7 +152,7 @@ export class Core {
   /** Event counts for the jobs that are steps. The fields of the same names in `counters` include these counts. */
   readonly stepCounters = { enqueued: 0, completed: 0, discarded: 0, cancelled: 0 };
 
-  /** `nextSeq`: the number of the next job in the journal. `now`: the moment of the input being handled. */
+  /** `nextSeq` is the sequence number for the next new job. `now` is the time of the input that is being handled. */
   constructor(
     readonly settings: Settings,
     readonly identity: Identity,

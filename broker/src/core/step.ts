@@ -99,7 +99,7 @@ export interface View {
   >;
   readonly records: { readonly jobs: { readonly size: number } };
   readonly effects: readonly Effect[];
-  /** Characters of all replies since the last commit batch ended. */
+  /** The total length of the replies in the current commit batch, in characters. */
   readonly repliedChars: number;
 }
 
@@ -189,7 +189,7 @@ export class Engine {
       job.stored = true;
       if (job.completedAt !== null) jobEnded(core, job);
       if (job.resident || job.args === null || job.argsBytes <= KEPT_ARGS_BYTES) continue;
-      // A finished job keeps its arguments, because the cache of recent jobs has already counted their size.
+      // Do not drop a finished job's arguments. The cache of recent jobs has already added them to its total size.
       if (!core.jobs.has(job.id)) continue;
       core.residentArgsBytes -= job.argsBytes;
       job.args = null;

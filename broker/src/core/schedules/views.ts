@@ -7,9 +7,9 @@ import { recentJobIds, type Schedule } from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { type Core, type RequestOf, refuse, reply } from '../state.js';
 
-/** The JSON nesting levels that remain for a schedule's arguments, which lie three levels deep in a page. */
+/** A reply omits a schedule's arguments if their JSON is nested deeper than this. The reply adds three more levels. */
 const ARGS_LEVELS = 30;
-/** The longest arguments of a schedule that `inspect` includes. The limit is low, as a page may have 500 schedules. */
+/** `inspect` omits a schedule's arguments if they are longer than this, because a page may have 500 schedules. */
 const INSPECTED_ARGS_LENGTH = 4096;
 /** The space in a frame that is reserved for a schedule's fields other than its arguments. */
 const FIELDS_LENGTH = 4096;

@@ -32,7 +32,7 @@ function firstWhere(from: number, to: number, predicate: (at: number) => boolean
   return low;
 }
 
-/** The first moment in `from..to` at which the zone has another offset, or null. */
+/** Returns the first time in `from..to` at which the zone's UTC offset differs from `offset`, or null. */
 function nextChange(zone: string, offset: number, from: number, to: number): number | null {
   const hasChanged = (at: number): boolean => offsetAt(zone, at) !== offset;
   for (let at = from; at <= to; at += STEP_MS) {
@@ -67,7 +67,7 @@ export function zonedAtOrAfter(cron: Cron, zone: string, start: number): number 
   }
 }
 
-/** The last firing at or before `now`, or `earliest` when there is none after it. */
+/** Returns the last time (UTC ms) in `earliest..now` at which the schedule fires, or `earliest` if there is none. */
 export function zonedAtOrBefore(cron: Cron, zone: string, now: number, earliest: number): number {
   const isLast = (at: number): boolean => (zonedAtOrAfter(cron, zone, at + 1) ?? Number.POSITIVE_INFINITY) > now;
   return isLast(earliest) ? earliest : firstWhere(earliest, now, isLast);

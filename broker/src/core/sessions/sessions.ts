@@ -84,7 +84,7 @@ function beginClosing(core: Core, session: Session, graceMs: number): void {
   }
   if (session.runningExecution !== null) {
     session.graceTimer = after(core, graceMs, () => {
-      // The grace period is over, so let the session's directory be removed even if the executor has not reported.
+      // The grace period is over. Let the session's directory be removed even if the job may still be running.
       session.stopped = session.runningExecution === null;
       session.running = null;
       session.runningExecution = null;

@@ -1,6 +1,6 @@
 /**
- * Tracks the host's free capacity during one round of dispatching. Both running work and earlier waiters reduce it. So
- * a later job gets only capacity that no earlier one waits for, and a large request cannot starve.
+ * Tracks the host's free capacity during one round of dispatching. It subtracts the resources of running work, and
+ * those that earlier jobs and clients wait for. So small jobs that arrive later cannot starve a large request.
  */
 import { type HoldWaiter, isAhead } from '../model/hold.js';
 import type { Job } from '../model/job.js';
@@ -16,7 +16,7 @@ export function hasRunningWork(core: Core): boolean {
   return core.executions.size + core.holds.size > idleCoordinators(core);
 }
 
-/** Selects running work by its execution id. */
+/** A filter that says whether an execution's resources count as being in use. */
 export type Counts = (executionId: string) => boolean;
 
 export const EVERYTHING: Counts = () => true;
@@ -25,16 +25,17 @@ type Share = Waiter & { readonly needs: Needs };
 
 export class Budget {
   /**
-   * The executors at which an earlier job waits for a slot. They must not prefetch, or no slot would ever become free.
+   * The executors for whose slots an earlier job waits. They get no prefetched jobs, which would take each slot as soon
+   * as it becomes free.
    */
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
-  /** The jobs and clients whose resources are subtracted although they still wait. They may be overtaken. */
+  /** The waiting jobs and clients whose resources have been subtracted. A resident executor's job may overtake them. */
   readonly #waiters: Share[] = [];
   /** The running and waiting work that shares a resident executor's resources. `#taken` leaves it out. */
   readonly #sharers: Share[] = [];
   readonly #passed = new Set<HoldWaiter>();
-  /** By queue: the jobs that wait only for the start of their executor. */
+  /** The number of jobs in each queue that wait only for their executor to start. */
   readonly #reserved = new Map<string, number>();
   #isHostTaken = false;
 
@@ -46,7 +47,8 @@ export class Budget {
   }
 
   /**
-   * Subtracts `needs` from the budget. Pass `job` or `request` if the work is still waiting, and so may be overtaken.
+   * Subtracts `needs` from the budget. For work that is still waiting, also pass its job or its hold request, so that a
+   * resident executor's job can overtake it.
    */
   take(needs: Needs | null, job?: Job, request?: HoldWaiter): void {
     if (needs === null) return;
@@ -71,7 +73,7 @@ export class Budget {
     for (const [key, waiter] of this.core.holdWaiters) {
       if (this.#passed.has(waiter) || isAhead(job, waiter)) continue;
       this.#passed.add(waiter);
-      // Skip a client that already has a hold. All its work shares that hold, whose resources are already subtracted.
+      // Skip a client that already has a hold. All its requests share that hold, which is already subtracted.
       if (!this.core.holds.has(key)) this.take(awaitedNeeds(this.core, waiter), undefined, waiter);
     }
   }

@@ -11,7 +11,8 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
- * Makes an execution a coordinator until it ends. While it has work of its own (`isBusy`), no whole-host job starts.
+ * Makes an execution a coordinator for the rest of its run. `isBusy` says that it is also doing some work itself, which
+ * keeps whole-host jobs from starting.
  */
 export function coordinate(core: Core, execution: Execution, isBusy: boolean): void {
   core.dispatchWanted ||= execution.isBusy && !isBusy;

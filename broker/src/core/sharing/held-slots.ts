@@ -1,6 +1,6 @@
 /**
- * Lists the work that the job lists of connected executors omit: jobs whose executor is starting or disconnected, and
- * work that is still stopping. Without this list, a supervisor could mistake the host for idle.
+ * Lists the jobs whose executor is starting or disconnected, and the work that is still stopping. Neither appears in
+ * the job list of any connected executor, so a supervisor could otherwise mistake the host for idle.
  */
 import type { StatsView } from '@reelhost/protocol/internal';
 import { type Execution, isRepeatable } from '../model/execution.js';

@@ -1,14 +1,17 @@
 /**
- * Keeps the queue positions of a client that waits for a hold. The client may wait for several pieces of work, such as
- * the model relay's requests. Each gets its own position when the client first lists it. Only the oldest piece blocks
- * jobs. When it is gone, the client falls back to the position of its next piece.
+ * Keeps the queue positions of clients that wait for a hold.
+ *
+ * A client may need one hold for several requests of its own. For example, the model relay may have three model
+ * requests that wait for the GPU. The client numbers them in the `waiters` field of `hold`, and each new number gets a
+ * position at the end of the queue. The client waits at the position of its oldest request, where it blocks later jobs.
+ * Once it stops listing that request, it moves back to the position of the next one.
  */
 import { type HoldWaiter, isAhead, type Position } from '../model/hold.js';
 import { countOf, type Needs } from '../model/needs.js';
 import { after, type Core } from '../state.js';
 import { Budget } from './budget.js';
 
-/** A waiting client loses its positions if it does not repeat its request within this time. */
+/** A waiting client loses its queue positions unless it sends `hold` again within this time. */
 const POSITION_TIMEOUT_MS = 5_000;
 
 export function positionsOf(
@@ -41,8 +44,8 @@ export function lastPosition({ claims, lanes }: Core, { uses }: Needs): Position
 }
 
 /**
- * Raises a client's priority to that of the jobs that were queued after it, but not above 0. Otherwise those jobs could
- * starve a client that is queued behind a job of low priority.
+ * Raises a waiting client's priority to the highest among the jobs that were queued after it, but not above 0. A client
+ * gets a low priority when it queues behind a low-priority job, and later jobs could otherwise starve it.
  */
 function raisedPosition({ claims, executions }: Core, { priority, order }: Position): Position {
   const later = [...claims, ...executions.values()].filter(({ job }) => job.order > order);
@@ -50,13 +53,14 @@ function raisedPosition({ claims, executions }: Core, { priority, order }: Posit
 }
 
 /**
- * The capacity that running work and earlier waiters leave for a hold. If `position` is null, every waiter is earlier.
+ * Returns the capacity that is left for a hold at this queue position, after running work and the work that waits ahead
+ * of it. A null `position` means the end of the queue.
  */
 export function budgetAt(core: Core, position: Position | null, needs: Needs): Budget {
   const budget = new Budget(core);
   for (const claim of core.claims) if (position === null || isAhead(claim.job, position)) budget.take(claim.needs);
-  // A client waits behind earlier resident executors that want to start, and such an executor waits behind earlier
-  // clients. The client wins a tie.
+  // Clients and resident executors that wait to start share one queue, so subtract the earlier waiters of the other
+  // kind. At equal positions, the client goes first.
   for (const other of core.holdWaiters.values()) {
     const isClient = other.needs.shared === undefined;
     if (isClient === (needs.shared === undefined)) continue;

@@ -1,7 +1,7 @@
 /**
- * Reserves the ops of a supervised executor while it is disconnected, so that no other executor gets them. The journal
- * records each executor's last registration, and the policy says whether its supervisor will restart it.
- * docs/reference/local-protocol.md, Ops have owners.
+ * Remembers which ops each supervised executor serves, so that their jobs go to no other executor while it is
+ * disconnected. The ops are stored in the journal. This applies to executors with the policy rule `keeps_ops`, which
+ * says that a supervisor will restart them. See docs/reference/local-protocol.md, Ops have owners.
  */
 import { isSameProcess } from '../model/identity.js';
 import type { Policy } from '../model/needs.js';
@@ -21,9 +21,9 @@ export function recordOps(core: Core, peer: Peer): void {
 }
 
 /**
- * Records which ops an executor lists after `register_tasks`. An executor that has withdrawn its tasks and now
- * registers none gives its ops up to other executors. It is not stopping, because a stopping executor never sends that
- * request. A new process that registers no task keeps the recorded ops, and so does a draining executor.
+ * Updates an executor's recorded ops after `register_tasks`. If it has unregistered all its tasks and now registers an
+ * empty list, its ops are released to other executors. That request shows that it is not just stopping. An empty list
+ * from a new process or a draining executor changes nothing.
  */
 export function recordRegistration(core: Core, peer: Peer): void {
   if (peer.tasks.size > 0) recordOps(core, peer);
@@ -31,8 +31,8 @@ export function recordRegistration(core: Core, peer: Peer): void {
 }
 
 /**
- * Watches an executor that has unregistered its last task, as it does before a stop. If it stays connected and idle for
- * `resumeWindowMs` without draining, it is not stopping. Other executors may then take the ops that it had listed.
+ * Polls an executor that has unregistered its last task, to find out whether it is stopping. If it stays connected and
+ * idle for `resumeWindowMs` and is not draining, it is not stopping. Its ops are then released to other executors.
  */
 export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
   peer.withdrawalTimer?.cancel();
@@ -44,16 +44,18 @@ export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
 }
 
 /**
- * Handles an executor's reconnect; call it after `hello`. A process that had listed ops may have withdrawn them while
- * it was disconnected. So {@link awaitStop} frees those ops for other executors unless the process registers a task
- * again.
+ * Handles an executor's reconnect; call it after `hello`. The process may have dropped its tasks while it was
+ * disconnected. So unless it registers a task again, {@link awaitStop} releases its ops to other executors.
  */
 export function recordReturn(core: Core, peer: Peer): void {
   const lists = core.keptOps.get(keeperName(peer) ?? '') ?? [];
   if (lists.some(({ identity }) => isSameProcess(identity ?? null, peer.identity))) awaitStop(core, peer);
 }
 
-/** The name under which a peer's ops are kept. Null for another user on the main socket, who could claim any name. */
+/**
+ * Returns the executor name under which a peer's ops are recorded. Returns null for another user's process on the main
+ * socket, because it could give any name there.
+ */
 function keeperName({ name, isForeign, socket }: Peer): string | null {
   return isForeign && socket === null ? null : name;
 }

@@ -1,12 +1,14 @@
 /**
- * Finds the running jobs that wait for a job which is not their step, as a script does for its plain `reelhost run`.
- * The waiting client names its own job in `within_job`, and watches the other job.
+ * Finds the running jobs that wait for another job which is not one of their steps. An example is a script that calls
+ * `reelhost run` without `--step`. That command connects as a client, names the script's job in `within_job`, and
+ * watches the new job.
  *
- * A pause or a stop that lets the waiting job finish must let the awaited job start. A job that was only submitted
- * stays queued. So do the jobs of a client that sets `passive_wait`, because such a wait may cover a whole queue.
+ * If a pause or a stop lets the script finish, it must also let the awaited job start. A job that the script has
+ * submitted but does not wait for stays queued. So does a job whose watching client sets `passive_wait`, because such a
+ * client may be waiting for a whole queue.
  *
- * `stop --drain` makes one exception to `passive_wait`: it starts the jobs that the waiting script itself has
- * submitted. If that script were interrupted, it would submit the finished jobs again.
+ * `stop --drain` makes one exception to `passive_wait`: it starts the awaited jobs that the script itself has
+ * submitted. The script would otherwise be interrupted, and its next attempt would submit its finished jobs again.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
@@ -30,16 +32,16 @@ export interface HeldWaiters {
 }
 
 /**
- * The executions whose programs wait for `job`, for the job that it is a part of, or for a job that depends on it.
- * Empty for a step, whose waiters are its ancestors; see `ancestorsOf`.
+ * Returns the executions whose programs wait for `job`. Waiting for a job includes waiting for its parts and its
+ * dependencies. The result is empty for a step; use `ancestorsOf` to find the executions that wait for one.
  */
 export function waitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(core, job, () => true);
 }
 
 /**
- * The executions whose wait for `job` lets it start during a pause or a stop. A client with `passive_wait` normally
- * lets no job start. But if the job that such a client watches already runs, its wait lets the parts of that job start.
+ * Like {@link waitersOf}, but returns only the waiters for whose sake `job` may start during a pause or a stop. A
+ * client with `passive_wait` normally does not qualify. It does if `job` is a part of a running job that it watches.
  */
 export function activeWaitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(
@@ -60,8 +62,8 @@ export function scriptOf(core: Core, { fromJob, isForeign }: Peer): string | nul
 }
 
 /**
- * Whether a job may start during a pause or a stop because this client waits for it. With `withOwn`, a client with
- * `passive_wait` lets the jobs start that its own script has submitted.
+ * Whether this client's wait for a job lets that job start during a pause or a stop. It does unless the client has set
+ * `passive_wait`. If `withOwn` is true, even such a wait counts for the jobs that the client's script has submitted.
  */
 function waitStartsJob(core: Core, client: Peer, { fromJob }: Job, withOwn: boolean): boolean {
   return !client.hasPassiveWait || (withOwn && fromJob !== null && fromJob === scriptOf(core, client));
@@ -96,8 +98,9 @@ export function countNeededJobs(core: Core, withOwn: boolean): number {
 }
 
 /**
- * The executions whose client has `passive_wait` and watches a job that stays queued during a pause or a stop. `isHeld`
- * says which jobs the pause or stop blocks. A job that another wait lets start does not count.
+ * Returns the executions that a pause or a stop blocks, because they wait with `passive_wait` for a job that stays
+ * queued. `isHeld` says whether the pause or stop applies to a job. A job that may start because of some client's wait
+ * blocks no execution.
  */
 export function passiveWaiters(core: Core, isHeld: (job: Job) => boolean, withOwn: boolean): Execution[] {
   const needed = new Set(neededJobs(core, withOwn));
@@ -111,9 +114,7 @@ function neededJobs(core: Core, withOwn: boolean): Job[] {
   return awaitedJobs(core, waitingClients(core), (client, job) => waitStartsJob(core, client, job, withOwn));
 }
 
-/**
- * Whether a job has yet to start. It counts as started if its executor is starting for it, or if it is in a session.
- */
+/** Whether a job still waits in the queue. False for a session's job, and once an executor is starting for the job. */
 function isQueued({ state, isReserved, definition }: Job): boolean {
   return state !== 'executing' && !isFinal(state) && !isReserved && definition.sessionId === null;
 }
@@ -125,8 +126,8 @@ function cannotStart(core: Core, job: Job): boolean {
 }
 
 /**
- * The unfinished jobs that these clients watch, and their dependencies. The parts of those jobs are left out, because
- * they already have a lane of their own.
+ * Returns the unfinished jobs that these clients watch, and the jobs that those depend on. Steps and parts, such as
+ * chunks, are not added, because the broker queues them in lanes of their own.
  */
 function awaitedJobs(
   core: Core,
@@ -177,7 +178,7 @@ export function enclosingRuns(core: Core, job: Job): Execution[] {
   return parent === undefined ? [] : [parent];
 }
 
-/** Whether a run, and each job that waits for it, would run again after a graceful interruption. */
+/** Whether a job and all the jobs that wait for it would run again after a graceful interruption. */
 export function isRepeatableWithWaiters(core: Core, run: Parameters<typeof isRepeatable>[0]): boolean {
   const runs = new Set([run]);
   for (const { job } of runs) for (const waiter of waitersOf(core, job)) runs.add(waiter);

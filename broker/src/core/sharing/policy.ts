@@ -45,7 +45,8 @@ export function identify(core: Core, peer: Peer): void {
     peer.rules = rules;
   }
   peer.maxConcurrency = Math.min(peer.offeredSlots, peer.rules.max_concurrency ?? peer.offeredSlots);
-  // An executor with spare slots would start a prefetched job at once, and exceed the policy's limit.
+  // Disable prefetching if the policy allows fewer slots than the executor has. The executor would start a prefetched
+  // job at once in a spare slot, and so exceed that limit.
   if (peer.maxConcurrency < peer.offeredSlots) peer.prefetch = 0;
   timeIdleness(core, peer);
 }

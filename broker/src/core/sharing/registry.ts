@@ -16,8 +16,8 @@ import { type HeldWaiters, isRepeatableWithWaiters, stalledWaiters, waitersOf } 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
 /**
- * The space that a message with the list of executors keeps for everything but their tasks, in UTF-16 units. It is
- * enough for 4,096 executors.
+ * The space, in UTF-16 units, that the list of executors reserves in a frame for all fields except tasks. It is enough
+ * for 4,096 executors.
  */
 const ENVELOPE_UNITS = 1_048_576;
 
@@ -27,8 +27,8 @@ export function watchRegistry(core: Core, peer: Peer, request: RequestOf<'watch_
 }
 
 /**
- * Whether a subscriber needs executors to stay out of standby. A bridge, for example, advertises their capabilities,
- * and only a running executor can notice a fault.
+ * Whether a registry subscriber needs the executors to be running, not on standby. All but the supervisor do. A bridge,
+ * for example, advertises the executors' capabilities, and only a running executor can notice a fault.
  */
 export function needsLiveRegistry({ runtimeId }: Peer): boolean {
   return runtimeId !== SUPERVISOR_RUNTIME_ID;
@@ -66,17 +66,17 @@ export function spaceMeasured(core: Core, freeBytes: number): void {
 }
 
 function registryFields(core: Core, subscriber: Peer, prefix: string): string {
-  // Omit an executor that has never run, because it has declared no attributes yet. A subscriber that needs running
-  // executors makes it start.
+  // Hide an executor that has never run from subscribers other than the supervisor, because its task attributes are not
+  // known yet. Their subscription starts that executor.
   const hasRun = ({ name }: Peer): boolean => core.standby.get(name ?? '')?.retired !== null;
   const executors = listedExecutors(core).filter((peer) => hasRun(peer) || !needsLiveRegistry(subscriber));
   return `,"runtimes":${runtimesText(core, prefix, null, executors)},"space":${JSON.stringify(spaceView(core))}`;
 }
 
 /**
- * All executors as JSON text, with the tasks whose key begins with `prefix`. If that is too large for a frame, the
- * executors with the most tasks are shown without them. So one executor with too many tasks cannot hide the others. If
- * `held` is given, each executor's entry also lists its running jobs, except coordinators.
+ * Serializes the list of executors as JSON, with those of their tasks whose names begin with `prefix`. If `held` is
+ * given, each entry also lists the executor's running jobs, except coordinators. If the list is too large for a frame,
+ * the largest entries lose their tasks, so that one executor with too many tasks cannot hide the others.
  */
 export function runtimesText(
   core: Core,
@@ -214,7 +214,8 @@ export function serve(core: Core, peer: Peer, task: string, declaration: TaskDec
 export function unregisterTasks(core: Core, peer: Peer, request: RequestOf<'unregister_tasks'>): void {
   if (peer.mode === 'client') return refuseClient(core, peer, request);
   for (const task of request.tasks) withdraw(core, peer, task);
-  // Treat the executor as stopping even if no task was removed, because an earlier connection may have registered it.
+  // An executor with no task left may be stopping. That applies even if this request removed nothing, because the
+  // executor may have registered its tasks on an earlier connection.
   if (request.tasks.length > 0 && peer.tasks.size === 0) awaitStop(core, peer);
   else recordOps(core, peer);
   registryChanged(core);

@@ -1,11 +1,14 @@
 /**
- * Loads and unloads resident executors. docs/adr/0029-resident-executors.md
+ * Loads and unloads resident executors. See docs/adr/0029-resident-executors.md.
  *
- *   the policy names a `start_id` → loading → loaded → unloading → the policy no longer names it
+ * A load is the broker's grant of resources to one process of the executor:
  *
- * A load is the broker's grant of resources to one process. The supervisor starts that process only once the load is in
- * the journal. It withdraws the `start_id` only when the process and its programs have exited. Nothing else frees the
- * resources, not even a timer, a lost connection or a restart of the broker.
+ * 1. The supervisor puts a `start_id` into the policy, which identifies the process that it could start.
+ * 2. The broker records a load for that id in the journal. Only then does the supervisor start the process.
+ * 3. The load goes from `loading` through `loaded` to `unloading`.
+ * 4. The supervisor removes that id from the policy once the process and its programs have exited.
+ *
+ * The resources are never freed before step 4, not even by a timer, a lost connection or a restart of the broker.
  */
 import { RawJson } from '@reelhost/protocol';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
@@ -110,8 +113,8 @@ export function hasUnservedJob(core: Core, tasks: Iterable<string> = core.lanes.
 }
 
 /**
- * Whether this resident executor might have the task of a due job that has no executor. That is assumed from its first
- * registration until one of its processes has run long enough to register all its tasks.
+ * Whether a due job has no executor, and this resident executor might still register that job's task. The executor's
+ * list of tasks counts as incomplete until one of its processes has stayed loaded for {@link LATE_TASK_MS}.
  */
 export function needsDiscovery(core: Core, { record: { registration } }: Resident): boolean {
   return registration !== null && registration.isComplete !== true && hasUnservedJob(core);
@@ -208,7 +211,8 @@ export function connectionsOf(core: Core, { name }: Resident): Peer[] {
 }
 
 /**
- * Whether `leftMs` has run out. If not, sets the executor's timer to trigger a dispatch then, unless it is already set.
+ * Returns true if `leftMs` is zero or less. Otherwise schedules a dispatch in `leftMs`, unless the executor already has
+ * a timer.
  */
 export function isOver(core: Core, resident: Resident, leftMs: number): boolean {
   if (leftMs <= 0) return true;

@@ -30,8 +30,8 @@ export function candidates(core: Core, job: Job, { pin, op }: Route): Iterable<P
   if (servers === undefined) return [];
   const { owners, others } = servers;
   if (op !== null) {
-    // An executor that lists its ops may serve a session that is pinned to another process, because it keeps a
-    // session's state only in the session's directory.
+    // Ignore which process the session is pinned to. An executor that declares `ops` keeps a session's state only in
+    // the session's directory, so it can serve any session.
     const listing = [...owners].filter(
       (peer) => peer.tasks.get(task)?.ops?.includes(op) === true && mayServe(core, peer, job),
     );

@@ -14,7 +14,10 @@ import { type Core, hostTime } from '../state.js';
  */
 const TURN_FACTOR = 10;
 
-/** Work that competes for resources. Without `job` and `request` it has started, and cannot be overtaken. */
+/**
+ * A job or a client's hold request that competes for resources. If neither `job` nor `request` is set, it stands for
+ * work that has already started, and cannot be overtaken.
+ */
 export interface Waiter {
   readonly needs: Needs | null;
   readonly job?: Job | undefined;

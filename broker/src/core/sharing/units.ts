@@ -1,10 +1,12 @@
 /**
- * Decides which units of a resource an execution gets. The units are stored in its `ExecutionTerms`, so they are as
- * durable as its hold and never change while it runs.
+ * Decides which units of a resource, such as GPU `0`, an execution gets. They are stored in its `ExecutionTerms`, so
+ * they are as durable as its hold and never change while it runs.
  *
- * After a reload of the policy, the held units may differ from those that it lists. A held unit that the policy no
- * longer lists does not count against the listed ones. An execution that began before its resource had named units
- * still uses up capacity. Its program probably uses the default device, so the first free units are left to it.
+ * A reload of the policy may change the list of units while executions run:
+ *
+ * - If a unit in use is removed from the list, its execution takes no capacity from the remaining units.
+ * - If a resource gets named units for the first time, its running executions have none. They probably use the default
+ *   device, so the first free units are kept for them.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { HoldWaiter } from '../model/hold.js';
@@ -29,8 +31,8 @@ function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefin
 }
 
 /**
- * Finds the units that a waiting client wants and that the resident executor in `needs` holds. Returns the names of
- * their resources.
+ * Checks whether a waiting client wants units that a resident executor holds, and returns the names of the affected
+ * resources. `needs.shared` names the executor.
  */
 export function awaitedOfResident(core: Core, { units }: HoldWaiter, needs: Needs | null): string[] {
   return sharedUnits(units, residentUnits(core, needs));
@@ -82,7 +84,7 @@ export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Nee
  * released its resources to wait for other jobs is skipped.
  */
 export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | undefined {
-  // Check the hold's resources, because a job that has released them gets an empty hold while it is stopping.
+  // Having a hold is not enough. An ancestor that has released its resources gets an empty hold while it is stopping.
   return lenders?.find((id) => (core.holds.get(id)?.run.terms.needs ?? null) !== null);
 }
 

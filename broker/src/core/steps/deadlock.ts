@@ -41,8 +41,8 @@ export function findDeadlock(core: Core): { readonly wait: Wait; readonly why: s
   if (core.now.mono < core.executorsBackAt) return undefined;
   const waits = allWaits(core);
   const stuck = stuckAmong(core, waits);
-  // Keep one deadlocked wait for each execution. Skip the wait for a running step, because that step is itself waiting,
-  // and ends once its own wait is aborted.
+  // Pick one deadlocked wait of each execution as a candidate to abort. Never pick the wait for a running step. That
+  // step is stuck in a wait of its own, and aborting that one lets it end.
   const found = new Map<Execution, { readonly wait: Wait; readonly why: string }>();
   for (const wait of waits) {
     if (!stuck.has(wait.waiter) || found.has(wait.waiter)) continue;
@@ -77,11 +77,11 @@ function allWaits(core: Core): Wait[] {
 }
 
 /**
- * The executions that may be unable to end before a queued step has run:
+ * Returns the executions that may have to wait for a queued step before they can end. These are:
  *
- * - those with steps that must queue for resources, because no ancestor lends any
- * - those that wait for a job which is not their step, because that job may be queued behind a step
- * - those that cannot end before any of the above
+ * - executions with unfinished steps, if neither they nor their ancestors hold resources that the steps could borrow
+ * - executions that wait for a job other than their own step, because that job may be queued behind a step
+ * - executions that cannot end before one of the above does
  */
 export function runsBehindSteps(core: Core): Execution[] {
   const scripts = [...core.executions.values()].filter(
@@ -114,7 +114,7 @@ function stuckAmong(core: Core, waits: readonly Wait[], given: readonly Executio
   }
 }
 
-/** Why a job cannot end before one of the stuck executions does. */
+/** Explains why `awaited` cannot end until one of the `stuck` executions has ended. Returns undefined if it can. */
 function whyEndless(core: Core, awaited: Job, stuck: Stuck): string | undefined {
   const jobs = new Set([awaited]);
   for (const job of jobs) {
@@ -151,12 +151,12 @@ function whyWaiting(core: Core, job: Job, stuck: Stuck): string | undefined {
 }
 
 /**
- * Whether a job is new work, which a drain does not start: it is in no session, is no step, and no running job waits
- * for it. A client's wait for such a job is aborted. Only another user's client can be in that position, because
- * `waitersOf` ignores its waits.
+ * Whether a job is new work, which a drain does not start. It is, unless it belongs to a session, is a step, or is
+ * awaited by a running job.
  *
- * A client with `passive_wait` counts as waiting here, because its script could ignore an aborted wait and succeed. The
- * host's stop interrupts that script instead.
+ * During a drain, a client's wait for new work is aborted. That happens only to another user's client, because
+ * `waitersOf` ignores its waits. A wait with `passive_wait` is not aborted, because the script could ignore the error
+ * and succeed. The host's stop interrupts that script instead.
  */
 function isNewWork(core: Core, job: Job): boolean {
   return job.definition.sessionId === null && ancestorsOf(core, job).length + waitersOf(core, job).length === 0;
@@ -198,8 +198,8 @@ export function whyBlocked(
 }
 
 /**
- * Explains that a job has no executor because a resident executor cannot start and register the job's task. Returns
- * undefined unless `runs` hold the resources for that start.
+ * Explains why a job that has no executor is blocked by `runs`. That is the case if they hold the resources that a
+ * resident executor needs to start, and that executor may serve the job's task. Returns undefined otherwise.
  */
 function whyNotStarted(core: Core, { definition }: Job, runs: readonly Execution[]): string | undefined {
   const blocked = new Map<string, string>();
@@ -211,7 +211,8 @@ function whyNotStarted(core: Core, { definition }: Job, runs: readonly Execution
     blocked.set(resident.name, why);
   }
   if (blocked.size === 0) return undefined;
-  // No blocked executor is known to have the job's task, so any other executor that has yet to register may have it.
+  // None of the blocked executors is known to serve the job's task. So report no deadlock while another executor in the
+  // policy has yet to register, because that one may serve it.
   const present = listedExecutors(core).flatMap(({ name, tasks }) => (tasks.size > 0 ? name : []));
   if ([...core.policy.executors.keys()].some((name) => !blocked.has(name) && !present.includes(name))) return undefined;
   return `no executor serves ${definition.task}, and ${[...blocked.values()][0]}`;

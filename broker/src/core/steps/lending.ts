@@ -47,12 +47,13 @@ export function lendersAmong(ancestors: Ancestors, needs: Needs | null = null): 
 }
 
 /**
- * The job whose queue position `job` inherits, if any. A part inherits from the job that it belongs to. A step inherits
- * from its parent when the jobs ahead may be waiting for one of its ancestors:
+ * Returns the job whose queue position `job` inherits, if any. A part, such as a chunk, always inherits the position of
+ * the job that it belongs to. A step inherits its parent's position if the jobs ahead of it may be waiting for one of
+ * its ancestors to end. That is assumed in these cases:
  *
- * - The step borrows an ancestor's resources.
- * - An ancestor's executor has the step's task, and has no free slot.
- * - An ancestor's executor has the step's task, and the step needs only a slot.
+ * - An ancestor holds resources that it can lend.
+ * - An ancestor's executor also serves the step's task, and has no free slot.
+ * - An ancestor's executor also serves the step's task, and the step needs nothing but a slot.
  */
 export function positionSource(core: Core, job: Job): Job | undefined {
   const whole = core.jobs.get(wholeOfQueue(job.definition.queue) ?? '');
@@ -66,8 +67,8 @@ export function positionSource(core: Core, job: Job): Job | undefined {
 }
 
 /**
- * Why a step can never get its resources, if so. A step must not need more than the ancestor that it borrows from
- * holds. Otherwise two jobs could each hold one resource and wait for the other's.
+ * Explains why a step can never get its resources, or returns undefined if it can. A step may need at most what its
+ * lending ancestor holds. Otherwise two jobs could each hold one resource while their steps wait for the other's.
  */
 export function loanFault(core: Core, ancestors: Ancestors, needs: Needs | null): string | undefined {
   const held = lendersAmong(ancestors, needs)[0]?.terms.needs?.uses;

@@ -1,6 +1,7 @@
 /**
- * Makes a step wait behind the jobs and clients that requested its resources earlier, unless it borrows them from an
- * ancestor. The step does overtake work that a running script blocks, because that script may be waiting for the step.
+ * Decides whether a step must wait behind the jobs and clients that requested the same resources earlier. It normally
+ * must, unless it borrows the resources from an ancestor. But it overtakes work that is blocked by a running script.
+ * That script may be waiting for the step, so all three would otherwise wait for ever.
  */
 import { isAhead } from '../model/hold.js';
 import { isSuspect, type Job, runsBefore } from '../model/job.js';
@@ -35,8 +36,8 @@ export function shortageInQueue(
 /** The needs of the waiters that a step must not overtake. */
 function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
   const runs = runsBehindSteps(core);
-  // `runs` may be waiting for a queued step. This budget counts their resources, and those wanted by the jobs and
-  // clients that they block.
+  // The step overtakes any job or client that `runs` block, because `runs` may be waiting for a step. To find such
+  // work, this budget starts with the resources of `runs`, and then subtracts those of each blocked job or client.
   const blocked = new Budget(core, among(runs));
   const ahead: Needs[] = [];
   const clients = new Map(core.holdWaiters);
@@ -47,8 +48,8 @@ function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
       if (blocked.lack(client.needs) !== null) blocked.take(client.needs);
       else if (overtakes(core, { job: step, needs: wanted }, { request: client, needs: client.needs })) continue;
       else if (awaitedOfResident(core, client, wanted).length === 0) ahead.push(awaitedNeeds(core, client));
-      // The client wants a unit that the step's resident executor holds, so that executor must be evicted. Count all
-      // resources as taken, because the step must wait even if other units are free.
+      // The client wants a unit that the step's resident executor holds, and gets it only after that executor's
+      // eviction. So the step must wait even if other units are free. Count all resources as taken to enforce that.
       else ahead.push({ uses: core.policy.resources, exclusive: false });
     }
   };

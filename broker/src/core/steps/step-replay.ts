@@ -11,12 +11,15 @@ import type { Core } from '../state.js';
 import { ledgerOf, recordStep } from './step-records.js';
 import { isStopped } from './unfinished-steps.js';
 
-/** Whether a later attempt that requests this step with the same arguments gets the finished job, not a new run. */
+/**
+ * Whether a later attempt that requests this step with the same arguments gets its recorded outcome. If not, the step
+ * runs again.
+ */
 export function isReplayable(job: Job, { course }: StepRecord): boolean {
   return hasFailed(job) ? course.isPassed === true : course.followsCutOff !== true;
 }
 
-/** Numbers a step request that gets a new job, and returns the step's new history. */
+/** Counts a step request that creates a new job, and returns the step's updated history. */
 export function newRun(ledger: StepLedger, earlier: StepRecord | undefined): StepCourse {
   const requestNumber = ++ledger.requests;
   return { asked: requestNumber, ran: requestNumber, firstEnded: earlier?.course.firstEnded };
@@ -31,14 +34,17 @@ export function recordReplay(core: Core, ledger: StepLedger, record: StepRecord,
   if (!hasFailed(job)) passFailures(core, ledger, replayed);
 }
 
-/** Records a refused step request, because a script without `set -e` goes on as if the step had run. */
+/**
+ * Records why a request for a step was refused, so that `inspect` can show it. A script without `set -e` ignores the
+ * refusal, and continues as if the step had run.
+ */
 export function recordRefusal(core: Core, record: StepRecord, refused: StepCourse['refused']): void {
   recordStep(core, { ...record, course: { ...record.course, refused } });
 }
 
 /**
- * Finds an earlier step whose new result may make this step's recorded result stale. Such a step had ended before this
- * one ran, and has run again since. Among several, the one with the highest `firstEnded` is returned.
+ * Finds an earlier step that has run again since this step ran, so that this step's recorded result may be stale. A
+ * step is earlier if it first ended before this one ran. Of several, the one whose first end was latest is returned.
  */
 function lastRepeatedBefore({ records }: StepLedger, { path, course: { ran } }: StepRecord): StepRecord | undefined {
   let found: StepRecord | undefined;
@@ -57,8 +63,8 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
   const ledger = ledgerOf(core, job.step.root);
   const record = ledger.records.get(pathKey(job.step.path));
   if (record?.askedIn !== execution.executionId) return;
-  // Do not record a step that an orderly stop has cancelled together with its script. The script's `trap` may run
-  // another step, and that step's success would make the next attempt replay the cancellation.
+  // Do not record the cancellation of a step while the host or its script's executor is draining. The script's `trap`
+  // may run a cleanup step, whose success would make the next attempt replay the cancellation and not rerun the step.
   if (job.state === 'cancelled' && execution.terms.excused) return;
   const { firstEnded = ledger.requests } = record.course;
   const mayBeServer = (isStopped(job) && hasSpannedStep(core, ledger, record)) || undefined;
@@ -69,11 +75,11 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
 }
 
 /**
- * Whether a step was requested after a shutdown had interrupted an earlier step. Such a step, for example the cleanup
- * in a script's `trap`, follows unfinished work and must not be replayed.
+ * Whether a script requested this step after a shutdown had interrupted one of its earlier steps. An example is a
+ * cleanup step in a `trap`. Its result must not be replayed, because it has to run again after the interrupted step.
  *
- * This happens if a shutdown signals the script before the supervisor has told the broker to drain. The broker
- * recognises the case because the script's executor has unregistered all its tasks.
+ * This happens if a shutdown signals the script before the supervisor has told the broker to drain. The broker detects
+ * such a shutdown by the fact that the script's executor has unregistered all its tasks.
  */
 function wasRequestedAfterCutOff(core: Core, script: Execution, { records }: StepLedger, step: StepRecord): boolean {
   if (script.terms.excused || script.connection?.tasks.size !== 0) return false;
@@ -87,7 +93,8 @@ function wasRequestedAfterCutOff(core: Core, script: Execution, { records }: Ste
 }
 
 /**
- * Whether the shell that requested this step has since requested another one, which has ended without being stopped.
+ * Whether this step ran in the background while its shell ran a later step to the end. A later step that was
+ * interrupted does not count.
  */
 function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }: StepRecord): boolean {
   if (course.shell === undefined) return false;
@@ -100,17 +107,17 @@ function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }
 }
 
 /**
- * Handles the steps of the same attempt that had failed before `success` was requested. The script continued after
- * them, so they are marked `isPassed`, and later attempts replay their failures. A background server's failure is
- * cleared instead, so that the step runs again.
+ * Marks the failures that a script has ignored. `success` is a step that has succeeded. Each step of the same attempt
+ * that had failed before `success` was requested gets `isPassed`, so that later attempts replay its failure. The
+ * exception is a background server that the script has stopped: its failure is cleared, so that it runs again.
  */
 function passFailures(core: Core, { records }: StepLedger, success: StepRecord): void {
   for (const record of records.values()) {
     const { failed, isPassed, mayBeServer, shell } = record.course;
     if (failed === undefined || isPassed === true || record.askedIn !== success.askedIn) continue;
     if (failed >= success.course.asked) continue;
-    // A step that ran a background server is not replayed, because the next attempt needs the server again. The step
-    // counts as a server only if its shell went on to request `success`. Otherwise the whole shell was stopped, as by
+    // The next attempt needs a background server again, so its step must not be replayed. A stopped step counts as a
+    // server only if the same shell later requested `success`. Otherwise its whole shell was stopped, for example by
     // `timeout sh`.
     const isServer = mayBeServer === true && shell === success.course.shell;
     const course: StepCourse = { ...record.course, ...(isServer ? { failed: undefined } : { isPassed: true }) };

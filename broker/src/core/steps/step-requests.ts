@@ -98,7 +98,7 @@ function limitFault(core: Core, { root, path }: StepTerms): Refusal | undefined 
   return undefined;
 }
 
-/** The root job is still in memory, because it cannot end before its steps. */
+/** Returns a step's root job. That job is always in memory, because it cannot end before its steps. */
 function rootOf(core: Core, id: string): Job {
   return core.jobs.get(id) as Job;
 }

@@ -49,7 +49,8 @@ function isDone(core: Core, id: string): boolean {
 }
 
 /**
- * The last step that failed in a failed job's last attempt. If steps nested in it failed too, the innermost of those.
+ * Finds the step to blame for a job's failure, which is the last step that failed in the job's last attempt. If steps
+ * nested in that one failed too, the innermost of them is returned.
  */
 function failedStep(core: Core, { id, step, failure, error, startedAt }: Job): JobView['failed_step'] {
   // Blame no step if the broker itself has failed the job, for example for a timeout.

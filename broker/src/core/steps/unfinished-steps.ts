@@ -11,7 +11,10 @@ import { pathKey, type StepTerms, stepTitle } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { ledgerOf } from './step-records.js';
 
-/** Limits the names in `UndeliveredStep.unstored`, because they are written to the job's row while the disk is full. */
+/**
+ * The most step names that `UndeliveredStep.unstored` may list. The list must stay small, because it is written to the
+ * journal when the disk may be full.
+ */
 const MAX_UNSTORED_STEPS = 256;
 
 /** The message of the error `step_unfinished`, or undefined if the job may succeed. */
@@ -28,17 +31,19 @@ export function whyUnfinished(core: Core, execution: Execution, report: Succeede
 }
 
 /**
- * Records that a client could not deliver a step's output to its script. A script without `pipefail` would not notice,
- * so its attempt must not succeed. `named` is null for a step that has not become a job. If that step's `name` is
- * given, the script can still succeed by requesting the step again.
+ * Records that a script did not get a step's output, so that its attempt cannot succeed. A script without `pipefail`
+ * might not notice the loss itself.
+ *
+ * `named` is the step's job, or null if the broker could not store the step. In that case the client may pass the
+ * step's `name`, and the script can then still succeed by requesting that step again.
  */
 export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?: string): void {
   const execution = scriptOf(core, peer);
   if (execution === undefined) return;
   const { job, executionId: askedIn } = execution;
   const step = named?.step;
-  // Ignore a step of another script. Compare only the outermost jobs, because a replayed step may have an earlier job
-  // of this script as its parent.
+  // Ignore a step that belongs to another script. Compare root jobs and not parents, because the parent of a replayed
+  // step may be the job that ran this script in an earlier attempt.
   if (named !== null && step?.root !== (job.step?.root ?? job.id)) return;
   const earlier = job.undeliveredStep?.askedIn === askedIn ? job.undeliveredStep.unstored : [];
   if (earlier === undefined) return;
@@ -56,15 +61,18 @@ export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?
   core.records.jobs.add(job);
 }
 
-/** Whether the attempt has got a job for its step of this name, be it a new one or a replay. */
+/** Whether this attempt has requested a step of this name and got a job for it, either a new or a replayed one. */
 function isAccepted(core: Core, { job, executionId }: Execution, name: string): boolean {
   const { root = job.id, path = [] } = job.step ?? {};
   return ledgerOf(core, root).records.get(pathKey([...path, name]))?.askedIn === executionId;
 }
 
 /**
- * Records that a `reelhost` command within a script has cancelled its job or step, as it does when it gets a signal. A
- * step counts even if it has ended, because the command was still passing on the step's output.
+ * Remembers the last job or step that a `reelhost` command in a script has cancelled. Such a command cancels its job
+ * when it gets a signal. {@link cutOffWork} later checks whether the script had exited without waiting for the command.
+ *
+ * Cancelling a finished job is ignored, unless the job is a step. A step's command may still have been copying the
+ * step's output to the script, so some of that output may be lost.
  */
 export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): void {
   const execution = scriptOf(core, peer);
@@ -73,8 +81,8 @@ export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): vo
 }
 
 /**
- * The execution within which a client runs. The `within_job` of another user's client is trusted only if that job also
- * runs on another user's executor.
+ * Returns the running execution that started this client, as named by its `within_job`. Another user's client may name
+ * only a job that also runs on another user's executor.
  */
 function scriptOf(core: Core, peer: Peer): Execution | undefined {
   const script = core.jobs.get(peer.withinJob ?? '');
@@ -85,8 +93,9 @@ function scriptOf(core: Core, peer: Peer): Execution | undefined {
 }
 
 /**
- * The title of the job or step that was cancelled because the executor killed the script's remaining processes. A
- * cancel before the executor's first signal came from the script itself, and does not count.
+ * Detects that a script has exited without waiting for one of its `reelhost` commands. The executor then kills that
+ * command, which cancels its job or step. Returns the title of that job or step, or undefined. A cancel from before the
+ * executor's first signal is ignored, because the script itself caused it.
  */
 function cutOffWork({ lastCancel }: Execution, { leftovers = [] }: Succeeded): string | undefined {
   if (lastCancel === null) return undefined;
@@ -97,8 +106,9 @@ function cutOffWork({ lastCancel }: Execution, { leftovers = [] }: Succeeded): s
 }
 
 /**
- * Finds a step that prevents its parent's success. Such a step still runs, or it has outlived the parent's program and
- * then ended badly: it failed, or its `reelhost` command was killed.
+ * Finds a step that its parent did not wait for, so that the parent must not succeed. Either the step is still
+ * unfinished, or it was unfinished when the parent's program exited, and then failed or had its `reelhost` command
+ * killed.
  */
 function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Succeeded): StepTerms | undefined {
   const { job, executionId } = execution;
@@ -108,11 +118,11 @@ function unfinishedStep(core: Core, execution: Execution, { leftovers = [] }: Su
     const { programAskedAt: requestedAt } = course;
     const step = askedIn === executionId ? findJob(core, id) : null;
     if (requestedAt === undefined || step === null || step === 'expired') continue;
-    // A replayed step has ended before it was requested, so the time of the request counts as its end.
+    // A replayed step finished in an earlier attempt, so use the time of this attempt's request as its end time.
     const endedAt = Math.max(requestedAt, step.completedAt ?? 0);
     const during = leftovers.filter(({ since, until }) => endedAt > since && requestedAt <= until);
-    // If the step was stopped before the executor signalled the script's remaining processes, the script itself has
-    // stopped it, as with `kill $!` on its last line.
+    // A script may stop a step on purpose, for example with `kill $!` on its last line. Assume that it did if the step
+    // was stopped before the executor signalled the script's remaining processes.
     const isIntended = ({ since, killed, signalled = since }: LeftoverPeriod): boolean =>
       isStopped(step) ? !killed || endedAt < signalled : !killed && !hasFailed(step);
     if (!during.every(isIntended)) return step.step ?? undefined;
