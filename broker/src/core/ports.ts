@@ -13,7 +13,7 @@ import type { StepRecord } from './model/step-record.js';
 
 /** The core's read access to the journal, for the jobs, sessions and other data that it does not keep in memory. */
 export interface Archive {
-  /** A job, `expired` when only its id is kept, or null. */
+  /** Finds a job. Returns `expired` if the journal has kept only the job's id, and null if the id is unknown. */
   findJob(id: string): Job | 'expired' | null;
   readArgs(job: StoredPayload): JsonText;
   readResult(job: Job): JsonText | null;
@@ -60,7 +60,10 @@ export type SessionPage = { readonly sessions: Session[]; readonly nextCursor: s
 export interface World {
   facts(): JournalFacts;
   readonly processes: Processes;
-  /** The host's monotonic clock in ms when `Moment.mono` is 0. It goes on across restarts of the broker. */
+  /**
+   * The offset in ms that converts `Moment.mono` to the host's monotonic clock. Unlike `Moment.mono`, the host's clock
+   * keeps counting across restarts of the broker.
+   */
   readonly hostClockMs: number;
   /** The host's umask. Only the owner can submit a job with a more permissive one. */
   readonly umask: number;

@@ -83,11 +83,14 @@ export function restore(core: Core, stored: StoredState): void {
   abortSteps(core, strays, stepInterruption());
   for (const execution of executions) if (execution.phase === 'running') continueExecution(core, execution);
   restoreSessions(core);
-  // A temporary broker drops the timers of restored work, because only the next host has the configured limits.
+  // A temporary broker does not know the configured time limits, so it drops the timers that were set above.
   if (core.isBorrowed) core.timers = new Timers();
 }
 
-/** Whether a step has outlived the parent's attempt that requested it. Only a journal of 0.5.0 has such steps. */
+/**
+ * Whether a step is unfinished although the parent's attempt that requested it has ended. Only a journal written by
+ * 0.5.0 has such steps.
+ */
 function hasOutlivedAttempt(core: Core, job: Job): boolean {
   return job.step !== null && findStep(core, job.step.root, job.step.path)?.askedIn !== parentExecutionOf(core, job);
 }
@@ -119,8 +122,8 @@ function restoreExecution(core: Core, job: Job): Execution {
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, startedAt, clock, job, session, null);
   // Release 0.5.0 did not store the execution of a step's parent, so look it up.
   execution.terms = { ...terms, parent: terms.parent ?? parentExecutionOf(core, job) };
-  // An unstarted job is requeued only if the same executor process reconnects without it. If nothing identifies that
-  // process in the journal, the broker cannot check this, so it treats the job as started.
+  // If the executor reconnects without this job, the broker requeues the job as never started. That is safe only if it
+  // is the same process. If the journal does not identify the process, assume that the job has started.
   execution.started = stored.terms.identity === null && stored.terms.mark === null;
   beginExecution(core, execution);
   return execution;
@@ -128,8 +131,9 @@ function restoreExecution(core: Core, job: Job): Execution {
 
 function continueExecution(core: Core, execution: Execution): void {
   const { job, extension } = execution;
-  // A temporary broker interrupts only work that counts as ended, because it cannot wait for an executor. If the job is
-  // subject to `max_interruptions`, the next host decides, because only that host knows the limit.
+  // A normal broker waits for any executor that can resume the job, which requires `reelhost.1`. A temporary broker
+  // (`isBorrowed`) interrupts the job if the executor is dead or cannot resume it. But if `max_interruptions` applies
+  // to the job, it leaves the job to the next normal broker, because it does not know that setting.
   const isDecided = core.isBorrowed ? hasEnded(core, execution) && !restartsForFree(execution) : !extension;
   if (isDecided) return interrupt(core, execution);
   waitForExecutor(core, execution);
@@ -138,8 +142,9 @@ function continueExecution(core: Core, execution: Execution): void {
 }
 
 /**
- * Fills in an execution's run-time clock and its executor's identity, which a journal of 0.2.0 or earlier lacks. Pass
- * the session's id as `nonce`, so that an executor which resumes the execution also keeps its pinned session.
+ * Completes a stored execution with its timeout clock and its executor's identity, which journals up to 0.2.0 lack.
+ * `nonce` may become part of that identity. For a job in a session, pass the session's id. The execution and its pinned
+ * session then get the same identity, so an executor that resumes the execution keeps the session too.
  */
 function currentRun(
   core: Core,
@@ -194,7 +199,8 @@ function restoreWaiting(core: Core, job: Job): void {
     job.timer = core.timers.atUtc(job.dueAt, due);
     return;
   }
-  // Cap the wait at its longest possible original length, because the wall clock may have been set back.
+  // If the wall clock was set back, `dueAt` is too far away. So wait no longer than the job's delay, or than
+  // `MAX_RETRY_WAIT_MS` for a retry.
   job.timer =
     job.state === 'retryable'
       ? after(core, Math.min(MAX_RETRY_WAIT_MS, Math.max(0, job.dueAt - core.now.wall)), due)

@@ -54,8 +54,8 @@ export interface ExecutionTerms {
   /** How long the executor may be silent; 0 for the broker's default. */
   readonly silenceMs: number;
   /**
-   * Whether an interruption is treated as an orderly stop, which does not count towards `max_interruptions`. Set while
-   * the executor drains, and for a prefetched job that had not started when its executor was lost.
+   * Whether an interruption of this execution is exempt from `max_interruptions`. This is true while the executor
+   * drains. It is also true for a prefetched job that had not started when its executor was lost.
    */
   readonly excused: boolean;
   readonly needs: Needs | null;
@@ -63,19 +63,31 @@ export interface ExecutionTerms {
   readonly identity: string | null;
   /** The fingerprint of the executor's process, which distinguishes it from a later one with the same pid. */
   readonly mark: string | null;
-  /** This run's timeout, and how long it may then take to stop. Set only if the owner caps the executor's timeouts. */
+  /** Whether the work can keep running after its executor has died, as a container does. */
   readonly limit?: { readonly timeoutMs: number; readonly stopMs: number } | undefined;
-  /** The work can survive its executor, as a container does. */
+  /**
+   * The named resource units, such as GPU `0`, that the `execute` message assigned. They never change during the run,
+   * so `needs` may count more after a reload of the policy. See sharing/units.ts.
+   */
   readonly outlives: boolean;
-  /** The resource units that were sent in `execute`. `needs` may count more; see sharing/units.ts. */
+  /**
+   * Set if this step borrows its resources from an enclosing job. Lists the id of the lending execution, then the id of
+   * that execution's own lender, and so on. See steps/lending.ts.
+   */
   readonly units?: ResourceUnits | undefined;
-  /** For a step: the executions whose resources it uses, nearest first. See steps/lending.ts. */
+  /**
+   * The id of the parent job's execution, if this job is a step or a part of a step. The parent's resources are not
+   * released until this execution has stopped.
+   */
   readonly lenders?: readonly string[] | undefined;
   /** For a step and its parts: the id of the parent's execution. The parent keeps its hold until this run stops. */
   readonly parent?: string | undefined;
   /** Set once the execution has released its resources to wait for other jobs. See sharing/coordinators.ts. */
   readonly hasCoordinated?: true | undefined;
-  /** Set if the executor has reported the outcome early, with `working`. It reports again when the work has ended. */
+  /**
+   * Set if the executor has reported the job's success or failure with `working: true`, which means that some work is
+   * still running. The executor sends a second report when that work has ended.
+   */
   readonly hasOutcome?: true | undefined;
 }
 
@@ -109,7 +121,7 @@ export function reservationOf(executionId: string): string {
   return `r.${executionId}`;
 }
 
-/** The submitter's request. Equal definitions under one id are one job. */
+/** The settings with which a job was submitted. Submitting the same id and settings again creates no second job. */
 export interface JobDefinition {
   readonly task: string;
   readonly queue: string;
@@ -159,13 +171,13 @@ export function definitionOf(task: string, options: EnqueueOptions, sessionId: s
 /** The secrets of a job by name. docs/reference/local-protocol.md, Secrets. */
 export interface Secrets {
   readonly values: Readonly<Record<string, string>>;
-  /** The total length of all secrets and their names, used or not, in UTF-16 units. */
+  /** The total length of the secrets' names and values in UTF-16 units, including secrets that no argument uses. */
   readonly held: number;
   /** How many UTF-16 units the arguments grow by when the secrets are inserted. */
   readonly growth: number;
 }
 
-/** How another user of a shared socket took part in a job. */
+/** How a user other than the host's owner has influenced a job, for example by submitting or running it. */
 export type ForeignPart = NonNullable<DependencyView['foreign']>;
 
 /**
@@ -184,7 +196,10 @@ export class Job {
   /** How many attempts were made before the last `retry` request. They do not count against `maxAttempts`. */
   spentAttempts = 0;
   interruptions = 0;
-  /** How often the executor was stopped without notice during this job; not durable. See peers/unannounced-stops.ts. */
+  /**
+   * Counts how often the executor was stopped from outside reelhost while it ran this job. The journal does not store
+   * the count. See peers/unannounced-stops.ts.
+   */
   unannouncedStops = 0;
   /** UTC ms at which a scheduled or retryable job becomes available, or at which a job was requeued. */
   dueAt: number | null = null;
@@ -210,17 +225,20 @@ export class Job {
   hasSecrets = false;
   /** Whether the journal already has a row for this job (update instead of insert). */
   stored = false;
-  /** Rank by the moment at which the job became available. See {@link runsBefore}. */
+  /** The job's queue position among jobs of equal priority. A lower number starts first. See {@link runsBefore}. */
   order = 0;
   /** Overrides the definition's priority. It comes from `set_priority`, or from the parent of a step or part. */
   newPriority: number | null = null;
-  /** The `cancel_id` of the request that last cancelled the job. A retry keeps the id. */
+  /**
+   * The `cancel_id` of the request that last cancelled the job. It is kept after a retry, so that a resent cancel
+   * request does not cancel the job again.
+   */
   cancelId: string | null = null;
   /** Set if another user has submitted, run or cancelled this job or a dependency. See jobs/ownership.ts. */
   foreign: ForeignPart | null = null;
   /**
-   * The id of the job whose script has submitted or last retried this job, if any. If that script runs as a step, this
-   * is the id of the step's root job.
+   * Set if a script in another job has submitted or retried this job. It is the id of that other job, or the id of its
+   * root job if it is a step.
    */
   fromJob: string | null = null;
   /** Null unless this job is a step of another job. */
@@ -231,13 +249,14 @@ export class Job {
   stepCount: number | null = null;
   /** The cached records of this job's steps. Null until first needed, and after the job has ended. */
   stepLedger: StepLedger | null = null;
-  /** Set if a step's output could not be passed to this job's script, or if the host could not store a step. */
+  /** Set if this job's script did not receive a step's whole output, or if the broker could not store a step. */
   undeliveredStep: UndeliveredStep | null = null;
   isInLane = false;
   /** Set once the job has had a free slot but too few resources. Later jobs must then leave those resources for it. */
   isClaiming = false;
   /**
-   * Whether the job waits only for its executor to start. It then counts as started, so no pause or drain blocks it.
+   * Whether the broker has reserved a slot for this job on an executor that has yet to start. A pause or a drain treats
+   * such a job as already running, and does not block it.
    */
   isReserved = false;
   /** How many jobs of its `after` are unfinished. */
@@ -248,7 +267,10 @@ export class Job {
   timer: Timer | null = null;
   /** The cached string `args.op`, empty if there is none. Null until first needed. */
   op: string | null = null;
-  /** The latest progress, and whether the watching connections still have to get it. Never durable. */
+  /**
+   * The job's latest progress, which the journal does not store. `isWaiting` means that it has yet to be sent to the
+   * connections that watch the job.
+   */
   progress: { latest: JsonText; sentAt: number; isWaiting: boolean } | null = null;
 
   /**

@@ -43,7 +43,7 @@ export function mergeNeeds(a: Needs | null, b: Needs | null): Needs | null {
   return { uses, exclusive: a.exclusive || b.exclusive, ...(shared && { shared }) };
 }
 
-/** How much of a resource a job takes beyond the hold of its executor. */
+/** Returns how much of a resource a job needs in addition to what its resident executor already holds. */
 export function ownCount({ uses, shared }: Needs, name: string): number {
   return Math.max(0, countOf(uses, name) - countOf(shared?.uses ?? {}, name));
 }
@@ -59,7 +59,7 @@ export const NO_RULES: Rules = { needs: null };
 
 /** A checked policy, prepared for look-up. */
 export class Policy {
-  /** The capacity of all resources, also of those in `units`. */
+  /** The capacity of each resource, including the resources whose units have names. */
   readonly resources: ResourceCounts;
   readonly units: ReadonlyMap<string, readonly string[]>;
   readonly draining: boolean;

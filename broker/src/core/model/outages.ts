@@ -6,7 +6,7 @@
 import type { Job, JobError } from './job.js';
 
 interface Outage {
-  /** The jobs that need the service, and have failed or wait for it. Only the first keeps retrying. */
+  /** The jobs that wait for the service to come back. Only the first one keeps retrying, to test the service. */
   readonly jobs: Set<Job>;
   failedProbes: number;
 }
@@ -19,7 +19,10 @@ export function meansOutage(job: Job, error: JobError | null): boolean {
 export class Outages {
   readonly #byKey = new Map<string | undefined, Outage>();
 
-  /** Records that a job has found its service down. @returns how often the job that tests the service has failed */
+  /**
+   * Records that a job has failed because its service is down.
+   * @returns how many tests of the service have failed during this outage
+   */
   report(job: Job): number {
     const key = job.definition.availabilityKey;
     const outage = this.#byKey.get(key) ?? { jobs: new Set(), failedProbes: 0 };

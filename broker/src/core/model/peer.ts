@@ -32,9 +32,9 @@ export type OpLists = readonly { readonly task: string; readonly ops: readonly s
 export interface Standby {
   /** A stand-in peer with the executor's tasks and rules, but no connection. */
   readonly placeholder: Peer;
-  /** The connection of the idle process that was chosen to be stopped. Null if the executor has never run. */
+  /** The connection of the executor's last process, which is or was stopped for being idle. Null if it never ran. */
   readonly retired: Peer | null;
-  /** The timeout of the executor's start. Null until the start has been requested. */
+  /** Limits how long the executor may take to start. Null until the broker has requested the start. */
   startTimer: Timer | null;
 }
 
@@ -62,12 +62,16 @@ export class Peer {
   /** Whether the executor gets the outcomes of a job's dependencies in `execute`. */
   wantsResults = false;
   /**
-   * The id of the job within which this client runs. That job counts as waiting for every job that the client watches.
+   * The id of the job whose script has started this client, if any. When the client watches another job, the broker
+   * assumes that the script is waiting for that job.
    */
   withinJob: string | null = null;
   /** Whether the client's wait has a timeout, so that it cannot be part of a deadlock. */
   hasTimedWait = false;
-  /** Whether the client's wait leaves the watched jobs queued during a pause or a stop. See sharing/nested-waits.ts. */
+  /**
+   * Whether the client has set `passive_wait`. During a pause or a stop, a queued job normally may start if a running
+   * script waits for it. A passive wait leaves that job queued. See sharing/nested-waits.ts.
+   */
   hasPassiveWait = false;
   /** The running job on whose behalf this client submits jobs. */
   fromJob: string | null = null;
@@ -94,7 +98,7 @@ export class Peer {
   untakenBytes = 0;
   /** The part of `untakenBytes` for which the core has not yet requested a confirmation of delivery. */
   bytesSinceReceipt = 0;
-  /** The sizes of the outcomes that are pending until the peer has read more, by job id and oldest first. */
+  /** Job outcomes that are withheld until the peer has read more. Maps each job id to a size, oldest first. */
   readonly owedOutcomes = new Map<string, number>();
   /** The estimated size of the `execute` messages that are withheld until the peer has read more. */
   withheldOrderBytes = 0;
@@ -103,7 +107,7 @@ export class Peer {
   /** The last hold that this client has taken, even if it has released it. The journal has a row for that hold. */
   hold: Hold | null = null;
   helloTimer: Timer | null = null;
-  /** The peer has refused work. It gets none before this monotonic ms. */
+  /** After the executor has refused a job, it gets no new jobs until this time, in monotonic ms. */
   refusingUntil = 0;
   /** If the peer missed a `ping`: monotonic ms of its last message. Otherwise null. */
   silentSince: number | null = null;
@@ -121,10 +125,13 @@ export class Peer {
   closed = false;
   /** Whether the supervisor has reported the executor's exit before the connection ended. */
   hasExited = false;
-  /** Monotonic ms from which an executor counts as idle. */
+  /** When the executor's idle time began, in monotonic ms. It is reset whenever one of its executions ends. */
   workedAt: number;
   idleTimer: Timer | null = null;
-  /** Polls whether an executor that has withdrawn its last task is really stopping. See sharing/kept-ops.ts. */
+  /**
+   * The timer that polls an executor after it has unregistered its last task. If the executor turns out not to be
+   * stopping, other executors may take over its ops. See sharing/kept-ops.ts.
+   */
   withdrawalTimer: Timer | null = null;
   /** Whether the executor gets no more jobs, usually because it is about to be stopped for standby or eviction. */
   isRetired = false;
@@ -147,8 +154,8 @@ export class Peer {
 }
 
 /**
- * Whether a peer is the executor of this run, or has replaced that executor within the same process. In both cases the
- * peer knows whether the run continues.
+ * Whether a peer is the executor that was given this execution, or a replacement for that executor in the same process.
+ * Either one knows whether the execution is still running.
  */
 export function isExecutorOf(peer: Peer, { runtimeId, pid, terms }: StoredExecution): boolean {
   const isInProcess = pid !== null && pid === peer.pid && terms.mark === peer.mark;

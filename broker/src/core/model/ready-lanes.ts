@@ -30,12 +30,18 @@ export class Lane {
   ) {}
 }
 
-/** Empty lanes are kept for reuse up to this number of lanes. Peers choose the task names, so there must be a bound. */
+/**
+ * Empty lanes are kept for reuse until the total number of lanes exceeds this limit. A limit is needed because each
+ * task name gets its own lanes, and peers can choose any name.
+ */
 const KEPT_EMPTY_LANES = 1024;
 
 /** All lanes. Surplus empty lanes are removed. */
 export class ReadyLanes {
-  /** The jobs that the last round of dispatching reserved a slot for, with the placeholders of their executors. */
+  /**
+   * The jobs for which the last dispatch round reserved a slot on an executor that has yet to start. Maps each job to
+   * that executor's placeholder.
+   */
   readonly reserved = new Map<Job, Peer>();
   readonly #lanes = new Map<string, Lane>();
   readonly #byTask = new Map<string, Set<Lane>>();
@@ -62,14 +68,17 @@ export class ReadyLanes {
     this.insert(job, route);
   }
 
-  /** Changes the priority of a waiting job. Among the jobs of its new priority, its age decides. */
+  /** Changes the priority of a waiting job. The job stays ahead of newer jobs that have the same priority. */
   setPriority(job: Job, priority: number): void {
     const lane = this.#remove(job);
     job.newPriority = priority;
     lane?.jobs.push(job);
   }
 
-  /** Moves each job in `groups` to a lane that it shares only with its own group. All other jobs lose their group. */
+  /**
+   * Gives groups of jobs their own lanes, so that other jobs cannot block them. `groups` maps each job to the key of
+   * its group, and replaces the previous grouping.
+   */
   regroup(groups: ReadonlyMap<Job, string>): void {
     const before = this.#groups;
     if (before.size + groups.size === 0) return;

@@ -7,7 +7,7 @@ import type { Timer } from './timers.js';
 
 /** The hold of a resident executor's process, from before its start until it and its programs have exited. */
 export interface Load {
-  /** The supervisor's id for this start of the process: the policy's `start_id` when the broker granted the hold. */
+  /** The supervisor's id for this start. It is copied from the policy's `start_id` when the hold is granted. */
   readonly startId: string;
   /** `overdue` means that the process has not registered in time, and must be killed. */
   readonly state: 'loading' | 'loaded' | 'unloading' | 'overdue';
@@ -25,7 +25,7 @@ export interface Load {
 export interface Registration
   extends Pick<Peer, 'runtimeId' | 'software' | 'offeredSlots' | 'extension' | 'isForeign'> {
   readonly tasks: Readonly<Record<string, Omit<TaskDeclaration, 'attributes'> & { readonly attributes: string }>>;
-  /** The names in `tasks` that an earlier process has registered, but the latest one has not yet. */
+  /** The tasks that the executor's previous process had registered, but its latest process has not registered yet. */
   readonly lateTasks?: readonly string[];
   /** Whether a process of the executor has run long enough to register all its tasks. */
   readonly isComplete?: boolean | undefined;
@@ -36,13 +36,13 @@ export interface ResidentRecord {
   /** The executor's `resident_id` in the policy. A new id resets `registration`, `hasFailed` and `failures`. */
   readonly id: string | undefined;
   readonly registration: Registration | null;
-  /** The tasks of the last discarded registration. The executor's next process probably has them too. */
+  /** The tasks that the executor had when `registration` was last cleared. Its next process probably has them too. */
   readonly formerTasks?: readonly string[];
   /** Whether a process of the executor has exited before it registered. */
   readonly hasFailed: boolean;
   /** How many starts in a row have exited before they registered, and when the last one did, on the host's clock. */
   readonly failures?: { readonly count: number; readonly at: number } | undefined;
-  /** The timeout that the executor's last start has exceeded, if that start was overdue. */
+  /** If the executor's last start timed out, the time limit that it exceeded. The next start may get twice as long. */
   readonly overdueMs?: number | undefined;
   readonly load: Load | null;
 }
@@ -53,8 +53,8 @@ export class Resident {
   /** Monotonic ms since which the executor has been loaded but disconnected, or null. */
   awaySince: number | null = null;
   /**
-   * Monotonic ms since which the executor has been eligible for a restart to see whether it has further tasks. Null if
-   * it is not eligible. See dispatch/late-tasks.ts.
+   * The broker may restart the executor to find out whether it registers more tasks. This is the time, in monotonic ms,
+   * since which such a restart has been both wanted and possible, or null. See dispatch/late-tasks.ts.
    */
   needsDiscoverySince: number | null = null;
   /** How often the executor has been loaded to discover further tasks. */

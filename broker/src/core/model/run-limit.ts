@@ -1,4 +1,4 @@
-/** The owner's cap on the time of an executor's jobs. A run keeps the limit with which it has started. */
+/** Applies the owner's cap on the timeouts of an executor's jobs. A changed cap does not affect running jobs. */
 import type { ExecutionTerms, Job, StoredExecution } from './job.js';
 import type { Rules } from './needs.js';
 import { usedMs } from './run-clock.js';
@@ -13,12 +13,12 @@ export function timeoutOf({ job, terms }: { readonly job: Job; readonly terms: E
 }
 
 /**
- * Whether a run has exceeded its timeout plus its grace period for stopping. `stoppingMs` is the time since its job
- * stopped waiting for the run, for example after a cancellation.
+ * Whether an execution has run for its timeout plus the grace period for stopping. If its job has already ended or been
+ * requeued, for example by a cancellation, `stoppingMs` is the time since then.
  */
 export function isOverdue({ clock, terms: { limit } }: StoredExecution, hostNow: number, stoppingMs = 0): boolean {
   if (limit === undefined || clock === null) return false;
-  // A clock that was paused when the job ended is never resumed, so add the time since then.
+  // If the execution's clock was paused when its job ended, nothing restarts it. So add the time since that end.
   const ranMs = usedMs(clock, hostNow) + (clock.heldAt === null ? 0 : stoppingMs);
   return ranMs >= limit.timeoutMs + limit.stopMs;
 }

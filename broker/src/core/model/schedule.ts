@@ -33,14 +33,14 @@ export class Schedule {
   /** UTC ms of the next firing, or null if there will be no more. */
   nextAt: number | null = null;
   /**
-   * Replaces `nextAt` after the wall clock was set back so far that waiting for `nextAt` would skip firings. In UTC ms,
-   * or null. An `every` schedule keeps this time across a restart, and a cron schedule recomputes it.
+   * A temporary firing time in UTC ms, or null. It is used when the wall clock has been set back so far that waiting
+   * for `nextAt` would miss firings. After a restart, an `every` schedule keeps it and a cron schedule recomputes it.
    */
   interimAt: number | null = null;
   lastAt: number | null = null;
   cancelledAt: number | null = null;
   lastJobId: string | null = null;
-  /** The jobs before `lastJobId` that were unfinished at the last firing, oldest first. */
+  /** The ids of this schedule's older jobs that were still unfinished when it last created a job, oldest first. */
   earlierJobIds: readonly string[] = [];
   /** Grows with each declaration, firing and cancellation. */
   revision = 1;
@@ -61,7 +61,7 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
   return JSON.stringify(parts(a)) === JSON.stringify(parts(b));
 }
 
-/** Whether both name the same interval, or the same cron times. */
+/** Whether two schedules have the same interval, or the same cron expression and time zone. */
 export function sameTimes(a: ScheduleDefinition, b: ScheduleDefinition): boolean {
   return a.cron === b.cron && a.everyMs === b.everyMs && (a.zone ?? a.offsetMinutes) === (b.zone ?? b.offsetMinutes);
 }

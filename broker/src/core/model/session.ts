@@ -17,16 +17,19 @@ export class Session {
   /** The current job. It stays here until its execution has ended too. */
   running: Job | null = null;
   runningExecution: StoredExecution | null = null;
-  /** The last job that had to wait for the session's pinned sources to be copied. Null unless they are being copied. */
+  /**
+   * The job that waits while the session's pins (links to cached sources) are replaced with copies. Null if no copying
+   * is in progress.
+   */
   awaitsCopies: Job | null = null;
-  /** Answers the requests that wait for the end of the session. */
+  /** Callbacks that send the replies to pending `close_session` requests once the session has closed. */
   readonly closers: (() => void)[] = [];
   graceTimer: Timer | null = null;
   /** The timer that polls for the disconnected executor of a pinned session, or that closes a lost session. */
   lossTimer: Timer | null = null;
   /** Ids of finished jobs whose results are kept, oldest first. */
   readonly kept: string[] = [];
-  /** Whether the session's work had stopped when the session was closed. */
+  /** Whether the session's last execution is known to have stopped. The reply to `close_session` reports this. */
   stopped = true;
 
   /** `labels`: raw JSON text of a flat object of strings. */

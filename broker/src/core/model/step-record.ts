@@ -13,50 +13,69 @@ export interface StepTerms {
   readonly fingerprint: string | undefined;
 }
 
-/** The latest job of a step, and the latest request for it. */
+/** The stored state of one step: which job ran it most recently, and who last requested it. */
 export interface StepRecord {
   readonly root: string;
   /** See {@link pathKey}. */
   readonly path: string;
   readonly job: string;
-  /** The id of the parent's execution that has made the latest request. */
+  /** The id of the parent's execution that last requested this step. Refused requests do not count. */
   readonly askedIn: string;
-  /** The job id in the latest request for the step. It tells a resent request from a second use of the step's name. */
+  /**
+   * The job id that was proposed when this step was last requested. If the same attempt requests the step again, an
+   * equal id means a resent request, and a different id means that the step's name was used twice.
+   */
   readonly askedAs: string;
   readonly course: StepCourse;
 }
 
-/** The history of a step, which decides its replay. All step requests under one root job are numbered from 1. */
+/**
+ * The history of a step, which decides whether a later attempt replays the step or runs it again. Events are ordered by
+ * sequence numbers from the counter `StepLedger.requests`.
+ */
 export interface StepCourse {
-  /** The number of the latest request for this step. */
+  /** The sequence number of the last request that ran or replayed this step. */
   readonly asked: number;
-  /** The number of the request that has created the step's job. */
+  /** The sequence number of the request that last ran this step, as opposed to replaying it. */
   readonly ran: number;
-  /** The value of `StepLedger.requests` when the step first ended while its parent was still running. */
+  /**
+   * When the step first ended, as a value of the counter `StepLedger.requests`. An end is recorded only while the
+   * parent is running.
+   */
   readonly firstEnded?: number | undefined;
   /**
-   * The value of `StepLedger.requests` when the step's job failed, if its parent was still running. It is cleared if
-   * the step was a background server that its script has stopped.
+   * When the step failed, as a value of the counter `StepLedger.requests`. A failure is recorded only while the parent
+   * is running. It is cleared if the step turns out to be a background server that the script stopped.
    */
   readonly failed?: number | undefined;
-  /** The process id of the shell that has made the latest request, if a shell has. */
+  /** The pid of the shell that last requested this step. Undefined if the request did not come from a shell. */
   readonly shell?: number | undefined;
-  /** Set if the step may be a background server: its shell ran another step beside it, and it was then stopped. */
+  /**
+   * Set if the step looks like a background server: while it ran, the same shell ran another step to its end, and then
+   * this step was stopped.
+   */
   readonly mayBeServer?: true | undefined;
   /**
-   * Set if the parent has continued after this step's failure. A later attempt then gets the same failure replayed. The
-   * flag is cleared when the parent itself fails.
+   * Set if this step failed, but the parent's script went on and a later step succeeded. Later attempts then replay the
+   * failure instead of running the step again. The flag is cleared if the parent's own code fails.
    */
   readonly isPassed?: true | undefined;
   /**
-   * Set if the step has succeeded after a shutdown had interrupted an earlier step. Its result is then not replayed.
+   * Set if this step succeeded, but was requested after a shutdown had interrupted an earlier step. The cleanup in a
+   * script's `trap` is an example. Later attempts run such a step again instead of replaying it.
    */
   readonly followsCutOff?: true | undefined;
-  /** The path of an earlier step that ran again before this step was replayed. This step's result may then be stale. */
+  /**
+   * Set if this step's replayed result may be out of date, because an earlier step has run again since the result was
+   * produced. The value is the path of that earlier step.
+   */
   readonly staleAfter?: string | undefined;
-  /** Why the latest request with this step's name was refused. */
+  /**
+   * Set if the broker refused the last request for this step. `changed` means that the step had already succeeded with
+   * other arguments. `duplicate` means that one attempt used the step's name twice.
+   */
   readonly refused?: 'changed' | 'duplicate' | undefined;
-  /** UTC ms of the latest request, if that came from a program that the parent runs. */
+  /** When this step was last requested, in UTC ms. Set only if the client was running inside the parent job. */
   readonly programAskedAt?: number | undefined;
 }
 
@@ -66,8 +85,8 @@ export interface UndeliveredStep {
   /** A clause for the job's error message. It says which step's output is missing, or that a step was not stored. */
   readonly text: string;
   /**
-   * The names of the steps that the broker could not store, and that the attempt may request again. Absent if the
-   * attempt can no longer succeed, for example because a step's output was lost.
+   * The names of the steps that the broker could not store. The attempt can still succeed if it requests them again.
+   * Undefined if the attempt can no longer succeed, for example because a step's output was lost.
    */
   readonly unstored?: readonly string[];
 }
@@ -76,7 +95,10 @@ export interface UndeliveredStep {
 export interface StepLedger {
   /** By {@link pathKey}. */
   readonly records: Map<string, StepRecord>;
-  /** The number of the latest request. */
+  /**
+   * Counts the accepted requests to run or replay a step of this root job, across all its attempts. Each request gets
+   * the new count as its sequence number, and step records use these numbers to order events.
+   */
   requests: number;
 }
 

@@ -20,7 +20,7 @@ export class Timer {
   /** The timer for the same deadline on the wall clock, if this monotonic timer has one. */
   pairedTimer: Timer | null = null;
 
-  /** `at`: in the milliseconds of its clock. */
+  /** `at` is the deadline, in ms on `clock`. */
   constructor(
     private readonly clock: Deadlines<Timer>,
     readonly at: number,
@@ -81,7 +81,10 @@ export class Timers {
   }
 }
 
-/** When a timer will fire by the current wall clock. That is before `dueAt` if the clock has been set back. */
+/**
+ * Returns the wall-clock time at which a timer that was set for `dueAt` will fire. If the wall clock has since been set
+ * back, a timer from `afterWait` fires before `dueAt`, because it also runs on the monotonic clock.
+ */
 export function expectedEnd(now: Moment, dueAt: number, timer: Timer | null): number {
   if (timer === null || timer.pairedTimer === null) return dueAt;
   const end = Math.round(now.wall + timer.at - now.mono);

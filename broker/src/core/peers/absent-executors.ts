@@ -1,8 +1,10 @@
 /**
- * Handles executors that have disconnected or do not answer. After a connection closes, its executions wait for their
- * executor, are resumed, or are interrupted. An executor that is frozen or busy for ever gets no work, and its jobs end
- * as after a crash. An execution keeps its slot and its session until the executor answers or is gone, because the work
- * may still be running.
+ * Handles executors that have disconnected or do not answer. When a connection closes, each of its executions either
+ * waits for the executor to reconnect or is interrupted.
+ *
+ * An executor that stays connected but stops answering gets no new jobs, and its jobs are interrupted as after a crash.
+ * Their executions keep their slots and sessions until the executor answers or is gone, because the work may still be
+ * running.
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
@@ -84,8 +86,8 @@ function excusePrefetched(core: Core, peer: Peer): void {
 }
 
 /**
- * Waits for a disconnected executor to resume an execution. Interrupts the execution when the time allowed for
- * reconnecting ends, or as soon as `leastMs` has passed and the work is known to have ended.
+ * Waits for a disconnected executor to reconnect and resume an execution, and interrupts the execution if the time for
+ * that runs out. If the executor is dead or cannot resume executions, the wait ends after about `leastMs`.
  */
 export function waitForExecutor(core: Core, execution: Execution, leastMs = 0): void {
   execution.awaySince = core.now.mono;
@@ -142,15 +144,16 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   // The job's steps could not start while its executor was disconnected.
   core.dispatchWanted = true;
   renewTerms(core, execution);
-  // Run the rest of the job's timeout. If it should stay paused, the executor sends progress with `held` again.
+  // Restart the timer with the rest of the job's timeout. If the timeout should stay paused, the executor says so with
+  // `held` in a new progress message.
   if (execution.timeLimit === null) renewTimeLimit(core, execution, false);
   const { runtimeId } = peer;
   log(core, 'info', 'execution.resumed', { ...loggedIds(core, execution.job), runtimeId, state: entry.state });
 }
 
 /**
- * Ends the executions that a reconnected executor did not list in `resume`. If the same process is back and had not
- * sent `started`, it never received the job, so the job is requeued. Any other case is an interruption.
+ * Ends the executions that a reconnected executor did not list in `resume`. A job is requeued if the same process has
+ * reconnected and never reported it as started, because the job then never arrived. Other jobs are interrupted.
  */
 export function endForgotten(core: Core, peer: Peer): void {
   for (const execution of core.executions.values()) {

@@ -32,7 +32,8 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.mode = request.mode;
   peer.runtimeId = request.runtime_id;
   peer.extension = request.extensions?.includes(EXTENSION) === true;
-  // Limit the slots to the executions that fit into `hello.resume`, because a reconnect would lose the rest.
+  // Give the executor no more slots than it can list executions in `hello.resume`. Any further executions would be lost
+  // when it reconnects.
   const most = peer.extension ? resumableExecutions(core.settings) : request.max_concurrency;
   peer.offeredSlots = Math.min(request.max_concurrency, most);
   peer.prefetch = Math.min(request.prefetch ?? 0, most - peer.offeredSlots);
@@ -124,7 +125,10 @@ function extensionFields(core: Core, peer: Peer, entries: readonly ResumeEntry[]
   return `,${JSON.stringify(fields).slice(1, -1)}`;
 }
 
-/** At the connection limit, a `runtime_id` with more connections than this loses an idle one, however new it is. */
+/**
+ * A program (`runtime_id`) with more connections than this may be leaking them. At the connection limit, its idle
+ * connections are closed first, even new ones.
+ */
 const FEW_CONNECTIONS = 8;
 /** One in this many allowed connections is reserved for clients. */
 const CLIENT_SHARE = 16;
@@ -147,9 +151,9 @@ function admitConnection(core: Core, incoming: Peer, all: readonly Peer[], most:
 }
 
 /**
- * Chooses an idle connection to close, oldest first. If any `runtime_id` has more than {@link FEW_CONNECTIONS}, the one
- * with the most loses a connection. Otherwise connections without tasks or subscriptions go first, and new connections
- * are spared so that they can begin their work.
+ * Chooses an idle connection to close. Programs (by `runtime_id`) with more than {@link FEW_CONNECTIONS} connections
+ * come first, starting with the one that has the most. Otherwise it prefers connections without tasks or subscriptions,
+ * and spares new ones so that they can begin their work. Among equals, it chooses the oldest.
  */
 function longestIdle(core: Core, incoming: Peer, open: readonly Peer[]): Peer | undefined {
   const counts = new Map<string, number>();

@@ -37,8 +37,8 @@ const QUICK_MS = 100;
 /** How long an executor that refused for lack of capacity gets no further job. */
 const REFUSAL_PAUSE_MS = 250;
 /**
- * How many connections may break on the same unparsable report before its job fails. This limit is for third-party
- * executors, because our SDKs replace a report that has broken two connections.
+ * A job fails after its executor's unparsable report has ended this many connections. Only third-party executors should
+ * reach the limit, because our SDKs replace a report that has ended two connections.
  */
 const MAX_UNREADABLE = 3;
 
@@ -59,8 +59,8 @@ function findExecution(core: Core, peer: Peer, ids: ReportIds): Execution | null
 }
 
 /**
- * Finds the execution that a final report ends. If the execution is unknown, or its job no longer waits for it, sends
- * the reply and returns null.
+ * Finds the execution for a report that ends a job's attempt. If the report is unknown or comes too late to affect the
+ * job, for example after a cancellation, replies to the executor and returns null.
  */
 function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false): Execution | null {
   const execution = findExecution(core, peer, ids);
@@ -78,8 +78,11 @@ function findEnding(core: Core, peer: Peer, ids: ReportIds, isHandedBack = false
 }
 
 /**
- * Handles a report with `working: true`, which says that the work continues after its outcome. The execution keeps its
- * slot. Returns the execution, or replies and returns null if the job no longer waits for it.
+ * Handles a success or failure that an executor reports with `working: true`. That flag means that some of the job's
+ * work is still running, so the execution keeps its slot until a second report.
+ *
+ * Returns the execution, so that the caller can apply the outcome to the job. If the job has already ended or been
+ * requeued, only acknowledges the report and returns null.
  */
 function keepWorking(core: Core, peer: Peer, ids: ReportIds, execution: Execution): Execution | null {
   if (execution.phase === 'detached') {
@@ -94,8 +97,9 @@ function keepWorking(core: Core, peer: Peer, ids: ReportIds, execution: Executio
 }
 
 /**
- * Whether a report releases the hold of an execution that the broker has given up. If the executor does not speak
- * `reelhost.1`, any connection may report, because Tay's Python client keeps working and reports on its new connection.
+ * Whether a late report from this peer may release the resources that an abandoned execution still holds. Normally it
+ * must come from the hold's own connection. For an executor without `reelhost.1`, any connection will do, because Tay's
+ * Python client keeps working after a disconnect and reports on its new connection.
  */
 function endsLeftover(core: Core, peer: Peer, id: string): boolean {
   const hold = core.holds.get(id);
@@ -170,7 +174,7 @@ export function reportUnusable(core: Core, peer: Peer, ids: ReportIds, error: Jo
 export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes: number): void {
   const execution = findEnding(core, peer, request, isRefusal(request.error));
   if (execution === null) return;
-  // The job had failed before its executor reconnected, so a timeout that has passed meanwhile is not the cause.
+  // If the job failed before its executor reconnected, keep the reported error, even if the timeout has expired since.
   if (peer.owed.includes(execution.executionId) && request.error.type !== 'timeout') execution.phase = 'running';
   const limit = peer.extension ? core.settings.extensionMaxErrorBytes : core.settings.maxErrorBytes;
   const isUnknown = isUnknownOp(core, execution, peer, request.error);
@@ -193,8 +197,9 @@ function isUnknownOp(core: Core, { job, phase }: Execution, peer: Peer, { type }
 }
 
 /**
- * Handles a protocol fault that ends an executor's connection. The probable cause is its oldest pending report. After
- * repeated faults that report's job fails, because otherwise the executor would resend the report for ever.
+ * Handles a protocol error that ends an executor's connection. The probable cause is the oldest report that the
+ * executor had yet to send when it reconnected. If this keeps happening, that report's job fails, because the executor
+ * would otherwise resend the report for ever.
  */
 export function executorUnreadable(core: Core, peer: Peer, reason: string): void {
   const execution = peer.owed.map((id) => core.executions.get(id)).find((pending) => pending?.connection === peer);
@@ -206,7 +211,7 @@ export function executorUnreadable(core: Core, peer: Peer, reason: string): void
 
 /** Ends an execution as failed. `final` says that another attempt would fail the same way. */
 function endFailed(core: Core, execution: Execution, error: JobError, final: boolean): void {
-  // Let failed steps run again in the next attempt, except after a timeout, when the job's own code has not failed.
+  // If the job's own code has failed, make its failed steps run again in the next attempt. A timeout does not count.
   if (execution.phase === 'running') repeatFailedSteps(core, execution.job);
   endExecution(core, execution, afterFailure(core, execution, error, final));
 }
@@ -268,9 +273,11 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
 }
 
 /**
- * Whether a progress message says that the job is suspended. Executors choose their own stage names, so the stage
- * `paused` counts only with `held`, the flag that pauses the job's timeout. An op on a paused host needs no `held`,
- * because executors up to 0.5.0 omit it when `[guest]` rules suspend the op.
+ * Whether a progress message says that the job is suspended. The stage `paused` alone does not prove that, because
+ * executors choose their own stage names. So the message must also set `held`, which pauses the job's timeout.
+ *
+ * A session's job on a paused host is an exception, because executors up to 0.5.0 omit `held` when a `[guest]` rule
+ * suspends such a job.
  */
 function saysSuspended(core: Core, { job }: Execution, { progress }: RequestOf<'progress'>): boolean {
   return (

@@ -32,8 +32,8 @@ import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 const RETRY_MS = 1000;
 const MINUTE_MS = 60_000;
 /**
- * How far the wall clock must be set back before an `every` schedule plans its firings by the changed clock. A wrong
- * time zone, as after a dual boot, stays below this margin.
+ * An `every` schedule switches to temporary firing times (`interimAt`) if the wall clock is set back by more than this.
+ * A clock that is off by a time zone, as after a dual boot, stays within the margin.
  */
 const FAR_BEHIND_MS = 86_400_000;
 /**
@@ -70,8 +70,8 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
     return refuseFull(core, peer, request, 'schedules', `there are ${maxSchedules} schedules`);
   }
   const orderId = scheduleOrderId(definition.args);
-  // Require the file with which the owner's CLI proves a request as its own. Any user can read the order's id in the
-  // list of schedules, and could otherwise run the owner's command at other times.
+  // Scheduling a command requires a claim file, which proves that the request comes from the host's owner. The order's
+  // id is no proof: any user can read it in the list of schedules, and could then reschedule the command.
   if (orderId !== undefined && !core.world.takeClaim(orderId))
     return refuse(core, peer, request, 'invalid_schedule', OWNER_ONLY);
   if (request.keep_times === true && !isNew && sameTimes(known.definition, definition)) {
@@ -197,9 +197,8 @@ function awaitsChosenStart({ lastAt, definition }: Schedule): boolean {
 }
 
 /**
- * Returns a cron schedule's next firing by the current wall clock, if that clock was set back far before the stored
- * `nextAt`. Otherwise returns null. Without such firings, a clock that was briefly a year ahead would stop the schedule
- * for a year.
+ * Returns a temporary firing time for a cron schedule if the wall clock has been set back far before `nextAt`, and
+ * otherwise null. Without it, a clock that was briefly a year ahead would stop the schedule for a year.
  */
 function interimSlot(core: Core, schedule: Schedule): number | null {
   if (awaitsChosenStart(schedule) || !isBehind(schedule, core.now.wall)) return null;
@@ -263,8 +262,9 @@ function scheduleDue(core: Core, schedule: Schedule): void {
   if (nextAt === null) return;
   // The wall clock had been set back and is now corrected, so plan by the stored `nextAt` again.
   if (interimAt !== null && !isBehind(schedule, core.now.wall)) return planSchedule(core, schedule);
-  // The job's id derives from `dueAt`. `interimAt` is the firing time by a clock that was set back. An `every` schedule
-  // may have fired at that time before, so it uses `nextAt` to keep its job from being dropped as a duplicate.
+  // `dueAt` determines the new job's id, and no job is created if that id exists. After the wall clock was set back,
+  // the timer fires at `interimAt`, a time that the schedule may have used before. An `every` schedule must still run
+  // once per interval, so it always takes the unused time `nextAt`.
   const dueAt = definition.kind === 'every' ? nextAt : (interimAt ?? nextAt);
   if (!mayFire(core)) return fireIn(core, schedule, RETRY_MS);
   const busy = activeJobIds(core, schedule).at(-1);
@@ -273,7 +273,8 @@ function scheduleDue(core: Core, schedule: Schedule): void {
     return;
   }
   if (busy !== undefined && definition.overlap === 'skip') {
-    // Wait instead of skipping the firing, because after a power cut the earlier job may only seem to be running.
+    // If the earlier job's executor is disconnected, check again later instead of skipping this firing. That job may no
+    // longer be running, for example after a power cut.
     if (isExecutorDisconnected(core, busy)) return fireIn(core, schedule, RETRY_MS);
     log(core, 'info', 'schedule.skipped', { scheduleId: id, dueAt });
     return advanceSchedule(core, schedule);
@@ -299,7 +300,7 @@ function mayFire(core: Core): boolean {
   return ++core.firings.count <= core.settings.maxFirings;
 }
 
-/** Returns the latest firing time from `due` up to `wall`. Earlier ones count as missed. */
+/** Returns the schedule's last firing time between `due` and `wall`, or `due` if there is no later one. */
 function latestSlot(definition: ScheduleDefinition, due: number, wall: number): number {
   if (definition.kind === 'every')
     return due + Math.max(0, Math.floor((wall - due) / definition.everyMs)) * definition.everyMs;
@@ -326,7 +327,7 @@ function fire(core: Core, schedule: Schedule, dueAt: number): void {
   admit(core, job);
 }
 
-/** Plans the next firing. Catch-up `all` goes through every missed time, and `latest` jumps to a future one. */
+/** Plans the next firing. With `catchUp: 'all'`, each missed time fires in turn. `latest` skips the missed times. */
 function advanceSchedule(core: Core, schedule: Schedule): void {
   const { definition } = schedule;
   const due = schedule.nextAt ?? core.now.wall;
