@@ -1,6 +1,6 @@
 /**
- * Builds the extra fields of a `drain`: the exact cause, its age and end, and the owner's note. Only a gateway that
- * identifies itself as reelhost's gets them.
+ * Builds the extra fields of a `drain` message: its exact cause, how long ago that began, the time left in a pause, and
+ * the owner's note on the pause. Only a gateway that identifies itself as reelhost's gets these fields.
  */
 import type { PauseDetails } from '../../../core/upstream.js';
 import type { Blocker, BridgeState, OpenLink } from './state.js';
@@ -20,7 +20,10 @@ export function hasNewCause(state: BridgeState, link: OpenLink, reason: string |
   return link.gatewayKind === 'own' && reason !== null && link.drainCause !== keyOf(state, reason);
 }
 
-/** The fields for a `drain` that is sent now. Times travel as durations, because the gateway's clock may differ. */
+/**
+ * Returns the extra fields for a `drain` message, and records its cause in `link.drainCause`. Times are sent as
+ * durations, because the gateway's clock may differ.
+ */
 export function drainDetails({ state, now }: StepContext, link: OpenLink, reason: string): DrainDetails {
   if (link.gatewayKind !== 'own') return {};
   link.drainCause = keyOf(state, reason);

@@ -1,11 +1,16 @@
 /**
- * Drains the runner, so that it takes no new work. A signal shuts the bridge down. A gateway's `drain` also shuts down
- * a pool worker. For a device, that drain lasts only as long as the connection, and at the drain's deadline the jobs
- * move to a new connection.
+ * Drains the runner, so that it takes no new work. A signal shuts the bridge down. The effect of the gateway's `drain`
+ * message depends on the kind of runner. A pool worker shuts down. A device only refuses work on that connection, and
+ * moves its jobs to a new connection at the message's deadline.
  *
- * A shutdown has these steps: send `drain`, and `ready` with 0 slots → end idle sessions soon, and running ones at the
- * deadline → send each job's `complete` or `fail` → wait briefly for their confirmation → `bye` → close with 1000 →
- * exit with 0. A second signal ends all jobs at once, and makes the exit code 75.
+ * A shutdown has these steps:
+ *
+ * 1. Send `drain`, and `ready` with 0 slots.
+ * 2. End each job by the shutdown's deadline, or sooner if it is idle (see `abandonAt`).
+ * 3. Send each job's `complete` or `fail`, and wait briefly for the gateway to confirm them.
+ * 4. Send `bye`, close the WebSocket with code 1000, and exit with 0.
+ *
+ * A second signal ends all jobs at once, and makes the exit code 75.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { backoffMs } from '../../../core/back-off.js';
@@ -27,7 +32,10 @@ const OFFLINE_MS = 20_000;
 const EXIT_TIMEOUT_MS = 20_000;
 /** Replaces `EXIT_TIMEOUT_MS` after a second signal. */
 const FORCED_EXIT_TIMEOUT_MS = 8_000;
-/** How long after its deadline a shutdown waits for the relay's model to unload. `reelhost up` allows 10 s. */
+/**
+ * How long past its deadline a shutdown waits for the shared model to unload. It is less than the 10 s that
+ * `reelhost up` gives the bridge to exit after that deadline.
+ */
 const UNLOAD_MS = 8_000;
 /** The minimum wait before a device without jobs redials a gateway that has drained it. */
 const MIN_DISCONNECTED_MS = 5_000;
@@ -52,8 +60,8 @@ export function gatewayDrained(
   deadlineSec: number | undefined,
 ): void {
   recordNoise(context, 'info', 'drain.requested', { reason: reason.slice(0, 120) });
-  // ReelBolt pauses and resumes a runner remotely with these reasons. A remote resume does not end a pause that was set
-  // on this host.
+  // ReelBolt pauses or resumes a runner remotely by sending `drain` with one of these reasons. A remote resume does not
+  // end a pause that was set on this host.
   if (reason === 'paused_by_user' || reason === 'resumed_by_user') {
     context.state.isPausedByGateway = reason === 'paused_by_user';
     return;
@@ -80,8 +88,8 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
   const open = [...context.state.jobs.values()].filter(({ ending }) => ending === null);
   const lastAt = Math.max(...open.map((job) => abandonAt(context, drain, job)));
   for (const job of open) {
-    // If the engine could not replay a session on this host, keep it until the last job ends. Ending it sooner would
-    // lose its files without shortening the shutdown.
+    // Keep a Remotion session that ReelBolt's engine would not replay here until the last job is due to end. Ending it
+    // sooner would lose its files without shortening the shutdown.
     if (context.now < (cannotBeRebuilt(context.state, job) ? lastAt : abandonAt(context, drain, job))) continue;
     if (drain.fast) endForOwner(context, job, "the host's owner stopped the host", { answerMs: 1_500, killMs: 1_000 });
     else
@@ -118,16 +126,17 @@ function advanceShutdown(context: StepContext, drain: Drain): void {
 }
 
 /**
- * Whether the model server still works on an ended request or has its model loaded. A shutdown waits for both to end,
- * because the relay's hold ends with this process.
+ * Whether the model server may still use the host's resources, because it works on an ended request or its model has
+ * yet to be unloaded. A shutdown waits for that, because the broker frees those resources when the bridge exits.
  */
 function holdsModel({ state: { relay } }: StepContext): boolean {
   return relay !== null && (relay.abandoned.size > 0 || relay.model !== 'unloaded');
 }
 
 /**
- * Returns when a shutdown ends the job. By default, an idle media session of ReelBolt is kept until the shutdown's
- * deadline. ReelBolt's engine closes such a session when its workflow step ends, so an idle one is still needed.
+ * Returns the time at which a shutdown ends the job: the shutdown's deadline, or sooner if the job is idle. By default,
+ * an idle job that would not be replayed is also kept until the deadline. It is still needed, because ReelBolt's engine
+ * closes its session as soon as the workflow step ends.
  */
 function abandonAt(context: StepContext, drain: Drain, job: Assignment): number {
   const { drainIdleMs, unreplayedIdleMs } = context.state.settings;
@@ -151,7 +160,8 @@ function closeIfDrained(context: StepContext, link: OpenLink): void {
   const hasJobs = state.jobs.size > 0;
   if (hasJobs ? now < link.leaveBy : usedSlots(state) > 0) return;
   if (hasCalls(state) && now < link.leaveBy) return;
-  // The leases outlive the connection. The next one resumes the jobs, perhaps at another instance of the gateway.
+  // Closing the connection does not end the leases. The next connection resumes the jobs, perhaps at another replica of
+  // the gateway.
   const waitMs = hasJobs
     ? backoffMs(state.attempt, random, true)
     : MIN_DISCONNECTED_MS + backoffMs(state.attempt + 3, random, false);

@@ -1,15 +1,19 @@
 /**
- * Ends jobs (phase.ts lists the phases). A job gets exactly one terminal message, `complete` or `fail`. The message is
- * journaled first, and sent when the local work has stopped or at a deadline. It is kept until a later heartbeat is
- * answered (leases.ts).
+ * Ends jobs and sends their terminal messages. phase.ts lists a job's phases.
  *
- * The engine's `close` ends a job as succeeded, a cancel ends it as cancelled, and anything else ends it with `fail`.
+ * The engine's `close` op ends a job with `complete` (succeeded), and the gateway's `cancel` with `complete`
+ * (cancelled). An error, a timeout or a stop by the host ends it with `fail`. The message is journaled first, and sent
+ * when the local work has stopped or at a deadline. It is kept until a heartbeat's reply confirms it (leases.ts), so it
+ * may be sent again after a reconnect.
  *
- * After a cancel, a gateway stops waiting for the job's ops. After `fail`, ReelBolt's gateway keeps waiting. So the
- * bridge answers those ops with `op_expired`, which makes an engine replay the session. The bridge sends these answers
- * right before the `fail`, so that the op has stopped and the job is over before the engine opens a new session. The
- * gateway discards answers after the `fail`. So if a busy session is between two ops, its `fail` waits briefly for the
- * next op.
+ * A job whose lease is lost gets no terminal message. Neither does a job that the gateway did not resume after a
+ * reconnect, unless the gateway then cancels it.
+ *
+ * A gateway stops waiting for a job's ops after a cancel, but ReelBolt's gateway keeps waiting after a `fail`. So the
+ * bridge answers a failing job's ops with `op_expired`, which tells the engine that the session is lost. These answers
+ * go out right before the `fail`. Any sooner, the engine could replay the session while the old op still runs. Any
+ * later, the gateway would discard them. If a busy session is between two ops, its `fail` therefore waits briefly for
+ * the next op.
  */
 import { CANCEL_GRACE_SEC, type Cancel, CONTAINER_JOB_TYPE, printable } from '@reelhost/reelbolt-protocol';
 import { answer, problem } from './answers.js';
@@ -39,8 +43,9 @@ const MAX_KILL_GRACE_MS = 8_000;
 /** How long the bridge waits for the gateway to resend unanswered ops, after a job is resumed on a new connection. */
 const REPLAY_MS = 2_000;
 /**
- * The delay of `complete` after the answer to `close`. ReelBolt's gateway takes up to 5 s to end the job, and then
- * discards the `complete`. It is still sent, because another gateway may wait for it.
+ * How long the bridge waits between answering the `close` op and sending `complete`, except at reelhost's gateway.
+ * ReelBolt's gateway cannot use that `complete` (gateway-kind.ts). It ends the job itself within 5 s, and then discards
+ * the message. The bridge still sends it, because another kind of gateway may wait for it.
  */
 const LATE_COMPLETE_MS = 6_000;
 /** A session whose last op was answered this recently counts as busy, because its next op may be in transit. */
@@ -118,7 +123,10 @@ function expire(context: StepContext, job: Assignment, terminal: Terminal, reque
   answer(context, job, requested.sessionId, requested, problem('op_expired', message, false));
 }
 
-/** Records that the message just sent was the answer to `close`, and schedules `complete`. */
+/**
+ * Schedules the job's `complete`, and records the sequence number of the answer to its `close` op. Call it right after
+ * sending that answer.
+ */
 export function closeAnswered(context: StepContext, { ending }: Assignment): void {
   if (ending === null) return;
   ending.closeAnswer = openLink(context.state)?.seq;
@@ -136,9 +144,10 @@ function stopOps(job: Assignment, ending: Ending): void {
 }
 
 /**
- * Handles the gateway's `cancel`. The message has no epoch, so it applies to the job's current assignment. However, a
- * cancel with the reason `lease_lost` may be the reply to a late message of an earlier epoch. If the job was just
- * reassigned, the bridge therefore checks the lease with a heartbeat instead of obeying such a cancel.
+ * Handles the gateway's `cancel` by ending the job. The message names no epoch, so it applies to the current one.
+ *
+ * There is one exception. Just after a job was assigned again, a cancel with the reason `lease_lost` may refer to the
+ * earlier epoch. The bridge then keeps the job, and checks its lease with a heartbeat.
  */
 export function cancelled(context: StepContext, jobId: string, cancel: Cancel): void {
   const answerMs = Math.max(0, Math.min(CANCEL_GRACE_SEC, cancel.graceSec) * 1_000 - ANSWER_MARGIN_MS);
@@ -174,7 +183,8 @@ export function deliverEndings(context: StepContext): void {
     if (link.answers.hasWaiting(job) && !isCancelled(ending)) continue;
     const { terminal } = ending;
     const isHandBack = terminal.type === 'fail' && terminal.code === HANDED_BACK;
-    // At a hand-back, reelhost's gateway ends the open op itself, and would record an `op_expired` as a failure.
+    // Send no `op_expired` when handing a job back to reelhost's gateway. That gateway ends the unanswered op itself,
+    // and would record the answer as a failure.
     if (!isHandBack || !isOwnGateway(context.state)) {
       const notBefore = Math.max(
         link.resendsUntil,
@@ -200,8 +210,9 @@ function nextOpBy({ state }: StepContext, { ending, lastOpAt }: Assignment): num
 }
 
 /**
- * Returns the time until which ReelBolt's engine may still queue a replay for this host, although the host has sent
- * `drain`. Before it assigned a job, the engine cached that this host is available.
+ * Returns the time until which ReelBolt's engine may still believe that this host takes Remotion sessions. The engine
+ * caches that fact when it starts a session. A hand-back waits until then, or else the engine could queue the replay
+ * for this host despite its `drain`. Returns 0 during a forced shutdown, which does not wait.
  */
 function choiceCachedUntil({ state }: StepContext): number {
   if (state.drain?.fast === true) return 0;
@@ -209,7 +220,10 @@ function choiceCachedUntil({ state }: StepContext): number {
   return Math.max(0, ...sessions.map(({ acceptedAt }) => acceptedAt + CHOICE_CACHE_MS));
 }
 
-/** Marks unconfirmed terminal messages as unsent after a lost connection, and drops the jobs that were not resumed. */
+/**
+ * Marks unconfirmed terminal messages as unsent when a connection ends, so that the next connection can send them
+ * again. Also drops the jobs that the gateway had not resumed on the ended connection.
+ */
 export function unsendEndings(context: StepContext): void {
   for (const job of context.state.jobs.values()) {
     if (phaseOf(context.state, job) === 'silent') loseJob(context, job, 'not_resumed');
@@ -219,8 +233,9 @@ export function unsendEndings(context: StepContext): void {
 }
 
 /**
- * Handles the list of resumed jobs in `welcome`. Those jobs continue. Every other job is stopped, and waits for the
- * gateway's `cancel`. The bridge answers that cancel even for a finished job, and the gateway then discards the answer.
+ * Continues the jobs that the gateway's `welcome` lists as resumed, and stops all others. A stopped job stays in memory
+ * so that the bridge can answer a `cancel` for it. The bridge does so even if the job had already finished, in which
+ * case the gateway discards the answer.
  */
 export function resumed(context: StepContext, link: OpenLink, kept: ReadonlyMap<string, number>): void {
   for (const job of context.state.jobs.values()) {
@@ -228,8 +243,8 @@ export function resumed(context: StepContext, link: OpenLink, kept: ReadonlyMap<
       log(context, 'info', 'job.resumed', { jobId: job.jobId, epoch: job.epoch });
       job.atOwnGateway ??= isOwnGateway(context.state);
       link.resendsUntil = context.now + REPLAY_MS;
-      // Keep the delay of `complete` at ReelBolt. Another replica of its gateway may have received the answer to
-      // `close`, and may still be ending the job.
+      // At ReelBolt, a reconnect must not shorten the wait before `complete` (`LATE_COMPLETE_MS`). Another replica of
+      // the gateway may have received the answer to `close`, and may still be ending the job.
       if (job.ending?.closeOpId != null)
         job.ending.sendBy = Math.max(link.resendsUntil, job.atOwnGateway ? 0 : job.ending.sendBy);
     } else {
@@ -268,7 +283,7 @@ export function endOverdue(context: StepContext): void {
   }
 }
 
-/** When {@link endOverdue} ends the job. */
+/** Returns the time at which the job exceeds its age limit or its idle limit, whichever applies first. */
 function overdueAt({ state }: StepContext, job: Assignment): number {
   const age = tooOldAt(job);
   if (job.op !== null || cannotBeRebuilt(state, job)) return age;
@@ -280,7 +295,8 @@ function tooOldAt(job: Assignment): number {
 }
 
 /**
- * Repeats the overdue requests to close a session. With `all`, after the broker has reconnected, it repeats every one.
+ * Asks the broker again to close each session that has not closed in time. With `all`, it asks for every closing
+ * session, which is needed after a reconnect to the broker.
  */
 export function retryTeardowns(context: StepContext, all: boolean): void {
   for (const teardown of context.state.teardowns.values()) {

@@ -2,12 +2,13 @@
  * Ends a job when the host's owner wants the machine back. The job's session is closed at once, and `fail` follows when
  * its work has stopped.
  *
- * That is a hand-back only if the engine client replays the session. reelhost's engine client replays every job.
- * ReelBolt's engine replays only Remotion sessions, and only if it finds another host at that moment. So a pause keeps
- * all of ReelBolt's jobs (suspension.ts).
+ * The job is handed back only if its engine client replays the session. Otherwise its work is lost. reelhost's engine
+ * client replays every job. ReelBolt's engine replays only Remotion sessions, and only if it finds another host at that
+ * moment. So a pause never hands back a job of ReelBolt (see suspension.ts).
  *
- * ReelBolt's engine queues a replay for the devices if any device has not sent `drain`. It waits only 120 s for one to
- * accept. So a host of ReelBolt drains for as long as it would reject the replay of a cancelled job (availability.ts).
+ * After the owner cancels a job, this host rejects the job's replay for a while. At ReelBolt, it also drains for that
+ * time (availability.ts). Otherwise ReelBolt's engine would count this host as available, queue the replay for it, and
+ * give up after 120 s if no device accepts.
  */
 import { announceDrain } from './availability.js';
 import { endJob, failure } from './endings.js';
@@ -17,13 +18,15 @@ import { type Assignment, HANDED_BACK } from './state.js';
 import { dropRow, type StepContext } from './step-context.js';
 
 /**
- * `answerMs` limits the wait for the work to stop. After it, `fail` is sent anyway, and warns that work may still run.
+ * The time limits for stopping a job for the owner. Its processes are killed after `killMs`. After `answerMs`, `fail`
+ * is sent even if they have not stopped. For a hand-back, that `fail` then warns that the work may still run.
  */
 const STOP_LIMITS = { answerMs: 30_000, killMs: 2_000 };
-/** How long the replay of cancelled work is rejected here. */
+/** After the owner cancels a job, this host rejects offers to replay that job for this long. */
 const REJECT_CANCELLED_MS = 120_000;
 /**
- * The close reason of a session that the owner has stopped and that is not replayed, so its ReelBolt workflow fails.
+ * The reason in the host's history for a session that the owner stopped and that ReelBolt's engine will not replay. The
+ * session's ReelBolt workflow fails.
  */
 export const OWNER_STOPPED = 'owner_stopped';
 

@@ -1,13 +1,14 @@
 /**
- * Replaces the connection while the runner stays connected, which is called a handover. ReelBolt's gateway reports a
- * session as lost, or fails a model request, when it finds the runner disconnected.
+ * Replaces the connection to the gateway with no time disconnected, which is called a handover. If ReelBolt's gateway
+ * found the runner disconnected, it would report a session as lost or fail a model request.
  *
- * The steps are: dial while the old connection stays in use → send `hello` on the new one and retire the old one →
- * destroy the old one at `welcome`. A retired connection stays open, but its events are ignored, including a close with
- * 4409 (superseded). The gateway repeats the unanswered ops on the new connection.
+ * 1. Dial a new connection while the old one stays in use.
+ * 2. Send `hello` on the new one, and retire the old one. A retired connection stays open, but its events are ignored,
+ *    including a close with code 4409 (superseded).
+ * 3. At `welcome`, destroy the old one. The gateway repeats the unanswered ops on the new one.
  *
- * The `hello` ends any relayed request, which cannot be resumed. So the `hello` waits for a gap between requests. While
- * a job of ReelBolt runs, the old connection is retired only at the `welcome` (replica.ts).
+ * The `hello` waits until no relayed model request is in progress, because it would end that request for good. While a
+ * job of ReelBolt runs, the old connection is retired only at the `welcome` (replica.ts).
  */
 import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
 import { backoffMs } from '../../../core/back-off.js';
@@ -112,8 +113,9 @@ function retire(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * Whether the new connection should send `hello` now. A `hello` loses any relayed request in transit. Such a request is
- * least likely right after a pong has shown that the gateway has read the previous response.
+ * Whether the new connection should send `hello` now. A model request that is still on its way over the old connection
+ * would be lost. That is least likely just after the gateway has read the previous response. So if the relay was
+ * recently in use, this function sends a ping after a response, and returns true once the pong has arrived.
  */
 function isGap({ state, now, effects }: StepContext, successor: Successor, upgradedAt: number): boolean {
   const { relay, generation } = state;
@@ -132,8 +134,8 @@ export function successorFailed(context: StepContext, link: OpenLink, reason: st
   if (link.successor === null) return;
   log(context, 'warn', 'link.failed', { reason });
   link.failedHandovers += 1;
-  // Relayed requests are rejected once they have delayed a reconnect for too long. Reset that timer, because they did
-  // not cause this failure.
+  // Restart the timer after which the relay rejects new model requests to let a reconnect happen
+  // (`RENEWAL_TIMEOUT_MS`). The requests did not cause this failure.
   link.renewalWaitsSince = null;
   const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, backoffMs(link.failedHandovers, context.random, false));
   dropSuccessor(context, link, waitMs);

@@ -46,8 +46,9 @@ export function loseJob(context: StepContext, job: Assignment, why: string): voi
 }
 
 /**
- * Returns the session's close reason for the host's history. It is usually the neutral `LEASE_LOST`, because a gateway
- * also ends the lease of a run that its user has cancelled.
+ * Returns the reason that the host's history shows for a job that lost its lease, or undefined if its work was over.
+ * The reason is usually `LEASE_LOST`, which does not imply a fault, because a gateway also ends a lease when a user
+ * cancels the work.
  */
 export function lossReasonOf(job: Assignment, why: string): string | undefined {
   if (!hasWorkLeft(job)) return undefined;
@@ -81,8 +82,9 @@ export function confirmLease(context: StepContext, { jobId, epoch }: Assignment)
 }
 
 /**
- * Handles the answer to a heartbeat. It is matched to the oldest pending heartbeat, because a newer one could extend
- * the leases too far. An unsolicited answer renews nothing, but its `ok: false` still ends a lease.
+ * Handles the gateway's reply to a heartbeat: renews or ends leases, and drops the jobs whose end is confirmed. The
+ * reply is matched to the oldest unanswered heartbeat, because a newer one could extend the leases too far. If no
+ * heartbeat is unanswered, the reply renews nothing, but a lease that it marks `ok: false` still ends.
  */
 export function heartbeatAnswered(context: StepContext, link: OpenLink, answer: GatewayHeartbeat): void {
   const [pending, ...stillPending] = link.asks;
@@ -102,7 +104,8 @@ export function heartbeatAnswered(context: StepContext, link: OpenLink, answer: 
     }
     if (pending === undefined) continue;
     if (listedEpoch === job.epoch) link.reassigned.delete(job);
-    // During a shutdown, a confirmed answer to `close` is enough, so the bridge does not wait to send `complete`.
+    // A job is dropped once the gateway has read its terminal message. During a shutdown, it is enough that the gateway
+    // has read the answer to `close`, so the exit does not wait for the delayed `complete`.
     const finalSeq = job.ending?.sent ?? (context.state.drain === null ? undefined : job.ending?.closeAnswer);
     if (finalSeq !== undefined && finalSeq < pending.seq && !unsettled.has(job.jobId)) {
       log(context, 'info', 'job.delivered', { jobId: job.jobId, epoch: job.epoch });

@@ -10,7 +10,10 @@ import { SendWindow } from './relay/send-window.js';
 export type PendingHeartbeat = {
   readonly at: number;
   readonly seq: number;
-  /** The sequence number of the last large answer that was sent before this heartbeat. */
+  /**
+   * The send queue's number for the last large `op.response` that was sent before this heartbeat. The heartbeat's reply
+   * proves that the gateway has read that response.
+   */
   readonly mark: number;
   readonly epochs: ReadonlyMap<string, number>;
 };
@@ -22,7 +25,7 @@ export type Answer = {
   readonly messageId: string;
   readonly text: string;
   readonly bytes: number;
-  /** The answer must not overtake any queued answer, however small it is. */
+  /** If true, this answer waits behind all queued answers, even if it is small. See `noteRequest` in pacing.ts. */
   readonly keepsTurn: boolean;
 };
 
@@ -31,14 +34,20 @@ export type Declared = { readonly capabilities: typeof NO_CAPABILITIES; readonly
 /** A connection that is to replace the open one. See handover.ts. */
 export type Successor = {
   readonly generation: number;
-  /** This connection would only update the list of models, so it is dropped rather than risk a relayed request. */
+  /**
+   * True if the only purpose of this connection is to declare a changed list of models. That is not urgent, so the
+   * connection is dropped if a model request is in progress before its `hello`.
+   */
   readonly isOptional: boolean;
   giveUpAt: number;
   /** Set once the WebSocket is open. Its `hello` then waits for a gap between relayed requests. */
   upgrade?: { readonly at: number; readonly skewMs: number | null; readonly auth: Auth };
   /** The capabilities and models in this connection's `hello`, once that has been sent. */
   declared?: Declared;
-  /** The sequence number of the ping that follows the last relayed response. `pongMark` is that of the latest pong. */
+  /**
+   * Identifies the ping that was sent on the old connection after the last relayed response. Once `pongMark` equals it,
+   * the gateway has read that response.
+   */
   pingMark?: number;
   pongMark?: number | undefined;
 };
@@ -52,7 +61,7 @@ export class OpenLink {
   asks: readonly PendingHeartbeat[] = [];
   /** Number of messages sent on this connection. */
   seq = 0;
-  /** The free slots that the gateway knows of. Null before the first `ready`. */
+  /** The number of free slots that the gateway knows of. Null makes the bridge declare the number again. */
   announced: number | null = null;
   /** The sequence number of the message that last declared the free slots. */
   announcedSeq = 0;
@@ -85,9 +94,15 @@ export class OpenLink {
   hasBackpressure = false;
   readonly relayWindow = new SendWindow();
   readonly answers = new SendQueue<Answer>();
-  /** The jobs whose latest request was large, and came from a gateway that does not pace its requests (pacing.ts). */
+  /**
+   * The jobs whose most recent `op.request` was large and came from a gateway other than reelhost's. Their answers do
+   * not overtake queued answers. See `noteRequest` in pacing.ts.
+   */
   readonly unpacedJobs = new WeakSet<Assignment>();
-  /** Assignments with an epoch above 1 that no heartbeat has confirmed, so a cancel may refer to an earlier epoch. */
+  /**
+   * The jobs that were assigned more than once, until a heartbeat's reply confirms their new lease. A `cancel` for such
+   * a job may refer to its earlier assignment.
+   */
   readonly reassigned = new WeakSet<Assignment>();
   /** Since when a large message of the gateway has been arriving. */
   receivingSince: number | null = null;
@@ -104,8 +119,8 @@ export class OpenLink {
    */
   unansweredHellos = 0;
   /**
-   * The last attempt to replace this connection reached another replica of the gateway. The next attempt waits for
-   * `renewAfter` only while a job still needs the current replica.
+   * True if the last attempt to replace this connection reached the wrong replica of the gateway. As soon as no job
+   * needs the current replica, the bridge then tries again without waiting for `renewAfter`.
    */
   hasMissedReplica = false;
   failedHandovers = 0;

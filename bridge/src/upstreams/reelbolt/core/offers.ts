@@ -145,8 +145,8 @@ function decline(context: StepContext, offer: Offer, refusal: Refusal): void {
 }
 
 /**
- * Returns why the offer must be rejected, or null. `replaces` means that the bridge already had this job with a lower
- * epoch. The new assignment then takes over the old one's slot while the old work stops.
+ * Returns why the offer must be rejected, or null. `replaces` is true if the bridge already had this job under a lower
+ * epoch. Such an offer needs no free slot, because it takes over the slot of the earlier assignment.
  */
 function refusalOf(context: StepContext, payload: Assign, replaces: boolean): Refusal | null {
   const stop = stopReasonOf(context.state);
@@ -174,8 +174,8 @@ function expectSlots(context: StepContext, change: number): void {
 }
 
 /**
- * Declares the free slots again if they were declared while this offer was open, because the gateway has then counted
- * the offer twice.
+ * Makes the bridge declare its free slots again if it declared them while this offer was unanswered. That number
+ * already left out the offer's slot, so the gateway has counted the offer twice.
  */
 function recountSlots({ state }: StepContext, { seq }: Offer): void {
   const link = openLink(state);

@@ -1,10 +1,9 @@
 /**
- * Runs each `op.request` as one local job, and sends its `op.response`. A session runs one op at a time. A repeated
- * opId never runs again: a request for the running op shares its answer, and the broker answers for earlier ops from
- * its journal.
+ * Runs each `op.request` as one local job, and sends its `op.response`. A session runs one op at a time. A request that
+ * repeats an `opId` does not run the op again. If the op still runs, one answer serves both requests. If it has
+ * finished, the broker returns its outcome from the journal.
  *
- * An answer is sent only on the connection that is open at that time. After a resume the gateway asks again for what it
- * missed.
+ * Answers are not kept for a later connection. After a reconnect, the gateway repeats the requests that got no answer.
  */
 import { MAX_SECRETS } from '@reelhost/protocol';
 import { TASK_OP_PREFIX } from '@reelhost/protocol/internal';
@@ -39,9 +38,9 @@ const STAGE_LENGTH = 256;
 const DETAIL_LENGTH = 4_096;
 
 /**
- * How many requests of a job may wait while the broker checks whether their ops have already run. The limit covers
- * every op that a gateway can repeat after a reconnect. A gateway should send one request at a time, so
- * `MAX_PARKED_LENGTH` also limits the total characters of their arguments.
+ * How many op requests of one job may wait while the broker checks whether they have already run. That is enough for
+ * every op that a gateway can repeat after a reconnect. `MAX_PARKED_LENGTH` limits the total length of their arguments,
+ * in characters. It can be small, because a gateway should send one request at a time.
  */
 const MAX_PARKED = OP_CACHE_SIZE;
 const MAX_PARKED_LENGTH = 4 * MAX_PAYLOAD_BYTES;
@@ -90,8 +89,8 @@ function keepWithOffer(context: StepContext, message: OpRequest): void {
 }
 
 /**
- * Queues a request that arrives during another op, until the broker has replied about both. It is not rejected at once,
- * because either op may be a repeat that the broker answers from its journal.
+ * Queues an op request that arrives while another op is in progress, and asks the broker whether it has already run.
+ * Rejecting it at once could be wrong, because either op may be a repeat that the broker answers from its journal.
  */
 function park(context: StepContext, job: Assignment, message: OpRequest): void {
   const { opId } = message.payload;
@@ -136,7 +135,7 @@ export function malformedOp(context: StepContext, malformed: Malformed): void {
   const job = jobId === undefined ? undefined : (jobs.get(jobId) ?? offers.get(jobId)?.job);
   if (malformed.type !== 'op.request' || job === undefined || opId === undefined) return;
   if (job.op?.opId === opId) return;
-  // A session is one job, so the job id can replace a missing session id.
+  // A gateway's job has exactly one session, so the job id can stand in for a missing session id.
   const sessionId = malformed.sessionId ?? job.session?.sessionId ?? job.jobId;
   if (job.ending !== null) return opCutOff(context, job, { sessionId, opId, op: '' });
   answer(context, job, sessionId, { opId, op: '' }, problem('invalid_request', malformed.detail, false));
@@ -229,7 +228,10 @@ function finish(context: StepContext, job: Assignment, session: Session, op: Run
   if (isSent) closeAnswered(context, job);
 }
 
-/** The bridge closes the session itself. So `close` succeeds even when its executor died or hung. */
+/**
+ * Turns a failed `close` op into a success if its executor died or hung, because the bridge has the broker close the
+ * session in any case.
+ */
 function closeOutcome(outcome: OpOutcome): OpOutcome {
   if (outcome.ok) return outcome;
   const closesAnyway = ['executor_lost', 'timeout', 'interrupted_too_often'].includes(outcome.code);
@@ -253,7 +255,8 @@ export function opProgressed(context: StepContext, ref: OpRef, progress: Progres
   const job = context.state.jobs.get(ref.jobId);
   if (job === undefined || job.epoch !== ref.epoch || job.op?.opId !== ref.opId) return;
   job.op.pending = progress;
-  // Progress proves that the job still has an executor. A stopping executor withdraws its tasks, but finishes its op.
+  // Progress proves that the job still has an executor. That matters while an executor stops, because it then
+  // unregisters its tasks but still finishes the running op.
   context.state.unserved.delete(job);
 }
 

@@ -21,7 +21,10 @@ const HEARTBEATS_PER_INTERVAL = 4;
 const RECONNECT_MS = 5_000;
 /** The transfer rate assumed for the timeouts of large answers: 0.8 Mbit/s, below the slowest supported connection. */
 const SLOW_LINE_BYTES_PER_MS = 100;
-/** Only a request that takes longer than this to arrive counts as delaying the gateway's acknowledgements. */
+/**
+ * Once a large request has been arriving for this long, the bridge assumes that the gateway's pongs and heartbeat
+ * replies are stuck behind it.
+ */
 const SLOW_ARRIVAL_MS = 500;
 /** The send queue has room for one maximum-size answer per slot, plus this many for ops that the gateway repeats. */
 const SPARE_ANSWERS = 8;
@@ -31,8 +34,8 @@ const MAX_WAITING_PER_SLOT = 2_000;
 export function pace(context: StepContext, link: OpenLink): void {
   const { state, now } = context;
   const { answers } = link;
-  // Keep sending heartbeats while a large message arrives. Their replies queue behind it, and so renew the leases
-  // before the next large message.
+  // Keep sending heartbeats while a large request arrives. The gateway's replies then follow right behind that request,
+  // and renew the leases before another large request can delay them.
   if (link.receivingSince !== null && state.jobs.size > 0) refreshLeases(context, link);
   // A session is not idle while its engine waits for an answer.
   for (const { message } of answers.unread) message.job.lastOpAt = now;
@@ -64,9 +67,9 @@ function requestReceipt(context: StepContext, sequenceNumber: number): void {
 }
 
 /**
- * Records whether a job's latest request was large and came from a gateway other than reelhost's. Such a gateway may
- * send the next large request as soon as it has the answer, which delays all its acknowledgements. The job's answer
- * must therefore not overtake the queued answers.
+ * Records whether the job's next answer must wait behind all queued answers. It must if this request is large and the
+ * gateway is not reelhost's. Such a gateway may follow the answer with another large request at once. That request
+ * would delay the pongs and heartbeat replies for which the queued answers are waiting.
  */
 export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, bytes: number): void {
   const job = state.jobs.get(jobId);
@@ -76,9 +79,9 @@ export function noteRequest(state: BridgeState, link: OpenLink, jobId: string, b
 }
 
 /**
- * Whether the gateway's acknowledgements are stuck behind a large incoming request. The bridge may then send a limited
- * amount of answers without waiting for them. The result is false again after one heartbeat interval, because more
- * answers would delay the next lease renewal.
+ * Whether the gateway's pongs and heartbeat replies are stuck behind a large incoming request. If so, the send queue
+ * may send a limited number of bytes without waiting for them. Returns false once the request has been arriving for a
+ * whole heartbeat interval, because sending more would delay the next lease renewal.
  */
 function areReceiptsHeld({ receivingSince, heartbeatMs }: OpenLink, now: number): boolean {
   return receivingSince !== null && now >= receivingSince + SLOW_ARRIVAL_MS && now <= receivingSince + heartbeatMs;
@@ -90,9 +93,9 @@ function refreshLeases(context: StepContext, link: OpenLink): void {
 }
 
 /**
- * Returns how much longer the gateway may stay silent because large messages are in transit. The result is Infinity for
- * an incoming request, whose size is unknown. It is also Infinity for an answer that was interrupted before, because
- * the connection may be slower than assumed. {@link transferDeadline} still applies in both cases.
+ * Returns the time that large messages in transit add to the timeout for a silent gateway. {@link transferDeadline}
+ * caps the extended timeout. The result is Infinity if the transfer time cannot be estimated. That is so for an
+ * incoming request, whose size is unknown, and for an answer that a lost connection has already interrupted once.
  */
 export function transferAllowanceMs({ answers: { unread }, receivingSince }: OpenLink): number {
   const isRepeat = unread.some(({ message }) => message.job.interrupted?.opId === message.opId);
@@ -107,7 +110,8 @@ export function transferDeadline(state: BridgeState, link: OpenLink): number | n
   const running = [...state.jobs.values()].filter((job) => ['held', 'stopping', 'owed'].includes(phaseOf(state, job)));
   if (running.length === 0) return null;
   const firstLeaseEnd = Math.min(...running.map(({ leaseUntil }) => leaseUntil));
-  // Allow at least `RECONNECT_MS`, because the reply to the preceding heartbeat is in transit when a message starts.
+  // Give the message at least `RECONNECT_MS`, even if a lease seems about to expire. The reply that renews the lease
+  // may still be on its way when the message starts.
   return Math.max(firstLeaseEnd - RECONNECT_MS, since + RECONNECT_MS);
 }
 

@@ -2,7 +2,10 @@
 import { RESTART_MARGIN_MS } from '../../../core/upstream.js';
 import type { Assignment, CancelledWork } from './state.js';
 
-/** Serialises a job without its connection's state, and without the running op, which the gateway requests again. */
+/**
+ * Serialises a job for the journal. It omits the fields that apply only to the current connection. It also omits the
+ * running and queued ops, because the gateway requests them again after a reconnect.
+ */
 export function writeAssignment(job: Assignment): string {
   const session = job.session === null ? null : { ...job.session, state: 'reopening', dir: '' };
   const ending = job.ending === null ? null : { ...job.ending, sent: null, closeAnswer: undefined, cutOff: undefined };
@@ -16,8 +19,8 @@ export function readAssignment(text: string): Assignment {
 }
 
 /**
- * Serialises cancelled work so that it also reads as a job with an expired lease. A bridge up to 0.4.0 treats every row
- * as a job, and so drops this one.
+ * Serialises the record that the owner has cancelled some work. The row also looks like a job with an expired lease.
+ * After a downgrade, a bridge up to 0.4.0, which reads every row as a job, therefore drops it.
  */
 export function writeCancelledWork(rowId: string, work: CancelledWork): string {
   return JSON.stringify({ ...work, jobId: rowId, leaseUntil: 0, session: null });

@@ -1,11 +1,12 @@
 /**
- * Detects when a job binds the bridge to one replica. At ReelBolt, a session and its waiting op belong to one replica
- * of the gateway. So a handover with such a job has two more rules:
+ * Detects when the bridge must stay connected to the same replica (server instance) of the gateway. At ReelBolt, a
+ * session and its unanswered op belong to one replica. While such a session is open, two more rules apply to replacing
+ * the connection (handover.ts):
  *
- * - The old connection stays in use until the `welcome`. If the `welcome` names another replica and a job still needs
- *   the old one, the new connection is dropped.
- * - If the bridge reconnects to undo a `drain`, the answer to a `close` op waits for the new connection. The engine
- *   chooses a runner for its next step right after that answer.
+ * - The old connection stays in use until the new one gets its `welcome`. If that names another replica and a job still
+ *   needs the old one, the new connection is dropped.
+ * - If the bridge reconnects to undo its `drain`, the answer to a `close` op waits for the new connection. Right after
+ *   that answer, the engine chooses a runner for its next workflow step, and it would skip a host that still drains.
  */
 import { isOwnGateway } from './gateway-kind.js';
 import type { BridgeState } from './state.js';

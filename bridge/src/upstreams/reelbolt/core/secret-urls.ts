@@ -2,7 +2,10 @@
 import { MAX_SECRETS, SECRET_PREFIX } from '@reelhost/protocol';
 import { replaceSecretUrls, type WithheldArgs } from '@reelhost/reelbolt-protocol/secret-urls';
 
-/** Replaces URLs in op arguments by references to secrets. Null: there are more than the broker accepts. */
+/**
+ * Replaces the URLs in an op's arguments with references to secrets, which the broker does not journal. Returns null if
+ * there are more URLs than the broker accepts as secrets.
+ */
 export function withholdUrls(argsText: string): WithheldArgs | null {
   return replaceSecretUrls(argsText, SECRET_PREFIX, MAX_SECRETS);
 }

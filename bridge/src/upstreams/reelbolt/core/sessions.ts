@@ -16,7 +16,10 @@ export const CLOSE_GRACE_MS = 8_000;
 /** Longest session id at the broker. */
 const LOCAL_ID_LENGTH = 128;
 
-/** The id of a session at the broker, whose ids have no colon. `suffix` keeps it apart from an older session. */
+/**
+ * Converts the gateway's session id to one that is valid at the broker, which allows no colons and limits the length.
+ * `suffix` makes the id differ from that of an earlier session.
+ */
 export function localIdOf(sessionId: string, suffix = ''): string {
   return sessionId.replaceAll(':', '_').slice(0, LOCAL_ID_LENGTH - suffix.length) + suffix;
 }

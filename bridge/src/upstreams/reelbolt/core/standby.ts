@@ -1,9 +1,12 @@
-/** Follows the executors on standby. The host offers their job types, and a job waits while they start. */
+/**
+ * Tracks the executors on standby. The host keeps offering their job types to the gateway, and a job that needs one
+ * waits for it to start.
+ */
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
 import { jobTypeOfTask } from '@reelhost/protocol';
 import type { RegisteredRuntime } from '../../../core/work.js';
 
-/** An executor on standby, or one that has had a fault ever since it left standby. */
+/** An executor that is on standby, or that was woken from standby and has so far failed to start. */
 export interface StandbyExecutor {
   readonly name: string | undefined;
   readonly jobTypes: readonly string[];

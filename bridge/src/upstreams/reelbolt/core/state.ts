@@ -34,7 +34,10 @@ export type Settings = {
   readonly drainLimitMs: number;
   /** After this time a drain ends an idle session that the engine did not close. */
   readonly drainIdleMs: number;
-  /** Replaces `drainIdleMs` for a job that is not replayed. If undefined, such a job has until the drain's deadline. */
+  /**
+   * Replaces `drainIdleMs` for a job that its engine client would not replay. If it is undefined, such a job may stay
+   * idle until the drain's deadline.
+   */
   readonly unreplayedIdleMs?: number | undefined;
   /** Random UUID of this process. Message ids are made from it. */
   readonly instance: string;
@@ -121,8 +124,9 @@ export type Availability = {
   causes: ReadonlyMap<string, number>;
   pause: PauseDetails | undefined;
   /**
-   * The last reason for which the host began to drain. It must be gone for `stabilizationMs` before the bridge
-   * reconnects to take work again. `overAt` is when that reconnect began.
+   * Describes the most recent `drain` that the host sent because it could not take work. `blocker` is the reason. Once
+   * the host can work again, the bridge waits `stabilizationMs` and then reconnects to undo the `drain`. `overAt` is
+   * when that reconnect began.
    */
   last: { readonly blocker: Blocker; readonly stabilizationMs: number; overAt: number } | null;
 };
@@ -156,8 +160,9 @@ export class BridgeState {
   /** Local clock minus the gateway's. Null when unknown. */
   skewMs: number | null = null;
   /**
-   * The recent times at which another connection authenticated as this runner (close code 4409). Each is shifted by the
-   * later waits before redialling, so that those waits do not count towards the ten minutes for which it is kept.
+   * The recent times at which the gateway closed the connection because another one authenticated as this runner (close
+   * code 4409). An entry counts for ten minutes. Each wait before a redial is added to all entries, so that it does not
+   * use up those minutes.
    */
   supersededAt: readonly number[] = [];
   problem: Problem | null = null;
@@ -176,9 +181,15 @@ export class BridgeState {
     { readonly since: number; readonly broker: 'ready' | 'wedged' | 'away' }
   >();
   notOffered: StatusView['notOffered'] = [];
-  /** The offered tasks that could not start now. Undefined on a host that offers none. */
+  /**
+   * The ops of the offered tasks that cannot start now, according to their executors. Undefined if no executor reports
+   * such a list.
+   */
   blockedOps: string[] | undefined;
-  /** Since when each offered task has had no executor, by its op. See absent-tasks.ts. */
+  /**
+   * Maps the op name of each offered task without an executor to the time since which it has had none. See
+   * absent-tasks.ts.
+   */
   unservedSince: ReadonlyMap<string, number> = new Map();
   drain: Drain | null = null;
   ended = false;

@@ -11,7 +11,7 @@ import type { BridgeState, Problem } from './state.js';
 import { freeSlots, lowSpaceText } from './step-context.js';
 import { pauseLimitsOf, runsOn } from './suspension.js';
 
-/** `state` of the status file. Stable: other programs read it. */
+/** The values of the field `state` in the status file. Do not change them, because other programs read them. */
 type StatusName =
   | 'starting'
   | 'connecting'

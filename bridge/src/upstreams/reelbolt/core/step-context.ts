@@ -57,7 +57,10 @@ export function send(context: StepContext, draft: RunnerDraft): Written | null {
   return written;
 }
 
-/** The text of a message, or why this gateway would not take it. */
+/**
+ * Serialises a message. Returns an error instead if the message breaks the specification or exceeds this gateway's size
+ * limit.
+ */
 export function encode(context: StepContext, link: OpenLink, draft: RunnerDraft): Written {
   const written = writeOutbound(draft, 'runnerToGateway');
   if (written.ok && written.payloadBytes > link.maxPayloadBytes) {
@@ -89,7 +92,10 @@ export function sendTerminal(context: StepContext, job: Assignment, terminal: Te
   }
 }
 
-/** Closes a session at the broker, with its op and directory. If it is already closing, the shorter grace applies. */
+/**
+ * Asks the broker to close a session, which stops its running op and removes its directory. The op has `graceMs` to
+ * stop. If the session is already closing, the shorter grace period applies.
+ */
 export function tearDown(
   { state, now, effects }: StepContext,
   jobId: string,

@@ -2,15 +2,15 @@
  * Decides how long `pause --now` or a `[guest]` rule may suspend a job. The executors read the decision from the status
  * file. The host's own timeouts stop during a suspension, but ReelBolt's gateway still enforces two deadlines.
  *
- * The first is the op's timeout. The host resumes the op just before that timeout. The engine then repeats the request
- * once, so the op still gets its full running time.
+ * The first is the op's timeout. The host resumes the op just before that timeout. When it expires, ReelBolt's engine
+ * repeats the request once, so the op still gets its full running time.
  *
- * The second is the expiry of the job token, after which the gateway discards the job's messages. The job must end
- * before then (endings.ts), and the owner is shown that time. A `[guest]` rule acts unattended, so it suspends a job
- * only for the time by which the token outlasts the job's timeout.
+ * The second is the expiry of the job token, which authorises the job's messages to the gateway. The job must end
+ * before then (endings.ts), and the owner is shown that time. The token lasts a few minutes longer than the job's
+ * timeout. A `[guest]` rule acts without the owner, so it suspends a job for at most that extra time.
  *
- * A Remotion session is never suspended, but the engine cannot replay it on a host that has sent `drain`. So such a
- * session is also kept until its token expires.
+ * A Remotion session is never suspended. But while the host is paused or draining, the engine could not replay the
+ * session here. So the bridge also keeps such a session until its job token is about to expire.
  */
 import { CONTAINER_JOB_TYPE } from '@reelhost/reelbolt-protocol';
 import type { JobView } from '../../../core/upstream.js';
@@ -25,7 +25,7 @@ const LIGHT_OPS: ReadonlySet<string> = new Set(['stage', 'publish', 'stat', 'rea
 /** An op of ReelBolt whose timeout is at most this long is never suspended. */
 const SHORT_OP_MS = 30_000;
 
-/** Whether the job's work runs on during a suspension of the host. */
+/** Whether the job keeps running while `pause --now` or a `[guest]` rule suspends the host's other work. */
 export function runsOn(state: BridgeState, job: Assignment, now: number): boolean {
   const { op, wait, suspendedMs = 0 } = job;
   // Remotion's own timers do not survive a suspension.
@@ -43,9 +43,9 @@ export function runsOn(state: BridgeState, job: Assignment, now: number): boolea
 }
 
 /**
- * Returns the deadlines of a ReelBolt job during `pause --now`. The job must end by `finishBy`. `continuesAt` is set if
- * its suspended op resumes before then, even though the pause is not over. Returns undefined for a job of reelhost's
- * gateway, and for one with no work left.
+ * Returns two times for a job of ReelBolt during `pause --now`. `finishBy` is when the job must have ended.
+ * `continuesAt` is when its suspended op resumes despite the pause, and is set only if that is before `finishBy`.
+ * Returns undefined for a job of reelhost's gateway, and for a job with no work left.
  */
 export function pauseLimitsOf(state: BridgeState, job: Assignment, now: number): JobView['pauseLimits'] {
   if (job.atOwnGateway !== false || !hasWorkLeft(job)) return undefined;
@@ -64,7 +64,8 @@ export function trackSuspensions(context: StepContext): void {
     const { op, suspendedAt } = job;
     if (suspendedAt !== undefined) job.suspendedMs = (job.suspendedMs ?? 0) + now - suspendedAt;
     job.suspendedAt = undefined;
-    // Let the job run until its job token expires, even if no op is suspended, because the owner is shown that time.
+    // Extend the job's age limit to just before its job token expires. Do so even if no op is suspended, because the
+    // owner is shown that time as the job's deadline.
     const isExtended = state.isPausedNow || cannotBeRebuilt(state, job);
     if (isExtended && job.wasSuspended !== true && pauseLimitsOf(state, job, now) !== undefined) {
       job.wasSuspended = true;

@@ -36,7 +36,10 @@ export function completeCall(context: StepContext, relay: Relay, call: Call): vo
   forget(context, relay, call, null);
 }
 
-/** Ends a call at once, without its unsent text. If its connection is gone, nothing is sent. */
+/**
+ * Fails a relayed request at once, and discards its unsent response text. Sends `llm.error` unless the connection on
+ * which the request arrived has ended.
+ */
 export function failCall(context: StepContext, relay: Relay, call: Call, fault: Fault): void {
   const { requestId, phase } = call;
   const isSameConnection = call.generation === context.state.generation;
@@ -46,11 +49,12 @@ export function failCall(context: StepContext, relay: Relay, call: Call, fault: 
 }
 
 /**
- * Aborts a request at the model server. If the server has produced no output yet, the abort waits for the first output.
- * An earlier abort might leave the server working, and the bridge could not tell for how long.
+ * Aborts a request at the model server, now or later. A server that has produced no output yet might keep working after
+ * an abort, for an unknown time. So the abort waits for the first output, for at most `SERVER_STOP_MS`.
  *
- * A response that is not streamed has no output until it is complete. Its abort therefore waits only if jobs share a
- * resource with the server. A GET does not use the model, and is always aborted at once.
+ * Two kinds of request are aborted at once even without output. One is a GET, which does not use the model. The other
+ * is a request without streaming, if the relay shares no resource with jobs. Its first output would be the whole
+ * answer.
  */
 function stopServer(context: StepContext, relay: Relay, { number, route, isStream, hasOutput }: Call): void {
   if (route.method === 'GET') context.effects.push({ kind: 'abortCall', call: number });

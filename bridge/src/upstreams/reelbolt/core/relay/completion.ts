@@ -10,7 +10,10 @@ type Choice = { readonly index?: unknown; readonly finish_reason?: unknown };
 const FAILED: readonly unknown[] = ['abort', 'error'];
 
 export class Completion {
-  /** The format is detected from the first character, because a server's content type may be wrong or missing. */
+  /**
+   * The format of the response body. It is detected from the first non-blank character, because a server's content type
+   * may be wrong or missing.
+   */
   #format: 'json' | 'stream' | 'other' | null = null;
   /** A stream's unfinished line, or the whole of a JSON body. */
   #pending = '';
@@ -19,7 +22,7 @@ export class Completion {
   /** Whether each entry of the response's `choices` has had a `finish_reason`, by its `index`. */
   readonly #isFinished = new Map<unknown, boolean>();
 
-  /** `isKnown`: the body must be JSON or an event stream. */
+  /** `isKnown` is true if the request or the content type says that the body is JSON or an event stream. */
   private constructor(private readonly isKnown: boolean) {}
 
   static of(contentType: string | null, wantsStream: boolean): Completion {

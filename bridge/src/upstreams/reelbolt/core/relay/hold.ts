@@ -1,11 +1,13 @@
 /**
- * Manages the relay's hold at the broker. All requests share one hold, but each has its own position in the broker's
- * queue from its arrival, even while the server is full. The broker's reply applies only to the oldest request, which
- * must wait if an earlier job does. So requests and jobs start in the order of arrival. If the relay uses no resources,
- * the hold still prevents an overlap with exclusive jobs.
+ * Manages the relay's hold, by which the broker keeps jobs off the resources that the model server uses. Even a hold
+ * without resources keeps exclusive jobs from running at the same time.
  *
- * The broker pushes no updates, so the relay polls while a request waits. With an unload command it also keeps the hold
- * and polls while the model may be loaded, and runs the command before it releases the hold.
+ * All model requests share one hold, but requests and jobs start in the order of their arrival. For that, each request
+ * gets its own position in the broker's queue when it arrives, even if the model server is full. The broker grants the
+ * hold only for the oldest waiting request, and only if no earlier job is waiting for the same resources.
+ *
+ * The broker pushes no updates, so the relay polls while a request waits. If the owner has set an unload command, the
+ * relay also keeps the hold and polls while the model may be loaded. It runs the command before it releases the hold.
  */
 import type { HoldState } from '../../../../core/work.js';
 import { log, type StepContext } from '../step-context.js';
@@ -14,12 +16,16 @@ import { type Call, callsIn, hasUses, modelCalls, type Relay, serverLoad } from 
 
 const POLL_MS = 200;
 /**
- * A margin on the hold's timeout. If the bridge freezes, its hold expires this long after its work would have ended.
+ * Added to the hold's timeout, beyond the longest time that the relayed requests and the unload command can take. The
+ * timeout frees the resources if the bridge freezes.
  */
 const MARGIN_MS = 5_000;
 /** The unload command is killed after this time. */
 const UNLOAD_TIMEOUT_MS = 30_000;
-/** An unused model is unloaded after this time, because a host with a hold never counts as idle. */
+/**
+ * A model that is unused for this long is unloaded. Otherwise the relay would keep its hold, and the host would never
+ * count as idle.
+ */
 const UNLOAD_IDLE_MS = 300_000;
 
 /** Unloads the model, releases the hold or asks for it, whichever is due. */
@@ -84,8 +90,8 @@ export function holdAnswered(
   hold.question = null;
   hold.isWanted = state === 'wanted' || state === 'refused';
   hold.blocker = isGranted ? null : message;
-  // If relayed requests were waiting, ask for the hold once more. The broker keeps each of them in its queue until a
-  // later hold request no longer lists it.
+  // If this hold request listed waiting model requests, send another one even if none waits any more. The broker keeps
+  // a model request in its queue until a later hold request omits it.
   if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
   if (state === 'refused') {
     // End the running calls, because the bridge has no hold and a job may be using the resources.
@@ -134,8 +140,8 @@ export function unloaded(context: StepContext, relay: Relay, problem: string | n
 }
 
 /**
- * Makes the relay renew or release its hold after reconnecting to the broker. Until then, a restarted broker may treat
- * the resources as in use, even if the relay had already released them.
+ * Makes the relay renew or release its hold after a reconnect to the broker. A restarted broker may have restored a
+ * hold that the relay had already released, and would keep jobs off those resources.
  */
 export function brokerReturned(relay: Relay): void {
   const { hold } = relay;

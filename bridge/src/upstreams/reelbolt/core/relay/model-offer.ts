@@ -46,7 +46,10 @@ export function listed(context: StepContextOf<unknown>, relay: Relay, { serverKi
   relay.listedAt = context.now;
 }
 
-/** A name that is too long or unprintable is omitted, because a corrected name would match no model. */
+/**
+ * Whether `hello` can declare this model name. A blank, overlong or unprintable name is omitted rather than repaired,
+ * because the repaired name would match no model.
+ */
 function isOfferable(name: string): boolean {
   const { modelNameBytes } = LLM_LIMITS;
   return name.trim() !== '' && utf8Bytes(name, modelNameBytes) <= modelNameBytes && printable(name) === name;

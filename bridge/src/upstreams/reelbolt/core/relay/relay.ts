@@ -14,7 +14,7 @@ import { type Call, callOf, callsIn, type Relay } from './relay-state.js';
 import { disabledFault, PAUSED } from './requests.js';
 import { bodyReceived, flush, headReceived, isOutput } from './responses.js';
 
-/** Takes the inputs that concern the relay, and ignores the others. */
+/** Applies an input of the state machine to the model relay. Ignores inputs that do not concern the relay. */
 export function relayInput(context: StepContext, relay: Relay, input: UpstreamInput): void {
   switch (input.kind) {
     case 'modelsListed':

@@ -1,4 +1,7 @@
-/** Admits or refuses `llm.request`. The gateway chooses one of the fixed routes and a body, and nothing else. */
+/**
+ * Admits or refuses `llm.request`. The gateway supplies the body, but can call only the methods and paths in
+ * `LLM_ROUTES`.
+ */
 import { isJsonObject, type Malformed } from '@reelhost/reelbolt-protocol';
 import { LLM_LIMITS, LLM_ROUTES, type LlmRequest, utf8Bytes } from '@reelhost/reelbolt-protocol/internal';
 import type { BridgeState, OpenLink } from '../state.js';

@@ -14,8 +14,8 @@ import type { Call, Relay } from './relay-state.js';
 /** A relayed request stops reading from the model server while it has more unsent characters than this. */
 const MAX_UNSENT_CHARS = 64 * 1024;
 /**
- * The bounds for the size limit of the JSON text in one `llm.response.chunk`. The minimum keeps the overhead low when
- * the send window is small.
+ * The size limit for the text of one `llm.response.chunk` follows the send window, between these two bounds. It counts
+ * bytes after JSON escaping. The lower bound avoids many tiny messages when the window is small.
  */
 const MIN_PIECE_BYTES = 1024;
 const MAX_PIECE_BYTES = 32 * 1024;

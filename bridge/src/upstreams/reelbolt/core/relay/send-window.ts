@@ -1,9 +1,10 @@
 /**
- * Limits the relayed bytes that the gateway has not read yet, because a heartbeat or an op's answer waits behind them.
+ * Limits how many bytes of model responses may be on their way to the gateway, because heartbeats and the answers to
+ * ops wait behind them. This limit is the send window.
  *
- * The socket's own count leaves out the buffers of the kernel, the router and proxies, which hold megabytes. A
- * WebSocket ping passes through all of them in order, so its pong acknowledges what was sent before. The window grows
- * while round trips stay near the shortest one, and shrinks when a queue builds up.
+ * The socket's count of buffered bytes is of no use here, because the kernel, routers and proxies buffer megabytes
+ * more. A WebSocket ping passes through all those buffers in order, so its pong proves that the earlier bytes have
+ * arrived. The window grows while the round-trip time stays near its minimum, and shrinks when that time rises.
  */
 
 const MIN_BYTES = 4 * 1024;
