@@ -149,7 +149,8 @@ export async function serveLocked(
         else lookups.identify(socket, foreignTest, serve);
       },
       () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
-      // Listen on the owner's socket even in private mode, because an executor's wrapper may append `.me` to its path.
+      // Whether to listen on the owner's socket (`PATH.me`) too. A shared socket needs it. So does an executor's
+      // socket with a `private_socket` setting, because a wrapper around the executor may append `.me` to the path.
       privacy !== undefined || options.socketMode !== PRIVATE_MODE,
     );
   const server = serverAt(socketLocation.path);
@@ -204,8 +205,8 @@ export async function serveLocked(
     spaceWatch.run();
     if (!options.borrow) address.draft(socketLocation.path, loginSocket);
     journalGuard.noteUse();
-    // Remove unused order files now, because that can be slow and `restore` starts the time that executors have to
-    // reconnect. Pass the stored state, because the core is still empty.
+    // Remove unused order files before `restore`, which starts the deadline for executors to reconnect, because the
+    // removal can be slow. Pass the journal's state, because the core is still empty.
     orders.sweep(opened.state);
     try {
       // The time that executors have to reconnect begins here, so the rest of the start must not wait for a flush.
@@ -275,7 +276,10 @@ export async function serveLocked(
   }
 }
 
-/** Starts no more jobs, and resolves when the executors named in the policy have reported all their running jobs. */
+/**
+ * Stops the broker from starting jobs, and waits until the host's configured executors have reported the end of their
+ * running jobs. It does not wait for executors that are disconnected or not named in the policy.
+ */
 async function awaitExecutorReports({ view }: Engine, take: (input: Input) => void, log: Logger): Promise<void> {
   const pendingReports = (): number =>
     [...view.executions.values()].filter(({ phase, terms }) => phase !== 'detached' && terms.name !== null).length;
@@ -306,7 +310,7 @@ async function openWithSpace(
   }
 }
 
-/** A time for the names of files: 20260101T120000Z. */
+/** Formats a date as a UTC timestamp for file names, such as 20260101T120000Z. */
 function stampOf(date: Date): string {
   return date.toISOString().replace(/[-:]|\.\d+/g, '');
 }

@@ -7,8 +7,8 @@ import { TRANSIENT_CODES, within } from './broker-replies.js';
 const PROBE_TIMEOUT_MS = 4_000;
 
 /**
- * A `full` broker cannot write its journal. `lowSpace` is the number of free bytes on the disk while the broker reports
- * low disk space, and otherwise null.
+ * The result of a health check. The broker is `full` if it cannot write its journal, and `silent` if it is disconnected
+ * or does not answer. `lowSpace` gives the free bytes while the broker reports low disk space, and is otherwise null.
  */
 export type BrokerHealth = {
   readonly state: 'alive' | 'full' | 'silent';

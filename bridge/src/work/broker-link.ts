@@ -44,7 +44,8 @@ export type BrokerLinkOptions = {
   /** Labels this bridge's sessions and ops at the broker. The value survives a restart, and is unique to the bridge. */
   readonly owner: string;
   /**
-   * The value of `owner` in release 0.1.0 (d1403b0). After an upgrade, this bridge adopts the sessions that have it.
+   * The owner label that release 0.1.0 (d1403b0) gave this bridge's sessions. After an upgrade, the bridge treats
+   * sessions with that label as its own.
    */
   readonly earlierOwner: string;
   readonly version: string;
@@ -73,8 +74,9 @@ export class BrokerLink {
   /** The ops that wait for their outcome, each with a token that identifies its newest enqueue. */
   readonly #awaited = new Map<string, symbol>();
   /**
-   * A promise for the latest `enqueue` request of each session. The promise resolves when the broker replies. If the op
-   * had already ended, it resolves only after the op's outcome has been emitted.
+   * Maps a session's id to a promise for its pending `enqueue` request, which `#recall` awaits before it looks up an
+   * op. The promise resolves when the broker replies. If the op had already ended, it resolves only after the outcome
+   * has been emitted.
    */
   readonly #enqueuing = new Map<string, Promise<void>>();
   /** The open sessions that a bridge of release 0.1.0 created, and labelled with `earlierOwner`. */
@@ -103,7 +105,10 @@ export class BrokerLink {
     await this.#client?.close();
   }
 
-  /** Carries out one effect. Its outcome arrives as an event. */
+  /**
+   * Starts one effect and returns at once. Any result is emitted later as an event, but `releaseHold` and `cancelOp`
+   * have none. An effect may also be dropped without an event while the broker is unavailable.
+   */
   perform(effect: WorkEffect): void {
     switch (effect.kind) {
       case 'takeHold':
@@ -197,8 +202,8 @@ export class BrokerLink {
   }
 
   /**
-   * Returns whether the broker can take work. Changes of the broker's health are emitted first. The bridge would
-   * otherwise announce free slots that it does not have, or miss the broker's recovery.
+   * Checks the broker's health, and returns whether it can take work. Any change of health is emitted as an event, so
+   * that the bridge stops announcing free slots when the broker fails, and notices when it recovers.
    */
   async #probe(): Promise<boolean> {
     // Concurrent callers share one probe.
@@ -214,7 +219,8 @@ export class BrokerLink {
       this.#lowSpace = lowSpace;
       this.options.emit({ kind: 'spaceChanged', lowSpace });
     }
-    // Report again if an unresponsive broker turns out to have a full disk, because jobs then give up sooner.
+    // Emit `brokerWedged` when a ready broker stops working. Emit it again if an unresponsive broker turns out to have
+    // a full disk, because jobs wait less long for such a broker.
     if (this.#isReady ? state !== 'alive' : this.#isWedged && state === 'full') {
       this.#isReady = false;
       this.#isWedged = state === 'silent';
@@ -260,7 +266,8 @@ export class BrokerLink {
     let gone = false;
     try {
       const { data } = await this.#client.inspect('session', { id: localId });
-      // If another bridge owns the session with this id, leave it open, and report that our own session is gone.
+      // Leave the session open if it belongs to another bridge, and report it as gone, because this bridge has nothing
+      // to close.
       gone =
         !this.#owners.includes((data as Inspected)?.labels?.owner) ||
         (await this.#client.closeSession(localId, { graceMs, reason })).stopped;
@@ -291,7 +298,10 @@ export class BrokerLink {
     this.#enqueuing.set(localId, done);
   }
 
-  /** Submits an op, and emits its outcome. `taken` is called when the broker has accepted an op that has not ended. */
+  /**
+   * Submits an op to the broker, and emits its outcome.
+   * @param taken called when the broker has accepted the op, unless the op had already ended
+   */
   async #enqueue(effect: EnqueueEffect, taken: () => void, busyFor = 0): Promise<void> {
     const { ref, task, argsText, timeoutMs, secrets } = effect;
     if (this.#client === null) return;
@@ -346,7 +356,10 @@ export class BrokerLink {
     }
   }
 
-  /** Retries a request to a slow broker. If the broker is lost or unresponsive by then, the core repeats it later. */
+  /**
+   * Repeats a broker request after `waitMs`. The retry is dropped if the broker is disconnected or unresponsive by
+   * then, because the core repeats unfinished effects when the broker is back.
+   */
   #retrySoon(request: () => Promise<void>, waitMs = RETRY_MS): void {
     const timer = setTimeout(() => {
       if (!this.#isStopped && this.#isReady) void request();

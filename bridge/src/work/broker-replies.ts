@@ -15,7 +15,7 @@ export const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'client_closed',
   'shutting_down',
 ]);
-/** These errors mean that an earlier epoch or another bridge has used the session id. */
+/** These errors mean that the session id is taken, by another bridge or by an earlier lease of the same job. */
 export const USED_ID_CODES: ReadonlySet<string> = new Set(['session_closed', 'session_conflict']);
 /** These errors mean that the session of a running job is lost. */
 export const LOST: ReadonlySet<string> = new Set(['session_not_found', 'session_closed', 'session_lost']);
@@ -27,7 +27,10 @@ export function submissionIdOf(owner: string, { localId, opId }: OpRef): string 
   return `op:${hash('sha256', JSON.stringify([owner, localId, opId]))}`;
 }
 
-/** The submission id in a session that release 0.1.0 (d1403b0) opened. With a new id, a repeated op would run again. */
+/**
+ * Derives an op's submission id as release 0.1.0 (d1403b0) did. Sessions opened by that release keep these ids, because
+ * the broker would not recognise a repeated op under a new id, and would run it again.
+ */
 export function earlierSubmissionIdOf({ localId, opId }: OpRef): string {
   return `op:${hash('sha256', `${localId}|${opId}`)}`;
 }
@@ -66,7 +69,10 @@ export async function within<T>(promise: Promise<T>, ms: number): Promise<T> {
   }
 }
 
-/** How a job ended, or null. Starts nothing. @throws BrokerError when the broker cannot be asked */
+/**
+ * Looks up a job's outcome at the broker, without starting the job. Returns null if it is unknown or unfinished.
+ * @throws BrokerError if the lookup fails
+ */
 export async function recalledOutcome(client: BrokerClient | null, jobId: string): Promise<OpOutcome | null> {
   if (client === null) throw new BrokerError('unavailable', 'the broker is not connected');
   try {

@@ -1,6 +1,6 @@
 /**
- * Takes and releases the bridge's one hold at the broker. The hold's id is new in each process, and survives
- * reconnects.
+ * Takes and releases the bridge's hold, which reserves resources such as a GPU at the broker. Each bridge process has
+ * at most one hold, whose random id stays the same across reconnects.
  */
 import { randomUUID } from 'node:crypto';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -14,7 +14,7 @@ export class HoldKeeper {
 
   async take(client: BrokerClient | null, ticket: number, request: HoldRequest): Promise<void> {
     let answer: { state: HoldState; message: string } = { state: 'unknown', message: 'the broker is not available' };
-    // A broker of 0.4.0 reads `waits`, and does not know `waiters`.
+    // Also send the flag `waits`, because a broker of release 0.4.0 does not know the list `waiters`.
     const waits = request.waiters.length > 0;
     try {
       if (client !== null) answer = await client.hold({ id: this.#id, ...request, waits });
@@ -26,7 +26,7 @@ export class HoldKeeper {
     this.emit({ kind: 'holdAnswered', ticket, ...answer });
   }
 
-  /** Errors are ignored, because the upstream repeats a lost release on the next connection. */
+  /** Releases the hold. Errors are ignored, because the upstream repeats a lost release after a reconnect. */
   release(client: BrokerClient | null): void {
     client?.release(this.#id).catch(() => undefined);
   }

@@ -5,11 +5,11 @@ import type { OpOutcome, Progress, TaskRequest, WorkEvent } from '../core/work.j
 import { codeOf, outcomeOf, TRANSIENT_CODES } from './broker-replies.js';
 
 const RETRY_MS = 1_000;
-/** How long the outcome of a cancelled job waits for its executor to stop. */
+/** The longest wait for an executor to stop a cancelled job, before the job's outcome is reported anyway. */
 const STOP_WAIT_MS = 10_000;
 
 export class TaskFollower {
-  /** A token for the newest `follow` call of each job. Only that call reports the outcome. */
+  /** Maps a job's id to a token for its newest `follow` call. Older calls for that job do not report the outcome. */
   readonly #followed = new Map<string, symbol>();
   readonly #stopping = new Map<string, Promise<unknown>>();
 

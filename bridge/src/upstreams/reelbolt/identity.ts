@@ -20,7 +20,10 @@ export type Identity = {
   readonly authFor: (gatewayHost: string, wallMs: number) => Auth;
 };
 
-/** A device with its private key in PKCS#8 PEM. @throws ConfigError when the file cannot be used. */
+/**
+ * Loads the identity of a paired device. `keyFile` holds its Ed25519 private key in PKCS#8 PEM.
+ * @throws ConfigError if the file cannot be used
+ */
 export function deviceIdentity(deviceId: string, keyFile: string): Identity {
   const pem = readNamedFile('--device-key', keyFile, readSecretFile);
   let key: KeyObject;
@@ -50,7 +53,11 @@ export function deviceIdentity(deviceId: string, keyFile: string): Identity {
   };
 }
 
-/** A pool worker. The file is read for each `hello`, so a new credential needs no restart. @throws ConfigError */
+/**
+ * Loads the identity of a pool worker. The credential file is read again for each `hello`, so a new credential needs no
+ * restart.
+ * @throws ConfigError if the file cannot be used
+ */
 export function poolIdentity(workerName: string, credentialFile: string): Identity {
   const read = (): string => {
     const credential = readNamedFile('--pool-credential-file', credentialFile, readSecretFile).trim();

@@ -91,7 +91,8 @@ function configure(command: Command): ConfiguredUpstream {
         slots: raw.slots,
         jobTypes: raw.jobType,
         labels: raw.label,
-        // The suffix names reelhost on dashboards, which show only this text. Version comparisons ignore its letters.
+        // Append `+reelhost`, because a dashboard shows only this string to tell which software a runner uses. The
+        // check for a minimum version compares only the numbers.
         agentVersion: `${version}+reelhost`,
         os: process.platform === 'darwin' ? 'darwin' : 'linux',
         arch: process.arch === 'arm64' ? 'arm64' : 'amd64',
@@ -132,7 +133,8 @@ function upstreamOf(state: BridgeState, identity: Identity, gateway: URL): Upstr
     step: (input, at, random) =>
       step(state, input.kind === 'linkUpgraded' ? { ...input, auth: authNow() } : input, at, random),
     status: (at) => statusOf(state, at),
-    // Include the sessions that are being closed, so that each keeps its own grace period and close reason.
+    // Count a session that is still closing as owned. After a reconnect, `sweepSessions` would otherwise close it with
+    // no grace period and with the wrong reason.
     ownsSession: (localId) =>
       state.teardowns.has(localId) ||
       [...state.jobs.values()].some((job) => job.session?.localId === localId && job.ending === null),

@@ -10,9 +10,9 @@ export interface Failure {
   readonly isCancelled: boolean;
   /** A folder of the watch was missing during the job. */
   readonly lostFolder?: boolean;
-  /** How many disk errors count against the file, including this failure. */
+  /** How many of the file's encodes have failed with a disk error, including this one (encode-attempts.ts). */
   readonly diskErrors?: number | undefined;
-  /** How many memory shortages count against the file, including this failure. */
+  /** How many of the file's encodes have failed with a memory shortage (`isShortage`), including this one. */
   readonly shortages?: number | undefined;
 }
 
@@ -28,15 +28,16 @@ export type NextStep = 'failed' | 'look' | 'hold' | 'rest';
 export const DISK_UNAVAILABLE = 'disk_unavailable';
 
 /**
- * A disk error is retried, because a share may reconnect. The limit keeps a bad sector from delaying all other files
- * for ever.
+ * A file fails for good at this many disk errors. Earlier ones are retried, because a network share may reconnect. Each
+ * retry delays all files, so without a limit one bad sector would delay them for ever.
  */
 const MAX_DISK_ERRORS = 3;
-/** Retries are limited, because a file may always need more memory than the host has. */
+/** A file fails for good at this many memory shortages, because it may need more memory than the host has. */
 const MAX_SHORTAGES = 3;
 /**
- * How often a file is tried after failures that it did not cause, other than disk errors and memory shortages. The file
- * then waits for a long time (`rest`), or fails under `--once`. See `afterTaskFailure` for the exceptions for tasks.
+ * How often in a row a file is tried when the failures have an external cause, such as a full disk. The file then waits
+ * for a long time (`rest`), or fails under `--once`. Disk errors and memory shortages have their own limits above, and
+ * tasks have further rules in `afterTaskFailure`.
  */
 const MAX_ATTEMPTS = 3;
 /** Error codes whose cause is not the watched file. All retryable errors are treated likewise. */
@@ -48,8 +49,9 @@ const BAD_TOKEN = new Set(['refused', 'token_missing']);
 const INPUT_CHANGED_OR_MISSING = new Set(['input_changed', 'input_missing']);
 
 /**
- * Whether an unchunked encode was killed although it stayed within its own memory limit. False for a chunked encode,
- * whose failure is retryable, and for an executor before 0.13.0, which gives no reason.
+ * Whether an encode has failed with a memory shortage, which means that it was killed while within its own memory
+ * limit. A chunked encode never counts, because its failure is marked as retryable. Neither does a failure from an
+ * executor before 0.13.0, which does not say why the encode was killed.
  */
 export function isShortage({ type, retryable, details }: Failure): boolean {
   const { reason } = fieldsOf(details);
@@ -57,6 +59,7 @@ export function isShortage({ type, retryable, details }: Failure): boolean {
 }
 
 /**
+ * Decides what the watch does after a file's encode has failed.
  * @param attempt how often the file was tried before
  * @param mustEnd whether the watch exits when all files are done (`--once`)
  */

@@ -66,7 +66,9 @@ export class Backlog {
   readonly #encodes: EncodeAttempts;
   /** When a file may be tried again. The key identifies the file's version, see identity.ts. */
   readonly #cooldowns = new Map<string, number>();
-  /** The completely written files of the last listing that still need a job's outcome, by name and oldest first. */
+  /**
+   * The files that are completely written but not yet processed, as of the last listing. Keyed by name, oldest first.
+   */
   #due = new Map<string, WatchedFile>();
   /** The names of the files that may still be being written. Only a new listing can move them to `#due`. */
   #growing = new Set<string>();
@@ -74,7 +76,7 @@ export class Backlog {
   #isOutdated: (() => boolean) | undefined;
   readonly #pace = new ScanPace();
 
-  /** `hold` delays all files after a failure that the file did not cause. */
+  /** @param hold called after a failure that the file did not cause, to delay the jobs of all files */
   constructor(
     private readonly setup: Setup,
     private readonly hold: (reason: string) => void,
@@ -93,12 +95,12 @@ export class Backlog {
     this.oldResults.noteStart();
   }
 
-  /** How long the next scan must wait, so that scanning stays within its share of the time (scan-pace.ts). */
+  /** The time until the next scan is allowed. Scans are spaced out to limit their cost, see scan-pace.ts. */
   get msUntilScan(): number {
     return this.#pace.msUntilScan;
   }
 
-  /** Call this instead of `next` while the watched folder or the output folder is missing. */
+  /** Records that the watched folder or the output folder is missing. Call this instead of `next` while that lasts. */
   noteMissingFolder(running: readonly Attempt[]): void {
     this.#isOutdated = undefined;
     this.#encodes.noteMissingFolder(running);
@@ -121,7 +123,10 @@ export class Backlog {
     return { ready, waiting: others(this.#due) - ready.length, growing: others(this.#growing) };
   }
 
-  /** A listing may be a minute old, so each file is checked again just before its job. */
+  /**
+   * Picks up to `slots` files for new jobs. The listing may be a minute old, so it checks again that each file is
+   * unchanged and not open for writing.
+   */
   async #choose(running: ReadonlySet<string>, slots: number): Promise<WatchedFile[]> {
     const chosen: WatchedFile[] = [];
     for (const file of this.#due.values()) {
@@ -137,8 +142,8 @@ export class Backlog {
   }
 
   /**
-   * If the task itself seems to have made the file's latest change, stores the last job's outcome for the changed file
-   * too, so that the change triggers no new job. Returns whether it did so.
+   * Keeps a task that edits its input file from triggering itself again. If the task seems to have made the file's
+   * latest change, this stores the last job's outcome for the changed file too, and returns true.
    */
   #acceptOwnEdit(file: WatchedFile): boolean {
     const memo = this.#memory.of(file.name);
@@ -153,8 +158,8 @@ export class Backlog {
   }
 
   /**
-   * Describes the file's change during the job, if any. A person may have made a single change, so changes are
-   * attributed to the task only once they have recurred in successive jobs.
+   * Returns an `Edit` if the file has changed while its job ran. A single change may come from a person, so the task is
+   * held responsible only once a file has changed during several successive jobs.
    */
   #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
     const file = statFile(this.setup.folder, name);
@@ -172,7 +177,10 @@ export class Backlog {
     this.#growing.add(name);
   }
 
-  /** @returns the milliseconds that the listing spent waiting for a CPU, see {@link cpuWait} */
+  /**
+   * Lists the folder, reports skipped and new files, and rebuilds `#due` and `#growing`.
+   * @returns the milliseconds that the listing spent waiting for a CPU, see {@link cpuWait}
+   */
   async #list(running: ReadonlySet<string>, slots: number): Promise<number> {
     const { folder, out, options, reporter } = this.setup;
     const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
@@ -212,7 +220,7 @@ export class Backlog {
     return waitedMs;
   }
 
-  /** What `{out}` is for a file, relative to the output folder. */
+  /** Returns the file's `{out}`, relative to the output folder. If a task uses `{out}`, this reserves the name. */
   outNameOf({ path, name, birth }: WatchedFile): string {
     return this.#outNames?.claim(path, name, birth) ?? stemOf(name);
   }
@@ -229,7 +237,8 @@ export class Backlog {
   }
 
   /**
-   * Records that the file's earlier job is running again, so that a restarted watch awaits it and does not retry it.
+   * Records that the watch has retried an earlier job of the file. A restarted watch then waits for that job instead of
+   * retrying it again.
    */
   returnTo(memo: Attempt): void {
     this.#memory.add({ ...memo, state: 'again' });
@@ -243,7 +252,8 @@ export class Backlog {
 
   /** Stores and reports the job's outcome. @param mayEdit whether the job was able to change its file */
   record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
-    // If this version of the file is restored later, it must not inherit the cooldown of an earlier job.
+    // Clear any retry delay for this version of the file. It would otherwise apply again if the file is changed and
+    // later restored to this version.
     this.#cooldowns.delete(memo.identity);
     this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo) : undefined }, job, outcome);
     setAwaited(this.#stateDir, job, false);
@@ -297,7 +307,10 @@ export class Backlog {
     this.setup.reporter.report({ event: 'failed', file: memo.name, job, reason });
   }
 
-  /** Call this before reporting the outcome, because a script that reads the report may replace the file at once. */
+  /**
+   * Stores a job's outcome, and checks whether its file is still in the folder. Call this before reporting the outcome,
+   * because a script that reads the report may replace the file at once.
+   */
   #store(outcome: Memo): void {
     this.#memory.add(outcome);
     this.oldResults.noteOutcome(outcome.name);

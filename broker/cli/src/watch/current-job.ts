@@ -1,12 +1,13 @@
 /**
- * Gives each file name one current job, so that its results come from the file's present version.
+ * Runs the jobs for successive versions of a watched file in order, so that the results come from the newest version.
  *
- * When a file changes, the watch waits for the earlier version's job to end, collects the fingerprints of that job's
- * outputs, records the new job in its state file, and only then submits it. A later watch can thus find a job that is
- * still running, or that `reelhost retry` has queued again, even if the file has changed since.
+ * When a file changes, the watch waits for the earlier version's job to end, and collects the fingerprints of that
+ * job's outputs. It then records the new job in its state file, and only then submits it. A later watch can thus find a
+ * job that is still running, or that `reelhost retry` has queued again, even if the file has changed since.
  *
- * Two kinds of job have no such record, and are found again only while their file is unchanged: the job of a task
- * without `{out}`, whose outputs the watch does not know, and a job whose outcome a release before 0.12.0 never saw.
+ * Two kinds of job are missing from the state file, so a watch finds them again only while their file is unchanged:
+ * - the job of a task without `{out}`, because the watch does not know its outputs
+ * - a job submitted by a release before 0.12.0, if that watch stopped before it saw the outcome
  */
 import { fileErrorMessage, readOutputMarks } from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
@@ -42,9 +43,9 @@ export class CurrentJobs {
   ) {}
 
   /**
-   * Adds to `next` the fingerprints of the outputs that earlier jobs made for this file name. If the file has changed,
-   * also chooses its attempt number. Stores nothing, so the call can be repeated after an interruption.
-   * @returns the attempt to begin, or the job of the file's earlier version, which must end first
+   * Prepares the attempt `next` from the earlier jobs for the same file name. It adds the fingerprints of their outputs
+   * and, if the file has changed, chooses the attempt number. It stores nothing, so the call is safe to repeat.
+   * @returns the prepared attempt, or `waitFor` if a job for an earlier version of the file must end first
    * @throws UnrecordedJobError
    */
   async takeOver(client: BrokerClient, next: Attempt): Promise<Attempt | { readonly waitFor: JobHandle }> {
@@ -66,8 +67,9 @@ export class CurrentJobs {
       if (last.state !== 'done')
         for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
     }
-    // Start at attempt 0 if the name's previous file has left the folder, or was replaced while no watch ran. A file
-    // that returns unchanged, as on a reinserted memory card, then finds its old job.
+    // Start at attempt 0 if the previous file with this name has left the folder, or was replaced while no watch ran. A
+    // file that comes back unchanged, as on a reinserted memory card, then gets its old job id and is not processed
+    // again.
     const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
     const isBackupPending = last.displaces === true && last.state !== 'done';
     const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
@@ -76,8 +78,9 @@ export class CurrentJobs {
   }
 
   /**
-   * Protects the job from `reelhost clean` and, if the watch knows its results, records it as the file's current job.
-   * Call this before submitting the job. @throws UnrecordedJobError
+   * Protects the job from `reelhost clean`. If the watch knows where its jobs write their results, this also records
+   * the job in the state file. Call it before submitting the job.
+   * @throws UnrecordedJobError
    */
   async expect(client: BrokerClient, next: Attempt, job: string): Promise<void> {
     if (knowsResults(this.setup)) this.#record(next, await findJob(client, job));
@@ -88,7 +91,8 @@ export class CurrentJobs {
     const last = this.memory.of(next.name);
     const isSame = last?.identity === next.identity;
     try {
-      // Keep `edit`, because without its count a task that edits its file in place would be resubmitted for ever.
+      // Carry over `edit`, which counts the successive jobs during which the file has changed. Without that count, a
+      // task that edits its input file would be resubmitted for ever.
       const kept = { edit: last?.edit, ...(isSame && last.lostFolder === true && { lostFolder: true }) };
       // Do not record a completed job as unfinished, because another watch may already have recorded its success.
       if (typeof job === 'string' || job.state !== 'completed') this.memory.add({ ...next, ...kept, state: 'again' });
@@ -98,7 +102,10 @@ export class CurrentJobs {
     if (last !== undefined && !isSame) for (const id of jobsOf(last)) setAwaited(this.stateDir, id, false);
   }
 
-  /** Updates `known` from the state file, where a second watch with `--retry` may have recorded further attempts. */
+  /**
+   * Returns the file's record `known`, updated from the state file. Another watch that was started with `--retry` may
+   * have added later attempts there.
+   */
   #withRetries(known: Memo): Memo {
     if (known.state === 'done') return known;
     try {
@@ -125,23 +132,25 @@ export class CurrentJobs {
   }
 
   /**
-   * Chooses the first attempt number, and thereby the job id, for this version of the file. A file that was restored to
-   * an earlier version skips that version's old jobs, because their outputs have been replaced since. A job created
-   * after `supersededUpTo` is not old: a concurrent watch has submitted it, so it is reused.
+   * Chooses the first attempt number for this version of the file, which determines the job id.
+   *
+   * If the file was restored to an earlier version, the numbers of that version's old jobs are skipped, because their
+   * outputs have been replaced since. A job created after the time `supersededUpTo` is reused instead, because a
+   * concurrent watch has just submitted it.
    */
   async #firstAttempt(client: BrokerClient, { name, identity }: Attempt, supersededUpTo: number): Promise<number> {
     for (let attempt = 0; ; attempt += 1) {
       const id = jobIdOf(identity, attempt);
       const job = await findJob(client, id);
       if (job === 'not_found' || (job !== 'job_expired' && job.createdAt > supersededUpTo)) return attempt;
-      // Use the attempt number that a concurrent watch has stored. The job's creation time is less reliable, because a
-      // removed job has none, and the clock may have been set back.
+      // If a concurrent watch has stored an attempt number for this version, use it. The check of the creation time
+      // above can miss that watch's job, because a removed job has no such time and the clock may have been set back.
       const stored = this.memory.readStored(name);
       const isRemoved = job === 'job_expired';
       if (stored?.identity === identity && (isRemoved || (stored.supersededUpTo ?? 0) >= supersededUpTo))
         return stored.firstAttempt ?? 0;
-      // An earlier release stored no record of a running job. Only the job's marker file in `awaited/` then shows that
-      // a watch still expects its outcome.
+      // Keep the number of a removed job whose outcome a watch still awaits. Check the job's marker file in
+      // `awaited/`, because earlier releases did not record running jobs in the state file.
       if (isRemoved && isAwaited(this.stateDir, id)) return attempt;
     }
   }
@@ -156,9 +165,11 @@ function isSameFile(last: Attempt, next: Attempt): boolean {
 }
 
 /**
- * Whether `next` is a fresh copy of the file `last`, with the same size and mtime. A fresh copy can reuse an old inode
- * number, and then looks like an old file that was moved back. The creation time tells them apart, because only a fresh
- * copy is newer than the job of `last`. `begunAt` gives that job's time if the broker has removed the job.
+ * Whether the file of `next` is a fresh copy of the file of `last`, with the same size and mtime.
+ *
+ * A fresh copy can reuse an old inode number, and then looks like an old file that was moved back into the folder.
+ * Unlike that old file, it was created after the job of `last`. The job's time is `supersededUpTo`, or `last.begunAt`
+ * if the broker has removed the job.
  */
 function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): boolean {
   const hasCreationTime = next.birth !== next.inode;
@@ -166,7 +177,9 @@ function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): b
   return Number(next.birth) / NS_PER_MS > Math.max(supersededUpTo, last.begunAt);
 }
 
-/** The job ids from `firstAttempt` to `attempt`. All are needed, because `reelhost retry` can queue any again. */
+/**
+ * Returns the job ids of all attempts at this version of the file, because `reelhost retry` can requeue any of them.
+ */
 function jobsOf({ identity, attempt, firstAttempt = 0 }: Attempt): string[] {
   return Array.from({ length: attempt - firstAttempt + 1 }, (_, at) => jobIdOf(identity, firstAttempt + at));
 }

@@ -24,11 +24,15 @@ export class EncodeAttempts {
     }
   }
 
-  /** @returns the next step, and the counts to store. A final failure resets them, so `--retry` starts from zero */
+  /**
+   * Decides what the watch does after a failed encode, and returns that with the file's updated failure counts. The
+   * counts are reset when the file fails for good, so that `--retry` starts from zero.
+   */
   afterFailure(attempt: Attempt, failure: Failure): { next: NextStep; counts: Counts } {
     const { folder, options } = this.setup;
     const isDiskError = failure.type === DISK_UNAVAILABLE;
-    // Check the file too, because a watched folder that is a mount point still exists after an unmount.
+    // After a disk error, treat a missing file as a missing folder. If the watched folder is a mount point, it still
+    // exists after its disk is unmounted.
     const lostFolder = this.#lostFolder(attempt) || (isDiskError && statFile(folder, attempt.name) === undefined);
     const diskErrors = isDiskError && !lostFolder ? (attempt.diskErrors ?? 0) + 1 : attempt.diskErrors;
     const shortages = isShortage(failure) ? (attempt.shortages ?? 0) + 1 : attempt.shortages;

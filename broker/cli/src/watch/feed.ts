@@ -61,7 +61,10 @@ export interface Feed {
 
 const PLACEHOLDER = /\{(in|out|name)\}/g;
 
-/** @throws CommandError usage for flags that cannot work */
+/**
+ * Returns the `Feed` that submits each file's job: an ffmpeg job or, with `--task`, a job of that task.
+ * @throws CommandError with the exit code `usage` if the flags or the command are invalid
+ */
 export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
   if (flags.task === undefined) return ffmpegFeed(words, flags);
   if (words.length > 0 || presetOrder(flags) !== undefined)

@@ -22,7 +22,10 @@ export class FileIdentities {
     return stored !== usual && stored === identityOf(this.command, file, this.#keepsInodes) ? stored : usual;
   }
 
-  /** @param keepsInodes the files will have the same inode numbers after the next mount */
+  /**
+   * Call this with each listing of the folder, so that file identities omit inode numbers where those are unstable.
+   * @param keepsInodes whether the files will have the same inode numbers after the next mount
+   */
   noteListing(files: readonly WatchedFile[], keepsInodes: boolean): void {
     this.#keepsInodes = keepsInodes;
     if (keepsInodes) return;

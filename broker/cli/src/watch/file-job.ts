@@ -12,7 +12,7 @@ import type { Attempt } from './backlog.js';
 import type { Arrival, Feed } from './feed.js';
 import { jobIdOf } from './identity.js';
 
-/** The job of an earlier attempt that `reelhost retry` has queued again, unless it has failed once more. */
+/** Finds an earlier job of the file that `reelhost retry` has queued again. Ignores failed and cancelled jobs. */
 export async function findRetried(
   client: BrokerClient,
   { identity, attempt, firstAttempt = 0 }: Attempt,
@@ -54,7 +54,10 @@ export async function continueSteps(
   return undefined;
 }
 
-/** Whether the job's script has asked for a finished step with other arguments, which only a new job can run. */
+/**
+ * Whether the job's script has called an already finished step with different arguments. Retrying the job cannot run
+ * that step again, so the file needs a new job.
+ */
 export async function hasChangedStep(client: BrokerClient, id: string): Promise<boolean> {
   const steps = await readStepViews(client, id);
   if (steps.some(({ changed }) => changed !== undefined)) return steps.some(({ changed }) => changed);
@@ -63,8 +66,8 @@ export async function hasChangedStep(client: BrokerClient, id: string): Promise<
 }
 
 /**
- * Returns the value for `Memo.wasDone`: true if the job has succeeded, and false if it does not exist. For a job in any
- * other state it is undefined, because a later attempt at the same file may have succeeded.
+ * Checks whether the job has already succeeded, for `Memo.wasDone`. Returns false only if the job does not exist. If it
+ * exists but has not succeeded, the answer is undefined, because a later job for the same file may have succeeded.
  */
 export async function wasDone(client: BrokerClient, id: string): Promise<boolean | undefined> {
   const [job] = await findEntries(client, id);

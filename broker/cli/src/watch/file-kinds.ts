@@ -11,7 +11,10 @@ const MEDIA = setOf(`
   3ga aac ac3 aif aifc aiff amr ape au bwf caf dts eac3 ec3 flac m4a m4b m4r mka mp2 mp3 mpa oga ogg oma opus ra spx tak
   thd tta w64 wav weba wma wv
 `);
-/** Subtitles, descriptions, checksums, and the indexes, thumbnails and previews of cameras and discs. */
+/**
+ * The extensions of sidecars, which are files that accompany a media file: subtitles, descriptions, checksums, and the
+ * indexes, thumbnails and previews that cameras and discs add.
+ */
 const SIDECARS = setOf(`
   ass idx lrc smi srt ssa sub sup vtt
   cue description edl ini json log md5 mhl nfo sfv sha1 sha256 txt url vsmeta xml xmp
@@ -39,7 +42,10 @@ export function isHousekeeping(name: string, isFolder: boolean): boolean {
   return isBackup(name) || HOUSEKEEPING.has(name.toLowerCase()) || /^found\.\d{3}$/i.test(name);
 }
 
-/** @param mediaStems the {@link stemOf} of each media file in the same folder */
+/**
+ * Whether the file only accompanies a media file, as subtitles and cover images do.
+ * @param mediaStems the {@link stemOf} of each media file in the same folder
+ */
 export function isSidecar(name: string, mediaStems: ReadonlySet<string>): boolean {
   const [stem, extension] = [stemOf(name), extensionOf(name)];
   return SIDECARS.has(extension) || (IMAGES.has(extension) && (mediaStems.has(stem) || ARTWORK.test(stem)));

@@ -36,8 +36,8 @@ export class FolderPresence {
    */
   findMissing({ folder, out }: WatchPaths, create?: string): MissingFolder | undefined {
     const missingOut = out === '' ? undefined : this.#checkOut(out, create);
-    // If both folders are missing, keep the `reason` that tells the user to mount the output folder's disk. The watched
-    // folder may be on that disk too, and a user who created it anew would write into the empty mount point.
+    // If both folders are missing, report the watched folder, but keep any advice to mount the output folder's disk.
+    // The watched folder may be on that disk too. A user told to create it would write into the empty mount point.
     return isReachable(folder) ? missingOut : { ...missingOut, which: 'folder' };
   }
 

@@ -29,7 +29,10 @@ export interface WatchedFile {
   readonly mark: string;
   readonly inode: string;
   readonly device: string;
-  /** The file's creation time, or else its inode number, which a new file may reuse. A save in place keeps both. */
+  /**
+   * Tells this file from another with the same name, and stays the same when the file is overwritten in place. It is
+   * the creation time or, where that is unavailable, the inode number, which a new file may reuse.
+   */
   readonly birth: string;
   /** The later of the file's mtime and ctime, in Unix milliseconds. */
   readonly changedAt: number;
@@ -43,8 +46,8 @@ export interface Scan {
   /** Files whose names are not UTF-8, so that no program of ours can open them. */
   readonly unnamed: readonly string[];
   /**
-   * The entries skipped for any other reason. Omits the output folder, and what `isSidecar` or `isHousekeeping`
-   * excludes.
+   * The entries that are skipped for any other reason, which the watch reports. It does not list those that are ignored
+   * silently: the output folder, sidecars (`isSidecar`) and system files (`isHousekeeping`).
    */
   readonly skipped: readonly Skipped[];
   /**
@@ -96,7 +99,7 @@ export function scanFolder(
   const unnamed: string[] = [];
   const skipped: Skipped[] = [];
   const sources = new Map([[folder, statSync(folder, { bigint: true })]]);
-  /** @returns why the entry is skipped */
+  /** Adds one entry to the listing, or scans it if it is a subfolder. Returns a reason if it belongs in `skipped`. */
   const take = (entry: Dirent, name: string, depth: number): string | undefined => {
     const path = join(folder, name);
     const seen = lstatSync(path, { bigint: true, throwIfNoEntry: false });

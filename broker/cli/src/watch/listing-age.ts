@@ -7,7 +7,7 @@ import { type BigIntStats, lstatSync } from 'node:fs';
 import { isAsListed, isFat, isRemote, type Scan } from './folder.js';
 
 const MAX_AGE_MS = 60_000;
-/** A second change within one tick of a file system's clock leaves the same times. The coarsest tick is 2 s. */
+/** The coarsest resolution of file timestamps. Two changes within this time may leave the same timestamp. */
 const TICK_MS = 2_000;
 /** The newest files are the likeliest to be overwritten, so this many of them are checked one by one. */
 const RECENT_FILES = 100;

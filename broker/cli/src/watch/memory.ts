@@ -34,8 +34,8 @@ export interface Memo {
   /** How often this version of the file was tried before. The job id is derived from this number. */
   readonly attempt: number;
   /**
-   * The attempt number at which this version of the file started. Lower numbers were used before the file was changed
-   * and then restored, and do not count as tries. Since 0.12.0.
+   * The attempt number at which this version of the file started. It is above 0 if the file was changed and then
+   * restored, because this version's old jobs have used the lower numbers. Those do not count as tries. Since 0.12.0.
    */
   readonly firstAttempt?: number | undefined;
   /** When the broker created the last job for an earlier version of the file, in Unix milliseconds. Since 0.12.0. */
@@ -64,10 +64,11 @@ export interface Memo {
   /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
   readonly lostFolder?: boolean;
   /**
-   * True if this attempt's job had already succeeded before the file reappeared in the folder. The outputs may then not
-   * be this file's, because the job of another file with this name may have replaced them. Since 0.11.0.
+   * True if the file has come back to the folder, and its job had already succeeded before that. The outputs may then
+   * belong to another file that had this name in the meantime. Since 0.11.0.
    *
-   * Since 0.12.0 a new job stores false, so that a restarted watch does not mistake its success for an earlier one.
+   * Since 0.12.0, the watch stores false for a job that does not exist yet. A restarted watch would otherwise mistake
+   * that job's success for one from before the file came back.
    */
   readonly wasDone?: boolean | undefined;
 }
@@ -87,8 +88,8 @@ export interface Edit {
   /** Whether the change is attributed to the task, so that it triggers no new job. */
   readonly isOwn: boolean;
   /**
-   * Whether an earlier job of this watch has succeeded without changing its file. Each `Edit` repeats this fact,
-   * because the record of that job may be dropped when the state file is compacted.
+   * Whether an earlier job of this watch has succeeded without changing its file, which shows that the task does not
+   * edit every file. Each `Edit` stores this, because compacting the state file may drop that job's record.
    */
   readonly isUnusual: boolean;
 }

@@ -20,8 +20,9 @@ import { removeAbandonedCopies } from './unfinished-copies.js';
 export class OldResults {
   #hasListed = false;
   /**
-   * The known files that were missing when the watch started. They are recorded as gone only at the first listing,
-   * where a full disk causes a retry (except under `--once`). During the start, that error would end any watch.
+   * The files from earlier runs that were missing when the watch started. They are written to the state file only at
+   * the first listing, because a full disk during the start would end the watch. A failed listing is retried instead,
+   * except under `--once`.
    */
   #goneAtStart: readonly string[] = [];
   /** The stored records of files that were replaced by another file of the same name while no watch ran. */
@@ -34,7 +35,10 @@ export class OldResults {
     private readonly identityOf: (file: WatchedFile) => string,
   ) {}
 
-  /** Whether backups are on and the existing results for this name may come from another file. */
+  /**
+   * Whether the existing results for this file name need a backup, because they may come from another file. Always
+   * false with `--no-backup`. For `displaces`, see `Memo.displaces`.
+   */
   needBackup(name: string, displaces = false): boolean {
     return this.setup.options.backup !== false && (displaces || this.memory.hasGone(name));
   }
@@ -85,7 +89,10 @@ export class OldResults {
     this.#note(file === undefined ? [] : [file], [name]);
   }
 
-  /** @throws the error of the file system */
+  /**
+   * Backs up the existing results for a file name before its task runs, and removes the name from the `gone` list.
+   * @throws the file system's error
+   */
   async backUpForTask(file: string, job: string, outName: string): Promise<void> {
     const backups = await backUpResults(join(this.setup.out, outName));
     if (backups.length > 0)

@@ -10,7 +10,7 @@ import { extname, join } from 'node:path';
 import { appendDurably, fileErrorMessage } from '@reelhost/daemon/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** `file` is the absolute path of a source, and `out` is relative to the output folder. */
+/** Assigns an `{out}` to a watched file. The path `file` is absolute, and `out` is relative to the output folder. */
 export interface Claim {
   readonly file: string;
   readonly out: string;
@@ -27,7 +27,10 @@ export class OutNames {
     this.#readNewClaims();
   }
 
-  /** Returns `name` without its extension or, if another file has claimed that, `a-docx`, `a-docx-2` and so on. */
+  /**
+   * Returns the file's `{out}`, and reserves one if it has none yet. A file `a.docx` gets `a` or, if other files have
+   * taken that, the first free one of `a-docx`, `a-docx-2` and so on.
+   */
   claim(file: string, name: string, birth?: string): string {
     for (;;) {
       this.#readNewClaims();

@@ -50,7 +50,10 @@ export class Reporter {
   #line: ProgressLine | undefined;
   readonly #lastReported = new Map<string, string>();
 
-  /** With the listener `up`, no progress line is drawn, and timestamps are left to `reelhost up`. */
+  /**
+   * @param listener who reads the output. A `terminal` gets sentences with timestamps and a progress line.
+   *   `reelhost up` gets only the sentences, because it adds its own timestamps. A `program` gets JSON lines
+   */
   constructor(private readonly listener: 'terminal' | 'up' | 'program') {}
 
   report(event: WatchEvent): void {
@@ -85,7 +88,10 @@ export class Reporter {
   }
 }
 
-/** @param isOfHost whether the watch comes from a `[[watch]]` table, which has no `--retry` */
+/**
+ * Returns the sentence that describes an event.
+ * @param isOfHost whether `reelhost up` runs the watch from a `[[watch]]` table. The user then cannot add `--retry`
+ */
 function formatEvent(event: WatchEvent, isOfHost: boolean): string {
   switch (event.event) {
     case 'watching':

@@ -21,8 +21,9 @@ export function outputsOf(result: unknown): { readonly path: string; readonly by
 /**
  * Returns the fingerprints of the job's outputs that nobody has edited since an executor wrote them. If the executor
  * has stored no fingerprints, an output counts as unedited if it has the size given in `result`.
- * @param known the fingerprints of earlier results for this file name, which also count as unedited. A file that is put
- *   back into the folder reuses its old job, and another file's job may have rewritten the outputs since
+ * @param known the fingerprints of other jobs' results for this file name. An output that matches one is unedited too,
+ *   because such a job may have rewritten it. That happens when a file leaves the folder, returns and reuses its old
+ *   job
  */
 export function resultFingerprints(stateDir: string, job: string, result: unknown, known: readonly string[]): string[] {
   const noted = readOutputMarks(stateDir, job);
@@ -35,9 +36,10 @@ export function resultFingerprints(stateDir: string, job: string, result: unknow
 }
 
 /**
- * Returns the output fingerprints to store after a job has succeeded. Besides the job's `own`, they cover old segments
- * that remain on disk because the new playlist is shorter, so that a later, longer playlist may overwrite those.
- * @param wasOfAnother the earlier results came from another file of this name, so their segments still need a backup
+ * Returns the output fingerprints to store after a job has succeeded. If the job wrote a shorter playlist than the last
+ * one, some old segments remain on disk. Their fingerprints are kept too, so that a later job may overwrite them.
+ * @param own the fingerprints of this job's outputs
+ * @param wasOfAnother whether the old segments came from another file with this name, and so still need a backup
  */
 export function fingerprintsAfter(
   earlier: Fingerprints,

@@ -3,8 +3,8 @@
 /** The fraction of the elapsed time that scanning should take at most, however many files there are. */
 const SCAN_SHARE = 0.05;
 /**
- * The longest pause after a single slow scan, which may only have waited for a hung network share. A longer pause
- * requires that the previous listing of the folder was slow too.
+ * Limits the pause after one slow scan, because a network share may only have hung for a moment. The pause can be
+ * longer if the previous listing of the folder was slow too.
  */
 const MAX_FIRST_PAUSE_MS = 60_000;
 

@@ -12,7 +12,8 @@ const MISSING: Fingerprint = { ino: 0, size: 0, mtimeMs: 0 };
 
 export class StateFile {
   /**
-   * The file's fingerprint after our last write. Undefined once a write has failed or found another process's change.
+   * The fingerprint that the state file should have if no other process has written to it. It is undefined if our last
+   * write failed, or noticed another process's change.
    */
   #expected: Fingerprint | undefined;
 
@@ -20,7 +21,7 @@ export class StateFile {
     this.#expected = this.#fingerprint();
   }
 
-  /** Whether the file holds exactly what it held at the construction, with this object's writes applied. */
+  /** Whether no other process has changed the file since this object was created. False when in doubt. */
   hasOnlyOwnChanges(): boolean {
     if (this.#expected === undefined) return false;
     const { ino, size, mtimeMs } = this.#fingerprint();

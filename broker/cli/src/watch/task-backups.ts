@@ -50,8 +50,10 @@ const TIME_STEP_NS = 1_000_000n;
 const DIGEST_LENGTH = 8;
 
 /**
+ * Backs up those results of a task that have changed since their latest backups.
  * @param out the absolute `{out}`. The results are the files and folders `{out}` and `{out}.*`
- * @returns the paths of the new backups @throws the error of the file system
+ * @returns the paths of the new backups
+ * @throws the file system's error
  */
 export async function backUpResults(out: string): Promise<string[]> {
   const folder = dirname(out);
@@ -99,7 +101,8 @@ async function copyChanged(
   for (const result of results) {
     const stem = backupStem(`.${result}`);
     const hidden = byStem.get(stem) ?? [];
-    // Do not rely on a backup without a leading dot, because the task may remove it. Only avoid reusing its number.
+    // Compare the result only with hidden backups (`.NAME.~N~`), because the task may remove a visible one
+    // (`NAME.~N~`). The new backup's number must still be higher than those of both kinds.
     const numbers = [hidden, byStem.get(backupStem(result))].map((names) => backupNumber(names?.[0] ?? ''));
     const number = Math.max(...numbers, taken.get(result) ?? 0) + 1;
     const earlier = hidden.map((name) => Buffer.from(join(folder, name)));
@@ -155,8 +158,9 @@ async function isUnchanged(file: Entry, backup: Entry): Promise<boolean> {
     );
     return target === kept;
   }
-  // Compare the bytes if the mtime precedes the file's creation. A program such as tar has then set the mtime, so
-  // another file may share it, and renaming a folder can put that file at this path with an old ctime.
+  // Compare the bytes if the file's mtime is older than the file itself, as after extraction by tar. Two different
+  // files can then have the same mtime. The ctime check above can miss a swap of such files, because renaming a parent
+  // folder does not update their ctime.
   return theirs.isFile() && (ours.mtimeNs >= ours.birthtimeNs || (await haveSameBytes(file.path, backup.path)));
 }
 
@@ -194,7 +198,8 @@ async function copyDurably({ path, stats, within }: Change, to: Buffer, number: 
     }
     await flushFolder(to);
   }
-  // If the copy cannot get the original's group, drop the group permissions, so that no other group gains access.
+  // If the copy cannot get the original's group, drop the group permissions, so that the finished backup grants nothing
+  // to another group. Until the `chmod` below, a copied file still has the original's group permissions.
   const permissions = await fs.lchown(to, -1, Number(stats.gid)).then(
     () => 0o777,
     () => 0o707,

@@ -49,7 +49,10 @@ export async function withUnfinishedCopies<Result>(
   }
 }
 
-/** Never throws, because a leftover copy only wastes space. */
+/**
+ * Removes the unfinished copies that stopped watches have left in the folder. Never throws, because a leftover copy
+ * only wastes space.
+ */
 export async function removeAbandonedCopies(folder: string): Promise<void> {
   for (const name of await readdir(folder).catch(() => [])) {
     try {

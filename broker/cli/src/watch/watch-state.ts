@@ -7,7 +7,7 @@ import { commandKey, digest } from './identity.js';
 import { WatchMemory } from './memory.js';
 import { OutNames } from './out-names.js';
 
-/** Both folders are real paths. */
+/** The values that determine where a watch's state files are. Symbolic links in `folder` and `out` are resolved. */
 interface Watch {
   readonly folder: string;
   readonly out: string;

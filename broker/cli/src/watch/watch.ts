@@ -47,7 +47,10 @@ const HELD = '/';
 /** The key in `Reporter.isNews` for the warning that there is no sandbox. */
 const UNCONFINED = '/sandbox';
 
-/** @returns the exit code, which is 1 if a file has failed under `--once`, and otherwise 0 */
+/**
+ * Runs a watch until it is stopped or, with `--once`, until it has processed all files.
+ * @returns the exit code, which is 1 if a file has failed under `--once`, and otherwise 0
+ */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const feed = feedOf(words, { ...options, wait: options.once });
   const isSeen = process.stdout.isTTY === true && options.json !== true;
@@ -73,7 +76,10 @@ class Watcher {
   #isStopped = false;
   readonly #stopping = new AbortController();
   #isOpening = false;
-  /** Set if this watch itself runs as part of a job that blocks a watched file's job. The blocked job stays queued. */
+  /**
+   * The error that ends a deadlocked watch. A deadlock occurs if the watch runs inside a job, and a file's job cannot
+   * start until that outer job ends. The file's job stays queued.
+   */
   #deadlockError: CommandError | undefined;
   /** Set when a job ends or the watch stops, so that the poll loop skips its next sleep. */
   #isWoken = false;
@@ -108,8 +114,8 @@ class Watcher {
     if (options.attached !== true && !this.#isStopped) await this.#host();
     let wasBusy = false;
     while (!this.#isStopped) {
-      // Count the running jobs before the scan. The scan omits their files even if a job ends meanwhile, so a later
-      // count could make the watch seem idle.
+      // Count the running jobs before the scan, which leaves out their files. If a job ended during the scan, a later
+      // count would miss its file too, and the watch could wrongly seem idle.
       const inWork = this.#running.size;
       const { ready, waiting, growing } = await this.#scan(this.#isHeld() ? 0 : options.atOnce - inWork);
       // Check the mount, because the empty mount point of a removed memory card would look as if all files were done.
@@ -136,7 +142,10 @@ class Watcher {
     return Date.now() < this.#heldUntil;
   }
 
-  /** @returns the reason for the user, if a folder is missing */
+  /**
+   * Checks that the watched folder and the output folder exist. If one is missing, records that in the backlog and
+   * returns a message for the user.
+   */
   #checkFolders(): string | undefined {
     const missing = this.#presence.findMissing(this.setup);
     if (missing === undefined) return undefined;
@@ -246,9 +255,9 @@ class Watcher {
   }
 
   /**
-   * Backs up the earlier results that a task's job may overwrite.
-   * @returns whether the job may be submitted. False if a folder is missing. Also false if the backup fails for another
-   * reason, and the file is then recorded as failed
+   * Backs up the earlier results that a task's job may overwrite. If the backup fails although both folders exist, the
+   * file is recorded as failed.
+   * @returns whether the job may be submitted, which is false if the backup has failed or a folder is missing
    */
   async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
     // Skip the backup if another watch has already submitted the job, which may have overwritten the old results.

@@ -25,8 +25,8 @@ export function endUnserved(context: StepContext): void {
       continue;
     }
     const known = state.unserved.get(job);
-    // Restart the wait when the broker's state changes: executors need time to register again, and the replacement of
-    // an unresponsive broker needs time to start.
+    // Restart the timeout whenever the broker's state changes. Executors need time to register with a broker that has
+    // come back, and a new broker needs time to replace an unresponsive one.
     if (known?.broker !== broker) state.unserved.set(job, { since: now, broker });
     else if (now >= known.since + limitOf(context, job).ms) giveUp(context, job);
   }
@@ -41,7 +41,8 @@ function limitOf({ state }: StepContext, { jobType }: Assignment): { ms: number;
     return { ms, code: 'broker_unavailable', what };
   }
   const code = 'executor_unavailable';
-  // Give up at once if the executor cannot start after standby, because it has no work in progress to save.
+  // Do not wait for an executor that was stopped while idle (standby) and has failed to start again. It has no work in
+  // progress that waiting could save.
   return hasStandbyExecutor(state.standbyExecutors, jobType, 'failed')
     ? { ms: 0, code, what: `the executor of ${jobType} could not start after standby` }
     : {
