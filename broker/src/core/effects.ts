@@ -49,7 +49,10 @@ export type Effect =
       readonly offset: number;
       readonly data: string;
     }
-  /** Removes the environment and standard input of a job that has succeeded, or the whole order of a schedule. */
+  /**
+   * Removes the stored environment variables and standard input of a job that has succeeded. If `jobId` names the
+   * stored request (order) of a schedule, removes that whole request.
+   */
   | { readonly kind: 'closeOrder'; readonly jobId: string }
   /** Removes the output and the command files of a job that `remove` has dropped. */
   | { readonly kind: 'removeJobFiles'; readonly jobId: string }

@@ -207,7 +207,7 @@ function statsText(core: Core): string {
   let inFlight = 0;
   for (const peer of core.peers.values()) inFlight += takenSlots(core, peer);
   const { durability, finished, finishedSteps, ...journal } = core.world.facts();
-  // The unfinished jobs are all in memory, the others were counted by the journal.
+  // Start with the journal's counts of finished jobs. The loop below adds the unfinished jobs, which are all in memory.
   const jobs: Record<string, number> = { ...finished };
   const steps: Record<string, number> = { ...finishedSteps };
   const awaited = new Set<string>();

@@ -9,12 +9,13 @@ import type { Core } from '../state.js';
 import { waitingView } from './waiting.js';
 
 /**
- * Why a job that coordinates other jobs makes no progress. If it has work of its own (`isBusy`), returns what blocks
- * that work. Otherwise, if none of its parts runs, returns what blocks the next part.
+ * Returns why a coordinator makes no progress, or undefined if nothing blocks it. While it does work of its own
+ * (`isBusy`), that is the reason why this work waits. Otherwise it is the reason why its next part waits, unless one of
+ * its parts is running.
  */
 export function coordinatorWait(core: Core, { job, isBusy }: Execution): WaitingView | undefined {
   if (isBusy) return waitingView(core, job);
-  // Before the dispatcher has run, a part that is about to start would seem to wait.
+  // Give no reason while a round of dispatching is pending, because that round may start the next part.
   if (core.dispatchWanted || (core.executing.get(partsQueue(job.id)) ?? 0) > 0) return undefined;
   const part = nextPart(core, job);
   return part && waitingView(core, part);

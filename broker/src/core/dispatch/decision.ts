@@ -24,12 +24,12 @@ export type Reserved = Head & { readonly peer: Peer };
 export interface Round {
   readonly budget: Budget;
   /**
-   * The jobs whose executor has to start. They leave their lanes for this round, so that the jobs behind them can
-   * reserve the executor's other slots.
+   * The jobs that have reserved a slot of an executor on standby, and wait for it to start. They are taken out of their
+   * lanes for this round, so that the jobs behind them can reserve the executor's other slots.
    */
   readonly reserved: Reserved[];
   readonly withheld: WithheldJobs;
-  /** The demands of the jobs that wait only for the eviction of resident executors. */
+  /** The resources requested by the jobs that cannot start until a resident executor has been evicted. */
   readonly demands: Demand[];
 }
 

@@ -42,12 +42,15 @@ import { limitTime } from './time-limits.js';
 import { WithheldJobs } from './withheld-jobs.js';
 
 /**
- * How a round goes on after a job. `nextJob`: the job has left its lane, so the one behind it gets a decision too.
- * `otherLanes`: it stays, and blocks its lane. `newRound`: the heads of the lanes are out of date.
+ * What a round of dispatching does after it has handled the first job of a lane.
+ *
+ * - `nextJob`: the job has left its lane, so the round also considers the job behind it.
+ * - `otherLanes`: the job stays and blocks its lane, so the round continues with the other lanes only.
+ * - `newRound`: the first jobs of other lanes may have changed, so a new round must begin.
  */
 type Next = 'nextJob' | 'otherLanes' | 'newRound';
 
-/** How often a job checks whether its dependency, or its own last attempt, has finished stopping. */
+/** How often a waiting job checks whether the programs of its dependency, or of its own last attempt, have stopped. */
 const POLL_MS = 200;
 const DEADLOCK_CHECK_MS = 250;
 
@@ -59,8 +62,8 @@ export function dispatch(core: Core): void {
     const isOpen = !core.draining && core.degraded === null;
     const demands: Demand[] = [];
     keepReserved(core, isOpen ? runRound(core, demands) : []);
-    // Unload resident executors, or start them to learn their tasks, only after every due job was considered. Any of
-    // those jobs may need the executors or their resources.
+    // The calls below unload resident executors, or start them to learn their tasks. Make them only after a complete
+    // round, because a due job that was not considered yet may need those executors or their resources.
     if (!isOpen || core.dispatchWanted) continue;
     if (beginFirstStarts(core)) checkDeadlockSoon(core);
     for (const demand of demands) evictFor(core, demand);
@@ -70,12 +73,12 @@ export function dispatch(core: Core): void {
 }
 
 /**
- * Requeues the jobs that wait for their executor to start. They get lanes of their own, so that they are not stuck
- * behind a job that a pause blocks.
+ * Puts the jobs that wait for their executor to start back into the queue, and marks them as reserved. A reserved job
+ * may start during a pause, so it goes into a separate lane, where no paused job is ahead of it.
  */
 function keepReserved(core: Core, reserved: readonly Reserved[]): void {
-  // Clear the earlier reservations only after a complete round. A round that must be repeated may not have reached the
-  // jobs that hold them.
+  // Forget the slots that jobs reserved in earlier rounds only if this round was complete. A round that must be
+  // repeated may have ended before those jobs could reserve their slots again.
   if (!core.dispatchWanted) {
     for (const job of core.lanes.reserved.keys()) job.isReserved = false;
     core.lanes.reserved.clear();
@@ -197,9 +200,11 @@ function holdBack(core: Core, job: Job): void {
 }
 
 /**
- * Sets a waiting job's resources aside, so that later jobs cannot take them. A job that waits for a slot of its
- * executor or queue claims only if it is exclusive or has been short of resources before. Without the claim, later jobs
- * could starve such a job by taking the slot and the resources alternately.
+ * Sets a waiting job's resources aside, so that later jobs cannot take them.
+ *
+ * A job that only waits for a slot of its executor or queue normally claims nothing. It does claim if it is exclusive,
+ * or has been short of resources before. Otherwise later jobs could starve it, by taking the slot whenever the
+ * resources are free, and the resources whenever the slot is free.
  */
 function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget: Budget): void {
   if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
@@ -244,8 +249,8 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   inheritForeign(core, job);
   job.attempt++;
   job.isClaiming = false;
-  // If this job was interrupted before, stop the executor's prefetching. A crash in a prefetched job could lose this
-  // job's report, which would count as another interruption.
+  // If this job was interrupted before, stop sending jobs to its executor in advance (prefetching). Such a job could
+  // crash the executor before this job's report is sent, and this job would be charged another interruption.
   if (job.interruptions > 0) peer.quickTasks.clear();
   job.dueAt = null;
   core.counters.executed++;

@@ -14,8 +14,8 @@ import { stepRulesOf } from '../steps/step-rules.js';
 import { mayPin } from './pinned-sources.js';
 
 /**
- * The largest `timeout_ms` that an executor with `reelhost.1` gets. It fits a 32-bit timer; a longer timeout would end
- * the connection of a Python executor of 0.2.0.
+ * The largest `timeout_ms` that is sent to an executor with the protocol extension `reelhost.1`. It fits a 32-bit
+ * timer. An executor built with release 0.2.0 of the Python SDK would lose its connection over a longer timeout.
  */
 const MAX_SENT_TIMEOUT_MS = 24 * 86_400_000;
 

@@ -1,8 +1,10 @@
 /**
  * Starts each resident executor whose tasks are still unknown, so that it registers them. No job can trigger this first
- * start. The executor queues for its resources ahead of all jobs. After a failed start it queues behind the waiting
- * jobs, so that it cannot starve them. An executor that keeps failing evicts another one only rarely, unless a job may
- * need it.
+ * start, because the broker does not know yet which jobs the executor serves.
+ *
+ * The executor queues for its resources ahead of all jobs. After a failed start it queues behind the waiting jobs, so
+ * that it cannot starve them. If its starts keep failing, it may evict another resident executor only once per
+ * {@link BROKEN_TRY_EVERY_MS}. That limit is lifted while a due job has no executor, because the job may need this one.
  */
 import type { Needs } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
@@ -18,8 +20,9 @@ const FIRST_POSITION = { priority: Number.POSITIVE_INFINITY, order: 0 };
 /** After this many failed starts in a row, an executor counts as broken. */
 const BROKEN_AFTER_FAILURES = 3;
 /**
- * How often a resident executor whose starts keep failing may evict another one to try again. The broker must make
- * these tries itself. It has forgotten the executor's tasks, so no job from a gateway can trigger a start.
+ * How long a resident executor whose starts keep failing must wait before it evicts another one to try again. The
+ * broker retries on a timer because it has forgotten the executor's tasks, so no gateway sends a job that would start
+ * it.
  */
 const BROKEN_TRY_EVERY_MS = 600_000;
 
@@ -58,7 +61,8 @@ export function beginFirstStarts(core: Core): boolean {
     const waiter = core.holdWaiters.get(keyOf(resident));
     if (waiter === undefined) continue;
     isAwaited ||= hasUnservedWork(core);
-    // If running work may need this executor, ignore the queued jobs ahead of it. They may be waiting for that work.
+    // If a running job or an open session may need this executor, let the executor overtake the queued jobs. Those jobs
+    // may in turn be waiting for that job or session to end.
     const budget = isAwaited ? new Budget(core) : budgetAt(core, waiter, waiter.needs);
     if (budget.lack(waiter.needs) !== null) continue;
     if (blockingResidents(core, waiter).length > 0) evictFor(core, waiter);
@@ -81,7 +85,8 @@ function wantsFirstStart(core: Core, resident: Resident): boolean {
 }
 
 /**
- * Whether a resident executor whose starts keep failing postpones the next one, so as not to evict another executor.
+ * Whether to postpone the next start of a resident executor whose starts keep failing, because that start would evict
+ * another resident executor.
  */
 function defersToOthers(core: Core, resident: Resident): boolean {
   const { failures } = resident.record;

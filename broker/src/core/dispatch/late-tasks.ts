@@ -1,8 +1,9 @@
 /**
- * Restarts a resident executor to see whether it registers the task of a job that has no executor. The resident
- * executor's last process may have been stopped before it had registered all its tasks. The task name may simply be
- * mistyped, so the restart uses only resources that no other work wants. Other work can evict the executor once it has
- * started.
+ * Looks for a task that a due job needs but no executor has registered. A resident executor may have that task, if its
+ * last process was stopped before it had registered all its tasks. So the broker starts such an executor again.
+ *
+ * The job's task name may simply be mistyped, so this start uses only resources that no other work wants. Other work
+ * can evict the executor once it has started.
  */
 import { processNeeds } from '../model/resident.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';

@@ -1,7 +1,8 @@
 /**
- * Explains why a job waits when an ended job still occupies a plain Tay executor. Tay's Python client sends no report
- * after some errors of a task, and the broker cannot distinguish that from a task that still runs. So only the owner
- * can end such a wait. This file changes no state.
+ * Explains why a job waits when another job has ended, but still occupies an executor without the protocol extension
+ * `reelhost.1`. Tay's Python client sends no report after some errors of a task, and to the broker that looks like a
+ * task that still runs. Only the host's owner can end such a wait, by restarting the executor. This file changes no
+ * state.
  */
 import type { WaitingView } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
@@ -19,7 +20,8 @@ export function missingReportText(core: Core, job: Job, { reason, jobs = [] }: W
     if (execution === undefined || execution.extension) continue;
     if (jobs.includes(jobId) || servers.some((peer) => peer === execution.connection)) return unreported(execution);
   }
-  // After a reconnect, Tay's client may refuse jobs because it still counts work that the broker no longer tracks.
+  // After a reconnect, Tay's client may refuse new jobs because its slots are taken by jobs that the broker no longer
+  // tracks.
   const full = servers.find(({ refusingUntil, leaving }) => refusingUntil > core.now.mono && !leaving);
   if (full === undefined) return '';
   return `; executor ${full.name ?? full.runtimeId} refuses jobs; if that lasts, a restart of that executor frees its slots`;

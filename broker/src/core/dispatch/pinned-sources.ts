@@ -31,8 +31,9 @@ function sessionOf(core: Core, { definition: { sessionId } }: Job): Session | un
 }
 
 /**
- * Handles the end of replacing a session's pins with copies. `jobId` is the job that needed the copies. That job may
- * have been cancelled since, and another job may be waiting instead.
+ * Lets a session's waiting job continue once the session's pins have been replaced with copies. If the copying failed
+ * with `errorCode`, the job `jobId` that needed the copies fails. If that job was cancelled meanwhile and another one
+ * waits instead, the other job is queued again.
  */
 export function sessionUnpinned(core: Core, sessionId: string, jobId: string, errorCode: string | null): void {
   if (errorCode !== null) log(core, 'warn', 'session.unpin_failed', { sessionId, code: errorCode });

@@ -106,11 +106,11 @@ function ruleBlocker(
 ): Blocker | null {
   const { queue, sessionId } = job.definition;
   if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
-  // A resident executor that drains is not loaded again, not even for a session.
+  // If a draining resident executor is not running, do not start it again, not even for a job of an open session.
   if (peer.rules.draining === true && core.residents.get(needs?.shared?.executor ?? '')?.isActive === false)
     return 'stopping';
   if (sessionId !== null) return null;
-  // A job for which this executor is already being started counts as running, so no pause or drain blocks it here.
+  // If this executor is already being started for the job, treat the job as running, so no pause or drain blocks it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(core, ancestors, needs) !== undefined) return 'loan';
@@ -136,8 +136,8 @@ export function drainOrPauseBlocker(
   const isStopping = peer !== null && isDraining(core, peer);
   const isPaused = isPausedFor(core, job, peer);
   if (!isStopping && !isPaused) return null;
-  // If only this executor drains, even a client with `passive_wait` lets its job start. The restart of one executor
-  // waits for running jobs instead of interrupting them.
+  // Normally the job of a client that has set `passive_wait` stays blocked. It may start if only this executor drains
+  // and no pause applies, because the executor's restart waits for running jobs instead of interrupting them.
   const find = isPaused || core.policy.draining ? activeWaitersOf : waitersOf;
   const waiters = ancestors.length > 0 ? ancestors : find(core, job);
   if (isStopping && (waiters.length === 0 || awaitsSuccessor(core, peer))) return 'stopping';
@@ -145,9 +145,9 @@ export function drainOrPauseBlocker(
 }
 
 /**
- * Whether a draining executor may be stopped at any moment. It then gets no job, not even one that a running job waits
- * for. The answer is false while one of the executor's own jobs waits for other jobs, because its restart waits for
- * that job.
+ * Whether an executor is draining and may be stopped at any moment. Such an executor gets no job, not even one that a
+ * running job waits for. Returns false while a job on this executor waits for other jobs, because the executor is not
+ * restarted before that job has ended.
  */
 function awaitsSuccessor(core: Core, peer: Peer): boolean {
   if (peer.rules.draining !== true) return false;
@@ -189,9 +189,11 @@ function comesBefore(core: Core, a: Peer, b: Peer): boolean {
 }
 
 /**
- * The id of a cancelled or lost job whose programs must stop before `job` starts. A job that cleans up after its
- * dependencies waits for their programs. A step, or a job with steps, waits for those of its own last attempt. For work
- * that continues after it has reported its outcome, see `keepQueueSlot`.
+ * Returns the id of a job whose programs may still run and must stop before `job` starts, or undefined.
+ *
+ * - A cleanup job (`run_if`) waits for the programs of the jobs that it cleans up after.
+ * - A step, or a job with steps, waits for the programs of its own last attempt.
+ * - Any job waits for a while if its last attempt has reported an outcome but is still working. See `keepQueueSlot`.
  */
 export function stoppingDependency(core: Core, job: Job): string | undefined {
   let cleaned: Set<string> | undefined;

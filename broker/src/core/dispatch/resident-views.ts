@@ -22,7 +22,10 @@ export function evictionView(core: Core, demand: Demand): WaitingView {
   return { reason: 'resource', message: `resource ${resources.join(' and ')}, ${held}`, jobs: [], resources };
 }
 
-/** Names the idle resident executors that hold a wanted resource. A busy one is listed through its jobs instead. */
+/**
+ * Returns the name and state of each idle resident executor whose resources match `isCompetitor`. Busy executors are
+ * left out, because the waiting message names their jobs instead.
+ */
 export function idleHolders(core: Core, isCompetitor: (needs: Needs) => boolean): string[] {
   return [...core.residents.values()]
     .filter(
@@ -62,7 +65,10 @@ export function residentHolders(core: Core, resource: string): DemandView['holde
   });
 }
 
-/** Tells the supervisor which processes to start and to end. */
+/**
+ * Lists each resident executor that is loading, loaded or unloading, with its state. The supervisor (`reelhost up`)
+ * reads this list to learn which processes to start or stop.
+ */
 export function loadsView(core: Core): Pick<ResourcesView, 'loads'> {
   const loads = [...core.residents.values()].flatMap(({ name, load, record }) => {
     if (load === null) return [];

@@ -61,7 +61,10 @@ export function brokerError(type: BrokerFailure, message?: string): JobError {
   return { type, message: message ?? meaning, retryable, code: TAY_ERROR_CODES[type] ?? TASK_FAILED };
 }
 
-/** Handles the end of an execution: reported, refused or lost. `stopped` is false if it may still run. */
+/**
+ * Ends an execution, and applies `transition` to its job. Call it when the executor has reported an outcome, has
+ * refused the job, or was lost. Pass false for `stopped` if the work may still be running.
+ */
 export function endExecution(core: Core, execution: Execution, transition: Transition, stopped = true): void {
   // End the steps first, so that the execution keeps its resources for steps that are still stopping.
   endSteps(core, execution.job, transition);
@@ -99,7 +102,8 @@ function endSteps(core: Core, job: Job, transition: Transition): void {
   if (job.steps === null) return;
   const isCancelled = transition.to === 'cancelled' && transition.error.details === undefined;
   const open = [...job.steps];
-  // Unlink the steps first, so that their cancellations are not recorded as failures that a later attempt could replay.
+  // Clear `job.steps` before cancelling the steps. Otherwise each cancellation would be recorded as a failure of its
+  // step, and a later attempt could replay that failure.
   job.steps = null;
   abortSteps(core, open, isCancelled ? brokerError('cancelled', 'its parent has ended') : stepInterruption());
 }
@@ -185,7 +189,7 @@ function finish(core: Core, job: Job, end: Extract<Transition, { to: 'completed'
   job.resultBytes = job.result?.length ?? 0;
   job.error = end.to === 'completed' ? null : end.error;
   job.failure = failureOf(end);
-  // The error quotes the dependency's message, which another user may have written.
+  // This error quotes the dependency's error, so mark the job as `foreign` if another user influenced a dependency.
   if (job.error?.type === 'dependency_failed') inheritForeign(core, job);
   core.counters[end.to]++;
   if (job.step !== null) core.stepCounters[end.to]++;
@@ -244,7 +248,7 @@ function wakeHeld(core: Core, job: Job | undefined): void {
 export function jobDue(core: Core, job: Job): void {
   job.timer = null;
   if (job.blockers > 0) return;
-  // The job is already available if it was due before a dependency was retried.
+  // The job may be `available` already, if it became due and then had to wait again for a retried dependency.
   if (job.state !== 'available') moveJob(job, 'available');
   job.dueAt = null;
   makeReady(core, job);
@@ -339,8 +343,9 @@ function waitClause(detail: string | null): string {
 }
 
 /**
- * Ends an execution whose executor is gone and did not return. If the job may run again, it does, and the interruption
- * counts unless the stop was orderly. Any other job ends as `executor_lost`, because its progress is unknown.
+ * Ends an execution whose executor is gone and has not reconnected. The job is queued again if it may be repeated.
+ * Otherwise it fails, usually as `executor_lost`, because its progress is unknown. An orderly stop of the executor does
+ * not count towards `max_interruptions`.
  */
 export function interrupt(core: Core, execution: Execution): void {
   if (execution.phase === 'detached') return freeExecution(core, execution, true);
@@ -352,8 +357,9 @@ export function interrupt(core: Core, execution: Execution): void {
 }
 
 /**
- * Interrupts a script at once when the host's stop has failed the job that it waits for. The stop would end the script
- * soon anyway, but a script that ignores the failure could succeed before that, with only a part of its work done.
+ * Interrupts a running job, such as a script, that waits for a job which has just failed because the host is stopping.
+ * The stop would soon end the script anyway. But a script that ignores the failure could succeed before that, with only
+ * a part of its work done.
  */
 function interruptWaiter(core: Core, waiter: Execution): void {
   if (waiter.phase !== 'running' || waiter.connection?.rules.draining !== true) return;
@@ -364,7 +370,10 @@ function interruptWaiter(core: Core, waiter: Execution): void {
   for (const each of outer) interruptWaiter(core, each);
 }
 
-/** The transition of a job whose executor is gone, does not answer, or is draining while the job waits. */
+/**
+ * Logs an interruption, and returns the job's next state. The job times out instead if it had exceeded its timeout.
+ * Call it when the executor is gone or does not answer, or when the host's stop ends a job that waits for another.
+ */
 export function interruptedTransition(core: Core, execution: Execution): Transition {
   const { job, phase, runtimeId } = execution;
   core.counters.interrupted++;
@@ -374,12 +383,13 @@ export function interruptedTransition(core: Core, execution: Execution): Transit
 }
 
 /**
- * Whether an execution has exceeded its timeout unnoticed. After a restart of the broker no timer runs until the
- * executor reconnects, and a hung executor never does.
+ * Whether an interrupted execution has exceeded its timeout although no timer fired. After a restart of the broker, the
+ * timer runs only once the executor has reconnected, and a hung executor never reconnects. This is checked only for an
+ * executor with a `timeout_sec`.
  *
- * The answer is false if the executor may instead have died with its host. That is assumed if it is found dead during
- * the time allowed for reconnecting. Later, the answer can be true only if the cause of the loss is known, or if the
- * executor is disconnected and its pid is known.
+ * The executor may instead have died with its host before the timeout. So this returns false while the executor still
+ * has time to reconnect. Otherwise it needs a sign that the executor was alive: either the cause of its loss is known,
+ * or the broker has been waiting for it to reconnect and knows its pid.
  */
 function hasHungUntimed(core: Core, execution: Execution): boolean {
   const { awaySince, pid, cause } = execution;
@@ -387,7 +397,11 @@ function hasHungUntimed(core: Core, execution: Execution): boolean {
   return hasLived && !isInResumeWindow(core, execution) && isOverdue(execution, hostTime(core));
 }
 
-/** Whether an interruption costs the job no attempt. Only `max_interruptions` then limits how often it runs. */
+/**
+ * Whether the job may run again without using up an attempt after an unexpected loss of its executor. Only
+ * `max_interruptions` then limits how often it runs. After an orderly stop, {@link isRepeatable} decides instead, and a
+ * job that runs again loses no attempt either.
+ */
 export function restartsForFree({ job, session, idempotent, extension }: Execution): boolean {
   return session?.state !== 'lost' && (idempotent || (!extension && job.definition.sessionId === null));
 }

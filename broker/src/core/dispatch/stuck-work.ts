@@ -1,6 +1,7 @@
 /**
- * Finds work that still runs although its job has timed out, was cancelled or has its outcome. This file changes no
- * state. The supervisor replaces an executor whose work is overdue, and `health` reports work that blocks other jobs.
+ * Finds work that still runs although its job has timed out, was cancelled or has already reported its outcome. The
+ * supervisor replaces the executor if such work exceeds the executor's time limit, and `health` reports such work if it
+ * blocks other jobs. This file changes no state.
  */
 import type { StatsView } from '@reelhost/protocol/internal';
 import { isInResumeWindow } from '../jobs/executions.js';
@@ -32,7 +33,7 @@ export function stuckWork(core: Core): StuckWork[] {
       found.push({ job_id, execution_id, task, executor: terms.name ?? runtimeId, detached, overdue, blocking });
   };
   for (const run of core.executions.values()) {
-    // Wait for a pending report, because the work may have finished in time while the broker was down.
+    // Skip an execution whose report may still arrive. It may have finished in time while the broker was down.
     const awaitsReport = isInResumeWindow(core, run) || run.connection?.owed.includes(run.executionId) === true;
     if (run.phase !== 'detached' && !awaitsReport) add(run, run.job.id, run.job.definition.task);
   }
@@ -58,7 +59,8 @@ function waitsBehind(core: Core, job: Job, { jobId, run }: Hold): boolean {
   if (reason === 'slot') return serversOf(core, job).some(({ runtimeId }) => runtimeId === run.runtimeId);
   // Count the executor's resources too, because a resident executor keeps them until this work has stopped.
   const held = mergeNeeds(run.terms.needs, core.policy.executors.get(run.terms.name ?? '')?.needs ?? null);
-  // A job without an executor may be for a resident executor that needs resources to start and register its tasks.
+  // If the job has no executor, it may need a resident executor that has not registered its tasks yet. So treat the job
+  // as waiting for the resources that such executors need in order to start.
   const wanted = reason === 'executor' ? resourcesOfFirstStarts(core) : resources;
   return jobs.includes(jobId) || wanted.some((name) => countOf(held?.uses ?? {}, name) > 0);
 }

@@ -52,8 +52,8 @@ function causeView(core: Core, job: Job): WaitingView | undefined {
 }
 
 /**
- * Reports that a coordinator's own work waits for a running whole-host job. A whole-host job that is one of the
- * coordinator's parts does not count.
+ * Returns the waiting reason of a coordinator that has work of its own to do while an exclusive job holds the host.
+ * Returns undefined in all other cases, and ignores exclusive jobs that are the coordinator's own parts.
  */
 function busyView(core: Core, job: Job): WaitingView | undefined {
   if (![...core.coordinators].some((each) => each.job === job && each.isBusy)) return undefined;

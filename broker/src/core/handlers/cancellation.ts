@@ -35,10 +35,11 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
   let isStopped = !executions.some((execution) => execution.connection === null && !hasEnded(core, execution));
   if (!isFinal(job.state)) {
     job.cancelId = request.cancel_id ?? job.cancelId;
-    // Record that another user has influenced the job, because the timing of a cancel decides where its output ends.
+    // Mark the job if a user other than the owner cancels it. By timing the cancel, that user chooses where the job's
+    // output is cut off.
     if (peer.isForeign) markForeign(core, job, 'cancelled');
-    // A parent job's script cancels its own step when, for example, a signal ends the script. Every cancel from inside
-    // the parent counts as an interruption, so that the parent's next attempt may continue the work.
+    // If the cancel comes from the step's own parent job, treat it as an interruption, so that the parent's next
+    // attempt may continue the step's work. A parent's script sends such a cancel when a signal ends it, for example.
     if (peer.withinJob === job.step?.parent) abortSteps(core, [job], stepInterruption('its parent has stopped it'));
     else abort(core, job);
   }

@@ -4,9 +4,9 @@
  * the hold, and the reply says whether a job is waiting for its resources. A waiting client keeps its queue positions
  * (hold-positions.ts) as long as it repeats the request, so that later jobs cannot starve it.
  *
- * The hold's journal row stays after a release until the connection closes, so only the first `hold` waits for the
- * disk. A restarted broker therefore counts the resources as held until the client reconnects or dies, or the hold
- * expires.
+ * A hold stays in the journal after `release`, until the client's connection closes. That spares later `hold` requests
+ * a write to disk. In return, a restarted broker assumes that the resources are still held, until the client reconnects
+ * or dies, or the hold expires.
  */
 import { usesFault } from '@reelhost/protocol';
 import { dispatch } from '../dispatch/dispatch.js';
@@ -35,8 +35,8 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const present = core.holds.get(key);
   const demand = demandOf(core, request);
   core.holds.delete(key);
-  // `waiters` numbers the client's waiting pieces of work, each of which has a queue position. A request with only
-  // `waits` gets one position, and gives it up when the hold is granted.
+  // `request.waiters` has a number for each of the client's waiting operations, such as model requests. Each gets its
+  // own queue position. A request that only sets `waits` gets one position, and loses it when the hold is granted.
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
   const positions = positionsOf(core, key, waiters, demand.needs, present !== undefined);
   const [first = null] = positions.values();
@@ -128,8 +128,8 @@ function keep(core: Core, peer: Peer, request: Request, demand: Demand, present:
       : { pid: stored.run.pid, mark: stored.run.terms.mark };
   const { pid = null, mark = null } = found || {};
   const terms: ExecutionTerms = { ...NO_TERMS, ...demand, identity: key, mark };
-  // Store the hold's clock as paused, so that a restarted broker allows the full timeout. A running clock would expire
-  // too early, because extending the hold does not update its journal row.
+  // Store the hold with no time used and its clock paused, so that a restarted broker grants it the full timeout.
+  // Extending a hold does not update the journal, so with a running clock the hold would expire too early.
   const clock = { since: hostTime(core), heldAt: hostTime(core) };
   const startedAt = present?.run.startedAt ?? core.now.wall;
   const run = { executionId: key, runtimeId: peer.runtimeId, pid, extension: true, idempotent: false, startedAt };
@@ -143,7 +143,8 @@ function keep(core: Core, peer: Peer, request: Request, demand: Demand, present:
     releaseHold(core, key);
   });
   core.holds.set(key, hold);
-  // A policy reload may have taken units from the hold, and waiting jobs can use them now.
+  // Dispatch again if an existing hold has changed. After a reload of the policy it may cover fewer units, and waiting
+  // jobs can use the rest.
   core.dispatchWanted ||= present !== undefined && !isStored;
   peer.hold = hold;
 }

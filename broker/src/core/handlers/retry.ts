@@ -77,8 +77,8 @@ function retryFault(core: Core, job: Job): RetryFault | null {
 }
 
 /**
- * Searches job `rootId` and the dependents that failed because of it. Returns the id of the first one that has an
- * order, and so runs the owner's command or uses the owner's environment variables.
+ * Returns the id of the first job with an order (a stored request of the host's owner) among job `rootId` and the
+ * dependents that failed because of it. Such a job runs the owner's command or uses the owner's environment variables.
  */
 function firstWithOrder(core: Core, rootId: string): string | undefined {
   const dependentsOf = dependentsFinder(core);
@@ -98,7 +98,8 @@ function reviveDependents(core: Core, rootId: string, script: string | null): st
       // An unfinished dependent, such as a cleanup job that has not run yet, must wait for the outcome of the retry.
       if (core.jobs.has(job.id)) {
         link(core, job);
-        // A requeued dependency may have been skipped at once, so check now whether to skip this job too.
+        // The dependency that was just requeued may have been skipped at once. This job may then have nothing left to
+        // wait for, so check now whether it must be skipped too.
         if (job.blockers === 0 && isNeedless(core, job)) applyTransition(core, job, SKIPPED);
       } else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
         ids.push(replace(core, job, script).id);

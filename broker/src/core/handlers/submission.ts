@@ -127,7 +127,8 @@ function tooLarge(core: Core, peer: Peer, request: Enqueue, what: string, limit:
 function mayEnqueue(core: Core, peer: Peer, request: Enqueue, session: Session | null): boolean {
   const { maxLiveJobs, maxSecretsHeld } = core.settings;
   const fault = request.session_id === undefined ? null : sessionFault(request.session_id, session, request.task);
-  // A stopping broker still stores a step for the next broker, because a refusal would fail the running parent.
+  // Accept a step even while the broker is stopping, because a refusal would fail its running parent. The step is
+  // stored, and can run after the broker has restarted.
   const refuses = request.options.parent === undefined ? refuseNewWork : refuseUnstorable;
   if (fault !== null) refuse(core, peer, request, ...fault);
   else if (refuses(core, peer, request, session === null)) return false;

@@ -40,8 +40,8 @@ export function isNeedless(core: Core, job: Job): boolean {
 }
 
 /**
- * Returns the ids that a `run_if` job cleans up after: its dependencies, and recursively the dependencies of each one
- * that ended as `dependency_failed`.
+ * Returns the ids of the jobs that a cleanup job (`run_if`) cleans up after. These are its dependencies. If one of them
+ * ended as `dependency_failed`, that job's dependencies are included too, and so on.
  */
 export function cleansUpAfter(core: Core, { definition }: Job): Set<string> {
   const ids = new Set(definition.runIf === undefined ? [] : definition.after);

@@ -37,7 +37,10 @@ export function detachExecution(core: Core, job: Job): void {
   else keepLeftover(core, execution);
 }
 
-/** Handles an execution whose work continues after it has reported its outcome. Its session may take the next job. */
+/**
+ * Keeps the resources and queue slot of an execution that has reported its outcome but is still working. If it belongs
+ * to a session, frees that session for its next job.
+ */
 export function outlastJob(core: Core, execution: Execution): void {
   if (execution.session !== null) execution.session.runningExecution = null;
   execution.session = null;
@@ -49,8 +52,9 @@ export function executionOf(core: Core, job: Job): Execution | null {
 }
 
 /**
- * Whether an execution without a connection counts as ended. That is so if its executor's process is dead, or if the
- * executor cannot resume it for lack of `reelhost.1`. Any other disconnected executor may still report.
+ * Whether the broker can stop waiting for an execution whose executor is disconnected. It can if the executor's process
+ * is dead, or if the executor lacks the protocol extension `reelhost.1` and so cannot resume an execution. Any other
+ * executor may still reconnect and report.
  */
 export function hasEnded(core: Core, execution: Execution): boolean {
   return !execution.extension || isDead(core, execution.pid, execution.terms.mark);
@@ -62,8 +66,8 @@ export function isInResumeWindow(core: Core, { awaySince }: Execution): boolean 
 }
 
 /**
- * Whether a job is really running. In a temporary broker this is false for an `executing` job that died with its host,
- * which keeps that state until the next host decides how it continues.
+ * Whether a job is running now. Its state alone can mislead in a temporary broker: a job that died with its host may
+ * still be `executing`, because what happens to it is decided only when the host starts again.
  */
 export function runsNow(core: Core, job: Job): boolean {
   const execution = core.isBorrowed ? executionOf(core, job) : null;

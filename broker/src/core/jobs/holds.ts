@@ -52,8 +52,9 @@ export function keepQueueSlot(core: Core, hold: Hold, queue: string): void {
 }
 
 /**
- * Whether the job's next attempt and cleanup jobs (`run_if`) must still wait for this hold's work, or for that of its
- * steps.
+ * Whether this hold still delays its job's next attempt and its job's cleanup jobs (`run_if`). It does while the
+ * execution may still run without having reported an outcome, and while `keepQueueSlot` keeps its queue slot. It also
+ * does as long as the hold of one of its steps causes such a delay.
  */
 export function delaysFollowers(core: Core, { run, turnIn, awaitsSteps }: Hold): boolean {
   if (turnIn !== null || !(run.terms.hasOutcome || awaitsSteps)) return true;
@@ -105,9 +106,11 @@ export function recordSessionStopped(core: Core, { sessionId }: Hold, stopped: b
 }
 
 /**
- * Returns how much longer a hold restored from the journal is exempt from its executor's `timeout_sec`. The work may
- * have ended while the broker was down, and the executor needs time to report that. A hold without a known process gets
- * no grace, because it would expire before it could be reported as overdue.
+ * Returns the remaining grace period, in ms, of a hold that was restored from the journal. During that period its work
+ * is not reported as exceeding the executor's `timeout_sec`. The work may have ended while the broker was down, and the
+ * executor needs time to reconnect and say so.
+ *
+ * A hold whose process is unknown gets no grace period. It would expire as that period ends, and never be reported.
  */
 export function remainingGraceMs(core: Core, { run, leftAt, connection }: Hold): number {
   if (run.terms.limit === undefined || run.pid === null || leftAt !== null || connection !== null) return 0;
@@ -124,8 +127,8 @@ export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mo
   if (terms.needs === null && !extension) return releaseHold(core, executionId);
   const elapsedMs = clock === null ? 0 : usedMs(clock, hostTime(core));
   const allowedMs = hold.timeoutMs + (terms.limit?.stopMs ?? 0);
-  // Ignore `hasOutcome` (work that continues after its report). Other jobs would wait only for its executor's slot, and
-  // a disconnected executor has no slots.
+  // Work that continues after its report (`hasOutcome`) is no reason to keep the hold longer. Other jobs would wait
+  // only for the slot that it occupies, and a disconnected executor has no slots.
   const leftMs = isAwaited({ ...terms, hasOutcome: undefined })
     ? Math.max(remainingGraceMs(core, hold), allowedMs - elapsedMs)
     : 0;
@@ -162,10 +165,13 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
 }
 
 /**
- * Checks the holds of executions that the broker gave up while their executor was disconnected. A hold is released if
- * the executor's `resume` list shows that the work has ended. For running work, the broker asks the executor for a
- * report if {@link isAwaited} is true, or the job has a session or steps. Holds of other running work are left to
- * expire.
+ * Compares the `resume` list of a reconnected executor with the holds of those of its executions that the broker has
+ * already given up on.
+ *
+ * - If the list shows that the work has ended, the hold is released.
+ * - If the work still runs and something waits for it, the hold stays until the executor reports. That applies if
+ *   {@link isAwaited} is true, the hold is linked to a session, or the job has steps.
+ * - The hold of any other running work is left to expire.
  */
 export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
   for (const [id, hold] of core.holds) {

@@ -1,6 +1,6 @@
 /**
- * Extracts the few values that the broker needs from the arguments and results of jobs. The string `args.op` is the op,
- * by which executors declare what they serve and what may run again.
+ * Extracts the few values that the broker needs from the arguments and results of jobs. One is the job's op, the string
+ * `args.op`. An executor can declare which ops it serves, and which of them are safe to run again.
  */
 import { lastErrorLine } from '@reelhost/daemon/last-error-line';
 import { sameJson } from '@reelhost/protocol';
@@ -46,9 +46,9 @@ const FAILED = /"exitCode":-?[1-9]/;
 const MAX_REASON = 300;
 
 /**
- * Returns why the program of a completed job failed, or null. An op that ran a program is completed whatever its exit
- * code was, so the failure shows only in its result, `{exitCode, stderrTail}`. See docs/reference/local-protocol.md,
- * Registry and inspection.
+ * Returns why the program of a completed job failed. A job that runs a program can complete whatever the exit code was,
+ * so the failure shows only in its result, `{exitCode, stderrTail}`. Returns null if the result has no non-zero
+ * `exitCode`, or is longer than {@link MAX_SEARCHED}. See docs/reference/local-protocol.md, Registry and inspection.
  */
 export function programFailure(result: JsonText): string | null {
   if (result.length > MAX_SEARCHED || !FAILED.test(result)) return null;

@@ -10,8 +10,9 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
- * Whether a peer may be an executor for a task. Only the owner's peers may serve a task for which the policy has an
- * executor named `task:NAME`, as it has for each `[[task]]`. {@link mayServe} adds the rule for queued commands.
+ * Whether a peer may be an executor for a task. Another user's peer may not if the owner has configured the task with a
+ * `[[task]]` table, which appears in the policy as an executor named `task:NAME`. {@link mayServe} adds the rule for
+ * queued commands.
  */
 export function mayOffer(core: Core, peer: Peer, task: string): boolean {
   return !peer.isForeign || !core.policy.executors.has(`task:${task}`);
@@ -51,8 +52,9 @@ export function isForeignSubmitter(core: Core, peer: Peer, jobId: string): boole
 }
 
 /**
- * Records how a user other than the owner has influenced a job. The first value stays, with one exception: `served`
- * (that user's executor ran the job) replaces `dependency`, because a retry could clear `dependency`.
+ * Records in `job.foreign` how a user other than the owner has influenced the job. An existing value is kept, except
+ * that `served` (that user's executor ran the job) replaces `dependency` (that user influenced a dependency). The
+ * reason is that a retry may clear `dependency`, but never clears `served`.
  */
 export function markForeign(core: Core, job: Job, part: ForeignPart): void {
   if (job.foreign !== null && !(job.foreign === 'dependency' && part === 'served')) return;
@@ -61,17 +63,20 @@ export function markForeign(core: Core, job: Job, part: ForeignPart): void {
 }
 
 /**
- * Returns the job's `foreign` value after a retry. Another user's influence stays if it is in the definition or in the
- * output of earlier runs, because a retry keeps both.
+ * Returns the value of `job.foreign` (how another user has influenced the job) for a retry. A retry keeps the job's
+ * definition and the output of its earlier runs, so it keeps most values. It clears `cancelled`, and also `dependency`
+ * if the job has made no attempt.
  */
 export function foreignAfterRetry({ foreign, attempt }: Job): ForeignPart | null {
   return foreign === 'cancelled' || (foreign === 'dependency' && attempt === 0) ? null : foreign;
 }
 
 /**
- * Marks a job as influenced by another user (`foreign`) if a dependency is, because the job may pass on that
- * dependency's result. Call this when a job starts, or fails because of a dependency. A starting job that has an order
- * is exempt, because it never uses the result or output of such a dependency.
+ * Marks a job as influenced by another user (`foreign`) if one of its dependencies has that mark, because the job may
+ * pass on that dependency's result. Call this when a job starts, or fails because of a dependency.
+ *
+ * A job that has an order, such as a queued command, is not marked when it starts. It never uses the result or output
+ * of a marked dependency.
  */
 export function inheritForeign(core: Core, job: Job): void {
   if (job.state === 'executing' && hasCommandOrder(job.id)) return;

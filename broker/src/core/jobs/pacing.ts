@@ -12,8 +12,8 @@ import { settledFields } from './job-view.js';
 
 const MAX_WINDOW_BYTES = 1_048_576;
 /**
- * The send window is only a fraction of `max_unread_bytes`, which leaves space for replies and for the one message that
- * overshoots the window.
+ * `max_unread_bytes` is divided by this number to get the size of a peer's send window. The rest of that limit is left
+ * for replies, and for the one message that may overshoot the window.
  */
 const WINDOWS_PER_LIMIT = 32;
 /** How often per send window the core asks for confirmation of the sent bytes, so that small messages never stall. */
@@ -95,8 +95,9 @@ function pushPending(core: Core, peer: Peer, jobId: string): void {
   forgetPending(core, peer, jobId);
   const job = findJob(core, jobId);
   if (job !== null && job !== 'expired' && isFinal(job.state)) pushOutcome(core, peer, job);
-  // The job was only in the memory cache when the peer watched it, and is gone now. No push message can report that, so
-  // close the connection. The reply to the peer's next `watch` lists the job as unknown.
+  // The outcome is no longer available: the job was only in the memory cache when the peer watched it, and has been
+  // dropped since. The protocol has no message for that, so close the connection. When the peer reconnects and sends
+  // `watch` again, the reply lists the job as unknown.
   else core.effects.push({ kind: 'closeConnection', to: peer.id });
 }
 

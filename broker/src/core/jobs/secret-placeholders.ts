@@ -17,8 +17,8 @@ export function putSecrets(args: string, secrets: Readonly<Record<string, string
 }
 
 /**
- * Measures the secrets (`held`) and how much they lengthen the arguments (`growth`). It does not insert them, because
- * one secret may appear thousands of times.
+ * Returns the total length of the secrets and their names (`held`), and how much longer the arguments become when the
+ * secrets are inserted (`growth`). It does not build that text, because one secret may appear thousands of times.
  */
 export function measureSecrets(
   args: string,

@@ -44,16 +44,16 @@ export function takePong(core: Core, peer: Peer, pingId: string): Execution | nu
 }
 
 /**
- * Notes whether an executor reports an execution without having sent `started`, which Tay's client never does. A
- * missing `started` then no longer suggests that it has dropped a job. Do not call this if it has refused the job.
+ * Stops probing an executor for dropped jobs if it reports an outcome without having sent `started`. The probe relies
+ * on `started`, which Tay's client always sends first. Do not call this for a job that the executor has refused.
  */
 export function noteReport(peer: Peer, { started }: Execution): void {
   peer.worksUnannounced ||= !started;
 }
 
 /**
- * Notes whether an executor sends a message about an execution that it seemed to have dropped, which Tay's client never
- * does. A missing `started` then no longer suggests that it has dropped a job.
+ * Stops probing an executor for dropped jobs if it sends a message about the execution that the probe last found to be
+ * dropped. That finding was wrong, so a missing `started` proves nothing for this executor.
  */
 export function noteLateMessage(peer: Peer, executionId: string): void {
   peer.worksUnannounced ||= executionId === peer.lastDroppedId;

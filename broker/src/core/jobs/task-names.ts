@@ -1,7 +1,7 @@
 /**
- * Records that a name is a task, when one of its jobs has started. The record outlasts the jobs, so that neither
- * `remove` nor retention changes whether `reelhost submit -- NAME` treats NAME as a task. Jobs of other users of a
- * shared socket are not recorded.
+ * Remembers the names of the tasks that have started a job. `reelhost submit -- NAME` uses them to decide whether NAME
+ * is a task. A name is kept even after `remove` or retention has deleted the task's jobs, so that this decision does
+ * not change. Jobs that another user of a shared socket has influenced are ignored.
  */
 import type { Job } from '../model/job.js';
 import type { Core } from '../state.js';

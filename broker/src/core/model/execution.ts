@@ -19,16 +19,22 @@ export class Execution implements StoredExecution {
   /** Whether its executor has reported `started`; not durable. */
   started = false;
   /**
-   * How many pings were sent to detect a run that was dropped before its start; not durable. See jobs/start-probe.ts.
+   * How many pings the broker has sent to find out whether the executor dropped this execution without starting it; not
+   * durable. See jobs/start-probe.ts.
    */
   pings = 0;
   /** Whether a coordinator is doing work of its own besides waiting; not durable. See sharing/coordinators.ts. */
   isBusy = false;
-  /** The `detail` of the last progress update before the timeout, if its stage is `waiting`; not durable. */
+  /**
+   * What the job was waiting for, to be quoted in a timeout error; not durable. It is the `detail` of the job's last
+   * progress update, or null unless that update had the stage `waiting`.
+   */
   waitDetail: string | null = null;
-  /** Whether the host's stop found this job waiting for other jobs that could not start; not durable. */
+  /** Whether this job was waiting for jobs that could not start while the host was stopping; not durable. */
   isHeldByStop = false;
-  /** The last job or step that a program of this execution has cancelled, and when, in UTC ms; not durable. */
+  /**
+   * The title of the job or step that this execution's programs cancelled last, and the time in UTC ms; not durable.
+   */
   lastCancel: { readonly title: string; readonly at: number } | null = null;
   /**
    * - `running`
@@ -36,7 +42,7 @@ export class Execution implements StoredExecution {
    * - `detached`: the job no longer waits for this execution
    */
   phase: 'running' | 'stopping' | 'detached' = 'running';
-  /** How many connections have ended on an unreadable message that was probably this execution's report. */
+  /** How often the executor's connection was closed over an unreadable message, probably this execution's report. */
   unreadable = 0;
   /** The timer of the timeout. Null from a restart of the broker until the executor has reconnected. */
   timeLimit: Timer | null = null;
@@ -63,8 +69,12 @@ export class Execution implements StoredExecution {
 }
 
 /**
- * Whether the job runs again after an orderly stop. It does if it is idempotent, allows retries, or runs outside a
- * session on an executor without `reelhost.1`. A job of a lost session never does.
+ * Whether the job runs again after an orderly stop of its executor. A job whose session is lost never does. Any other
+ * job does if one of these applies:
+ *
+ * - It is idempotent.
+ * - It allows retries.
+ * - It is outside a session, and its executor lacks the protocol extension `reelhost.1`.
  */
 export function isRepeatable(run: Pick<Execution, 'job' | 'session' | 'idempotent' | 'extension'>): boolean {
   const { job, session, idempotent, extension } = run;

@@ -8,8 +8,8 @@ import type { Needs } from './needs.js';
 import type { Timer } from './timers.js';
 
 /**
- * The `jobId` of a hold that a client has taken without a job. `task` then has the hold's name. See
- * handlers/client-holds.ts.
+ * The `jobId` of a hold that belongs to a client instead of a job. The `task` field of such a hold contains the name
+ * that the client gave it. See handlers/client-holds.ts.
  */
 export const NO_JOB = '';
 
@@ -17,12 +17,15 @@ export const NO_JOB = '';
 export type Position = { readonly priority: number; readonly order: number };
 
 /**
- * A client that waits for a hold, or a resident executor that waits for its first start. A client's position is the
- * first of its `positions`.
+ * An entry in the queue for resources that is not a job. It is either a client that waits for a hold, or a resident
+ * executor that waits for its first start. For a client, `priority` and `order` are those of the first of `positions`.
  */
 export type HoldWaiter = Position & {
   readonly name: string;
-  /** The position of each waiting piece of the client's work, by the client's number for it, oldest first. */
+  /**
+   * The queue position of each of the client's waiting operations, such as model requests, oldest first. The key is the
+   * number that the client gave the operation.
+   */
   readonly positions: ReadonlyMap<number, Position>;
   readonly needs: Needs;
   readonly units?: ResourceUnits | undefined;
@@ -44,15 +47,15 @@ export class Hold {
   /** Whether the execution itself has stopped, and the hold remains only until its steps have stopped too. */
   awaitsSteps = false;
   /**
-   * The work's session, if the work has outlived its job and its executor is disconnected. The session does not count
-   * as stopped while the work may run.
+   * The id of a closing or closed session that this work belongs to. It is set if the executor is disconnected and the
+   * work may still run. The session is then not reported as stopped until the work is known to have ended.
    */
   sessionId: string | null = null;
   /** The queue in which the work still occupies a slot after it has reported its outcome. See `keepQueueSlot`. */
   turnIn: string | null = null;
   /**
-   * The executor that has reconnected and still has this work, which the broker had considered lost. The broker waits
-   * for its report.
+   * The executor's connection, if the broker had given this work up as lost, but the executor has reconnected and still
+   * runs it. The hold then lasts until the executor reports.
    */
   connection: { inFlight: number } | null = null;
   timer: Timer | null = null;

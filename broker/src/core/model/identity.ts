@@ -3,12 +3,13 @@
  * a `worker-1` with pid 1. Two connections are the same executor only if both their identities and the `runtime_id` of
  * their `hello` are equal. An executor gets the first identity that applies:
  *
- *   i:INSTANCE_ID   Its process sends a random instance id.
- *   p:PID:MARK      The broker has found its process on this host without doubt. MARK is the process's fingerprint.
- *   n               Its `runtime_id` alone is unique. That is assumed if the id has a random part, like Tay's default.
- *                   `reelhost.1` has also always required a unique id from an executor that sends no pid.
- *   c:PID:NONCE     Only its connection identifies it. A later connection takes this identity over by listing the
- *                   secret id of one of its executions.
+ *   i:INSTANCE_ID   The executor has sent a random instance id.
+ *   p:PID:MARK      The broker has identified the executor's process on this host. MARK is that process's fingerprint.
+ *   n               The `runtime_id` alone is taken to be unique. That applies if the id has a random part, as Tay's
+ *                   default has. It also applies if an executor with the protocol extension `reelhost.1` sends no pid,
+ *                   because the extension then requires a unique id.
+ *   c:PID:NONCE     Only the connection identifies the executor. A later connection can take this identity over by
+ *                   resuming one of its executions, whose ids are secret.
  */
 
 /**
@@ -43,7 +44,8 @@ export function identityOf(
 }
 
 /**
- * The instance id with which an executor's process tags its programs. A suffix from `/` on is dropped, because it only
+ * Returns the instance id in an identity of the form `i:INSTANCE_ID`, and null for any other identity. An executor's
+ * process tags the programs that it starts with this id. A suffix that begins with `/` is dropped, because it only
  * distinguishes the executors within that process.
  */
 export function instanceIdOf(identity: string | null): string | null {
@@ -51,8 +53,9 @@ export function instanceIdOf(identity: string | null): string | null {
 }
 
 /**
- * Whether two results of {@link identityOf} prove that two executors are the same process. The identity `n` proves
- * nothing, because it relies on the runtime id alone. That is enough to continue a session, but not to end a job.
+ * Whether two results of {@link identityOf} prove that two executors are the same process. They must be equal, and not
+ * `n`, which means that only the runtime id identifies the executor. An equal runtime id is enough evidence to continue
+ * a session, but not to end a job.
  */
 export function isSameProcess(a: string | null, b: string): boolean {
   return a === b && b !== 'n';
