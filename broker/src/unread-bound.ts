@@ -3,8 +3,9 @@
  *
  * Each connection has its own limits, but a hundred of them could still exhaust the memory. So above the total limit,
  * the broker closes connections one by one until the rest fits. It considers those that buffer at least the average,
- * and closes the one with the oldest unfinished frame. That favours new or small connections, and a large frame that
- * has just begun to arrive, over a stuck frame. A peer that does not read its replies gets no error message first.
+ * and closes the one with the oldest unfinished frame. That removes stuck frames first, and tends to spare new or small
+ * connections and a large frame that has just begun to arrive. A peer that does not read its replies gets no error
+ * message before it is cut off.
  */
 import type { ErrorCode } from '@reelhost/protocol';
 import type { Connections } from './connections.js';

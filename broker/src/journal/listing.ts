@@ -9,8 +9,8 @@ import { TOMBSTONE } from './schema.js';
  * Returns a page of jobs, newest first. With `state`, it lists the jobs that ended in that state, where `failed` means
  * any failure. The core answers a request for an unfinished state itself.
  *
- * Without `state`, `id` may give a session's id or a prefix of a job id. Both lookups use an index, and even a prefix
- * of four characters matches few of the jobs.
+ * Without `state`, `id` may give a session's id or a prefix of a job id. Both lookups use an index. A short prefix can
+ * still match many jobs, because the ids that the broker generates begin with the time.
  */
 export function listJobs(database: Database, request: PageRequest): JobPage {
   const { state, limit, cursor, id, tasks } = request;

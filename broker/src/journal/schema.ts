@@ -13,10 +13,11 @@ import type { Database } from 'better-sqlite3';
  * - `outcomes` has one row per finished job. It overrides the job's row, so a success usually needs no update of
  *   `jobs`. Retention and `retry` delete both rows. `state` is an index into JOB_STATES, or 7 for a {@link TOMBSTONE}.
  * - `open_jobs` lists the unfinished jobs whose `seq` is below `meta.frontier`. A starting broker reads those and the
- *   thousand or so later jobs, instead of the whole history. See {@link Frontier}.
+ *   later jobs, about a thousand at most, instead of the whole history. See {@link Frontier}.
  * - `dependencies` links a job's id (`parent`) to the `seq` of each job that names it in `after` (`child`). The row
- *   stays until the child has succeeded.
- * - `holds` has the executions that may still be running although their jobs have ended or were requeued.
+ *   stays until the child has succeeded or is removed.
+ * - `holds` has the executions that may still be running although their jobs have ended or were requeued. It also
+ *   has the resources that clients have reserved with a `hold` request.
  * - `steps` has the latest job of each step, under the id of the outermost job (`root`). Its column `course` is JSON
  *   that records the order in which steps were requested and ended.
  */

@@ -10,7 +10,10 @@ export interface Failure {
   readonly isCancelled: boolean;
   /** A folder of the watch was missing during the job. */
   readonly lostFolder?: boolean;
-  /** How many of the file's encodes have failed with a disk error, including this one (encode-attempts.ts). */
+  /**
+   * How many of the file's encodes have failed with a disk error, including this one. An error does not count if a
+   * folder of the watch was missing, see encode-attempts.ts.
+   */
   readonly diskErrors?: number | undefined;
   /** How many of the file's encodes have failed with a memory shortage (`isShortage`), including this one. */
   readonly shortages?: number | undefined;

@@ -5,7 +5,7 @@
  * job's outputs. It then records the new job in its state file, and only then submits it. A later watch can thus find a
  * job that is still running, or that `reelhost retry` has queued again, even if the file has changed since.
  *
- * Two kinds of job are missing from the state file, so a watch finds them again only while their file is unchanged:
+ * Two kinds of job are not recorded in advance, so a watch finds them again only while their file is unchanged:
  * - the job of a task without `{out}`, because the watch does not know its outputs
  * - a job submitted by a release before 0.12.0, if that watch stopped before it saw the outcome
  */
@@ -68,8 +68,8 @@ export class CurrentJobs {
         for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
     }
     // Start at attempt 0 if the previous file with this name has left the folder, or was replaced while no watch ran. A
-    // file that comes back unchanged, as on a reinserted memory card, then gets its old job id and is not processed
-    // again.
+    // file that comes back unchanged, as on a reinserted memory card, then finds its old job, if the broker still has
+    // it.
     const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
     const isBackupPending = last.displaces === true && last.state !== 'done';
     const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
@@ -178,7 +178,7 @@ function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): b
 }
 
 /**
- * Returns the job ids of all attempts at this version of the file, because `reelhost retry` can requeue any of them.
+ * Returns the job ids of all attempts since the file last changed, because `reelhost retry` can requeue any of them.
  */
 function jobsOf({ identity, attempt, firstAttempt = 0 }: Attempt): string[] {
   return Array.from({ length: attempt - firstAttempt + 1 }, (_, at) => jobIdOf(identity, firstAttempt + at));

@@ -30,8 +30,8 @@ export interface WatchedFile {
   readonly inode: string;
   readonly device: string;
   /**
-   * Tells this file from another with the same name, and stays the same when the file is overwritten in place. It is
-   * the creation time or, where that is unavailable, the inode number, which a new file may reuse.
+   * Helps to tell this file from another with the same name, and stays the same when the file is overwritten in place.
+   * It is the creation time or, where that is unavailable, the inode number, which a new file may reuse.
    */
   readonly birth: string;
   /** The later of the file's mtime and ctime, in Unix milliseconds. */

@@ -77,8 +77,8 @@ class Watcher {
   readonly #stopping = new AbortController();
   #isOpening = false;
   /**
-   * The error that ends a deadlocked watch. A deadlock occurs if the watch runs inside a job, and a file's job cannot
-   * start until that outer job ends. The file's job stays queued.
+   * The error that ends a deadlocked watch, which is detected only under `--once`. A deadlock occurs if the watch runs
+   * inside a job, and a file's job cannot start until that outer job ends. The file's job stays queued.
    */
   #deadlockError: CommandError | undefined;
   /** Set when a job ends or the watch stops, so that the poll loop skips its next sleep. */
