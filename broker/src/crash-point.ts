@@ -6,8 +6,8 @@
  *
  * - The step selects a batch by its event: `enqueue` (a new job), `start` (a job went to an executor) or `settle` (a
  *   job ended).
- * - The phase is the moment in that batch: `received` (before the commit), `committed` (after the commit, before any
- *   message is sent) or `sent` (after the messages are sent).
+ * - The phase is the moment in that batch: `received` (before the commit), `committed` (after the commit is durable,
+ *   before any message is sent) or `sent` (after the messages are sent).
  */
 import type { Records } from './core/index.js';
 

@@ -3,7 +3,7 @@
  *
  * A commit batch has these stages:
  *
- * 1. All requests that have arrived are passed to the core as inputs.
+ * 1. Requests and other events are passed to the core as inputs. Requests over the limits in intake.ts wait.
  * 2. At the end of the event loop iteration, the core starts jobs.
  * 3. All records are committed in one transaction, and the journal's write-ahead log is flushed to the disk.
  * 4. All effects are carried out in order, with one write per connection.

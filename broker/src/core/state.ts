@@ -68,7 +68,8 @@ export class Core {
   readonly keptOps: Map<string, OpLists>;
   /**
    * The time (monotonic ms) until which the broker expects an executor that declares `ops` to reconnect. Meanwhile its
-   * jobs may go to another executor. If that one answers `unsupported_op`, the job is retried without using an attempt.
+   * jobs may go to an executor that declares no `ops`. If that one answers `unsupported_op`, the job is retried without
+   * using an attempt.
    */
   ownersAwayUntil = Number.NEGATIVE_INFINITY;
   /** The monotonic ms until which executors that ran jobs for the previous broker may reconnect and resume them. */

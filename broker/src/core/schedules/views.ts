@@ -7,7 +7,7 @@ import { recentJobIds, type Schedule } from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { type Core, type RequestOf, refuse, reply } from '../state.js';
 
-/** A reply omits a schedule's arguments if their JSON is nested deeper than this. The reply adds three more levels. */
+/** A reply omits a schedule's arguments if their JSON is nested deeper than this. A page adds three more levels. */
 const ARGS_LEVELS = 30;
 /** `inspect` omits a schedule's arguments if they are longer than this, because a page may have 500 schedules. */
 const INSPECTED_ARGS_LENGTH = 4096;

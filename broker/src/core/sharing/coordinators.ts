@@ -12,7 +12,7 @@ import type { Core } from '../state.js';
 
 /**
  * Makes an execution a coordinator for the rest of its run. `isBusy` says that it is also doing some work itself, which
- * keeps whole-host jobs from starting.
+ * keeps whole-host jobs from starting. A session's job never becomes a coordinator.
  */
 export function coordinate(core: Core, execution: Execution, isBusy: boolean): void {
   core.dispatchWanted ||= execution.isBusy && !isBusy;

@@ -25,8 +25,8 @@ export function blockingResidents(
   return among.filter((resident) => {
     const { name, load } = resident;
     if (load === null || name === needs.shared?.executor) return false;
-    // A whole-host job needs every idle resident executor to exit. A busy executor blocks it only by holding resources
-    // that it needs. That executor's jobs may be waiting for their steps, which must be able to use the whole host.
+    // A whole-host job needs every idle resident executor to exit. A busy executor must exit only if it holds needed
+    // resources. Its jobs may just be waiting for their steps, and a whole-host step may run beside such jobs.
     if (needs.exclusive && !isBusy(core, resident)) return true;
     return scarce.some((each) => countOf(load.uses, each) > 0) || sharedUnits(units, load.units).length > 0;
   });

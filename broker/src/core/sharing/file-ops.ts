@@ -6,8 +6,8 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
- * Returns the needs that a job has because of the policy's rules for its executor. A session's op that only handles
- * files needs none of the executor's resources. The executor lists such ops in its task attribute `fileOps`.
+ * Returns the needs that a job has because of the policy's rules for its executor. Those rules add no resources to a
+ * session's op that only handles files. The executor lists such ops in its task attribute `fileOps`.
  */
 export function executorNeeds(core: Core, job: Job, peer: Peer | null): Needs | null {
   const needs = peer?.rules.needs ?? null;

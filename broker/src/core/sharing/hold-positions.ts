@@ -60,7 +60,7 @@ export function budgetAt(core: Core, position: Position | null, needs: Needs): B
   const budget = new Budget(core);
   for (const claim of core.claims) if (position === null || isAhead(claim.job, position)) budget.take(claim.needs);
   // Clients and resident executors that wait to start share one queue, so subtract the earlier waiters of the other
-  // kind. At equal positions, the client goes first.
+  // kind. Waiters of the same kind do not count. At equal positions, the client goes first.
   for (const other of core.holdWaiters.values()) {
     const isClient = other.needs.shared === undefined;
     if (isClient === (needs.shared === undefined)) continue;

@@ -22,8 +22,8 @@ export function recordOps(core: Core, peer: Peer): void {
 
 /**
  * Updates an executor's recorded ops after `register_tasks`. If it has unregistered all its tasks and now registers an
- * empty list, its ops are released to other executors. That request shows that it is not just stopping. An empty list
- * from a new process or a draining executor changes nothing.
+ * empty list, its ops are released to other executors. That is safe, because a stopping executor never sends that
+ * request. An empty list from a new process or a draining executor changes nothing.
  */
 export function recordRegistration(core: Core, peer: Peer): void {
   if (peer.tasks.size > 0) recordOps(core, peer);
@@ -44,8 +44,9 @@ export function awaitStop(core: Core, peer: Peer, since = core.now.mono): void {
 }
 
 /**
- * Handles an executor's reconnect; call it after `hello`. The process may have dropped its tasks while it was
- * disconnected. So unless it registers a task again, {@link awaitStop} releases its ops to other executors.
+ * Handles an executor's reconnect; call it after `hello`. If this same process had declared the recorded ops, it may
+ * have dropped its tasks while it was disconnected. So unless it registers a task again, {@link awaitStop} releases its
+ * ops to other executors. A new process keeps the recorded ops, because it may still be starting.
  */
 export function recordReturn(core: Core, peer: Peer): void {
   const lists = core.keptOps.get(keeperName(peer) ?? '') ?? [];

@@ -42,6 +42,7 @@ export function waitersOf(core: Core, job: Job): Execution[] {
 /**
  * Like {@link waitersOf}, but returns only the waiters for whose sake `job` may start during a pause or a stop. A
  * client with `passive_wait` normally does not qualify. It does if `job` is a part of a running job that it watches.
+ * During `stop --drain`, it also does for the jobs that its own script has submitted.
  */
 export function activeWaitersOf(core: Core, job: Job): Execution[] {
   return findWaiters(
@@ -126,8 +127,8 @@ function cannotStart(core: Core, job: Job): boolean {
 }
 
 /**
- * Returns the unfinished jobs that these clients watch, and the jobs that those depend on. Steps and parts, such as
- * chunks, are not added, because the broker queues them in lanes of their own.
+ * Returns the unfinished jobs that these clients watch, and the jobs that those depend on. Steps are left out. The
+ * parts of those jobs, such as chunks, are not added, because the broker queues them in lanes of their own.
  */
 function awaitedJobs(
   core: Core,

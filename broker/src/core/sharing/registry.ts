@@ -76,7 +76,7 @@ function registryFields(core: Core, subscriber: Peer, prefix: string): string {
 /**
  * Serializes the list of executors as JSON, with those of their tasks whose names begin with `prefix`. If `held` is
  * given, each entry also lists the executor's running jobs, except coordinators. If the list is too large for a frame,
- * the largest entries lose their tasks, so that one executor with too many tasks cannot hide the others.
+ * the largest entries lose their tasks and jobs, so that one executor with too many tasks cannot hide the others.
  */
 export function runtimesText(
   core: Core,

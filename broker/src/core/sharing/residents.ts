@@ -5,7 +5,7 @@
  *
  * 1. The supervisor puts a `start_id` into the policy, which identifies the process that it could start.
  * 2. The broker records a load for that id in the journal. Only then does the supervisor start the process.
- * 3. The load goes from `loading` through `loaded` to `unloading`.
+ * 3. The load goes from `loading` through `loaded` to `unloading`. A start that times out makes it `overdue`.
  * 4. The supervisor removes that id from the policy once the process and its programs have exited.
  *
  * The resources are never freed before step 4, not even by a timer, a lost connection or a restart of the broker.

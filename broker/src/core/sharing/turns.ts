@@ -16,7 +16,7 @@ const TURN_FACTOR = 10;
 
 /**
  * A job or a client's hold request that competes for resources. If neither `job` nor `request` is set, it stands for
- * work that has already started, and cannot be overtaken.
+ * work that cannot be overtaken, such as work that has already started.
  */
 export interface Waiter {
   readonly needs: Needs | null;

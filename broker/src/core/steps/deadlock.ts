@@ -82,6 +82,8 @@ function allWaits(core: Core): Wait[] {
  * - executions with unfinished steps, if neither they nor their ancestors hold resources that the steps could borrow
  * - executions that wait for a job other than their own step, because that job may be queued behind a step
  * - executions that cannot end before one of the above does
+ *
+ * Coordinators are left out, because they hold no slot and no resources.
  */
 export function runsBehindSteps(core: Core): Execution[] {
   const scripts = [...core.executions.values()].filter(

@@ -67,8 +67,9 @@ export function positionSource(core: Core, job: Job): Job | undefined {
 }
 
 /**
- * Explains why a step can never get its resources, or returns undefined if it can. A step may need at most what its
- * lending ancestor holds. Otherwise two jobs could each hold one resource while their steps wait for the other's.
+ * Explains why a step's ancestors keep it from ever getting its resources, or returns undefined if they do not. A step
+ * may need at most what its lending ancestor holds. Otherwise two jobs could each hold one resource while their steps
+ * wait for the other's.
  */
 export function loanFault(core: Core, ancestors: Ancestors, needs: Needs | null): string | undefined {
   const held = lendersAmong(ancestors, needs)[0]?.terms.needs?.uses;

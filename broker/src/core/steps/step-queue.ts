@@ -1,7 +1,7 @@
 /**
  * Decides whether a step must wait behind the jobs and clients that requested the same resources earlier. It normally
  * must, unless it borrows the resources from an ancestor. But it overtakes work that is blocked by a running script.
- * That script may be waiting for the step, so all three would otherwise wait for ever.
+ * That script may be waiting for the step, so all three could otherwise wait for ever.
  */
 import { isAhead } from '../model/hold.js';
 import { isSuspect, type Job, runsBefore } from '../model/job.js';
