@@ -52,7 +52,7 @@ export class Driver {
   #isOver = false;
   /**
    * A step's rows and effects, kept for a retry because the commit failed and one of the rows must outlive a reboot. No
-   * further input is processed until the commit succeeds.
+   * further input is processed until the commit succeeds, except that a stop signal makes the bridge exit.
    */
   #held: UpstreamStep | null = null;
 

@@ -19,8 +19,8 @@ export type Journal = ReturnType<typeof journalOf>;
  * Opens the journal. A damaged file is moved aside and does not stop the runner, because the broker also stores the
  * jobs' results.
  *
- * If `rowsOutliveBoot` is false, commits are not flushed to the disk. A flush blocks the event loop, and so would delay
- * the renewal of leases.
+ * If `rowsOutliveBoot` is false, the journal is flushed to the disk only at SQLite's checkpoints. A flush at each
+ * commit would block the event loop, and so delay the renewal of leases.
  */
 export function openJournal(
   path: string,

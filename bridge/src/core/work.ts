@@ -133,8 +133,8 @@ export type WorkEvent =
       readonly kind: 'sessionRefused';
       readonly ref: SessionRef;
       /**
-       * Why the session could not be opened. `used`: an older session has the same id. `lost`: the broker has lost the
-       * session. `full`: the disk is full.
+       * Why the session could not be opened. `used`: another session has or had the same id. `full`: the disk is full.
+       * `lost`: the broker has lost the session, or refuses it for any other reason.
        */
       readonly why: 'used' | 'lost' | 'full';
       readonly message: string;

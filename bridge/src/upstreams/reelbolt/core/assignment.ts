@@ -35,7 +35,8 @@ export type Ending = {
   /** The sequence number of the answer to `close` on the current connection. */
   closeAnswer?: number | undefined;
   /**
-   * Ops that are unanswered when the job fails. The bridge answers them with `op_expired` just before it sends `fail`.
+   * The unanswered ops of a failing job. The bridge answers them with `op_expired` just before it sends `fail`, unless
+   * it is handing the job back to reelhost's gateway.
    */
   cutOff?: readonly RequestedOp[] | undefined;
 };
@@ -60,7 +61,7 @@ export type RunningOp = {
   readonly op: string;
   /** The arguments as JSON text, with a reference in place of each presigned URL. */
   readonly argsText: string;
-  /** True if the op runs an offered task and the gateway has identified itself as reelhost's own. */
+  /** True if the op asks to run an offered task and the gateway has identified itself as reelhost's own. */
   readonly mayRunTask: boolean;
   /** The presigned URLs by the name of their reference. They stay in memory. */
   readonly secrets: Readonly<Record<string, string>>;
@@ -97,9 +98,9 @@ export type Assignment = {
   atOwnGateway?: boolean;
   readonly acceptedAt: number;
   /**
-   * If true, the job may outlast its timeout and run until its job token expires. It is set when the host keeps a
-   * ReelBolt job during `pause --now`, or a Remotion session while draining, even if no op was suspended. A job that
-   * has `suspendedMs` gets the same extension.
+   * If true, the job may outlast its timeout and run until just before its job token expires. It is set when the host
+   * keeps a ReelBolt job during `pause --now`, or a Remotion session while paused or draining, even if no op was
+   * suspended. A job that has `suspendedMs` gets the same extension.
    */
   wasSuspended?: boolean;
   /**
@@ -109,8 +110,8 @@ export type Assignment = {
   suspendedMs?: number;
   suspendedAt?: number | undefined;
   /**
-   * The gateway waits for the answer to op `opId` until the time `until`. `isRepeat` is true if the gateway has
-   * requested the op again after an earlier request timed out.
+   * Describes the gateway's wait for the answer to op `opId`. `until` is a few seconds before that wait times out.
+   * `isRepeat` is true if the gateway has requested the op again after an earlier request timed out.
    */
   wait?: { readonly opId: string; readonly until: number; readonly isRepeat: boolean } | undefined;
   /** The end of the lease: 45 s after the assignment arrived, or after the last answered heartbeat was sent. */

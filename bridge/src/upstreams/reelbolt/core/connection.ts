@@ -202,7 +202,8 @@ function silentWithJobsAt(state: BridgeState, link: OpenLink): number {
 
 /**
  * Drops a connection that has not opened in time or has gone silent. `wasStalled` is true if this process has not run
- * for a while, for example because the host slept. The bridge then redials without a back-off.
+ * for a while, for example because the host slept. After such a stall, the bridge redials without a back-off, unless it
+ * is waiting because the gateway has refused or superseded its connection.
  */
 export function expireLink(context: StepContext, wasStalled: boolean): void {
   const { state, now } = context;

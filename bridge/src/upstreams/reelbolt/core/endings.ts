@@ -6,8 +6,8 @@
  * when the local work has stopped or at a deadline. It is kept until a heartbeat's reply confirms it (leases.ts), so it
  * may be sent again after a reconnect.
  *
- * A job whose lease is lost gets no terminal message. Neither does a job that the gateway did not resume after a
- * reconnect, unless the gateway then cancels it.
+ * A job that `loseJob` (leases.ts) drops, for example because its lease has expired, gets no terminal message. Neither
+ * does a job that the gateway did not resume after a reconnect, unless the gateway then cancels it.
  *
  * A gateway stops waiting for a job's ops after a cancel, but ReelBolt's gateway keeps waiting after a `fail`. So the
  * bridge answers a failing job's ops with `op_expired`, which tells the engine that the session is lost. These answers
@@ -283,7 +283,10 @@ export function endOverdue(context: StepContext): void {
   }
 }
 
-/** Returns the time at which the job exceeds its age limit or its idle limit, whichever applies first. */
+/**
+ * Returns the time at which the bridge ends the job as too old or idle for too long. The idle limit does not apply
+ * while an op runs, or while `cannotBeRebuilt` is true.
+ */
 function overdueAt({ state }: StepContext, job: Assignment): number {
   const age = tooOldAt(job);
   if (job.op !== null || cannotBeRebuilt(state, job)) return age;

@@ -95,7 +95,8 @@ function refreshLeases(context: StepContext, link: OpenLink): void {
 /**
  * Returns the time that large messages in transit add to the timeout for a silent gateway. {@link transferDeadline}
  * caps the extended timeout. The result is Infinity if the transfer time cannot be estimated. That is so for an
- * incoming request, whose size is unknown, and for an answer that a lost connection has already interrupted once.
+ * incoming request, whose size is unknown, and for an answer that a lost connection has already interrupted, because
+ * the network may then be slower than assumed.
  */
 export function transferAllowanceMs({ answers: { unread }, receivingSince }: OpenLink): number {
   const isRepeat = unread.some(({ message }) => message.job.interrupted?.opId === message.opId);
