@@ -21,9 +21,9 @@ export function heldWaiters(core: Core): HeldWaiters {
 }
 
 /**
- * While the host is stopping, sets `isHeldByStop` on each execution that waits for a job which cannot start. Call it
- * after a change of the policy. The flag explains a later interruption, but cannot be computed then, because the client
- * through which the execution waited has already disconnected.
+ * While the host is stopping, sets `isHeldByStop` on each execution of a draining executor that waits for a job which
+ * cannot start. Call it after a change of the policy. The flag explains a later interruption, but cannot be computed
+ * then, because the client through which the execution waited has already disconnected.
  */
 export function markHeldByStop(core: Core): void {
   if (!core.policy.draining) return;

@@ -66,8 +66,8 @@ export function residentHolders(core: Core, resource: string): DemandView['holde
 }
 
 /**
- * Lists each resident executor that is loading, loaded or unloading, with its state. The supervisor (`reelhost up`)
- * reads this list to learn which processes to start or stop.
+ * Lists each resident executor that holds resources, with the state of its load. The supervisor (`reelhost up`) reads
+ * this list to learn which processes to start or stop.
  */
 export function loadsView(core: Core): Pick<ResourcesView, 'loads'> {
   const loads = [...core.residents.values()].flatMap(({ name, load, record }) => {

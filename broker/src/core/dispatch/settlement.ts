@@ -102,8 +102,8 @@ function endSteps(core: Core, job: Job, transition: Transition): void {
   if (job.steps === null) return;
   const isCancelled = transition.to === 'cancelled' && transition.error.details === undefined;
   const open = [...job.steps];
-  // Clear `job.steps` before cancelling the steps. Otherwise each cancellation would be recorded as a failure of its
-  // step, and a later attempt could replay that failure.
+  // Clear `job.steps` before cancelling the steps. Otherwise a cancellation could be recorded as a failure of its step,
+  // and a later attempt could replay that failure.
   job.steps = null;
   abortSteps(core, open, isCancelled ? brokerError('cancelled', 'its parent has ended') : stepInterruption());
 }
@@ -343,9 +343,9 @@ function waitClause(detail: string | null): string {
 }
 
 /**
- * Ends an execution whose executor is gone and has not reconnected. The job is queued again if it may be repeated.
- * Otherwise it fails, usually as `executor_lost`, because its progress is unknown. An orderly stop of the executor does
- * not count towards `max_interruptions`.
+ * Ends an execution whose executor is gone, has reported `interrupted`, or has reconnected without it. The job is
+ * queued again if it may be repeated. Otherwise it fails, usually as `executor_lost`, because its progress is unknown.
+ * An orderly stop of the executor does not count towards `max_interruptions`.
  */
 export function interrupt(core: Core, execution: Execution): void {
   if (execution.phase === 'detached') return freeExecution(core, execution, true);

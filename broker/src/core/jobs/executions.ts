@@ -52,9 +52,9 @@ export function executionOf(core: Core, job: Job): Execution | null {
 }
 
 /**
- * Whether the broker can stop waiting for an execution whose executor is disconnected. It can if the executor's process
- * is dead, or if the executor lacks the protocol extension `reelhost.1` and so cannot resume an execution. Any other
- * executor may still reconnect and report.
+ * Whether an execution whose executor is disconnected counts as ended. It does if the executor's process is dead, or if
+ * the executor lacks the protocol extension `reelhost.1` and so cannot resume an execution. Any other executor may
+ * still reconnect and report.
  */
 export function hasEnded(core: Core, execution: Execution): boolean {
   return !execution.extension || isDead(core, execution.pid, execution.terms.mark);

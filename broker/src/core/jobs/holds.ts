@@ -52,9 +52,10 @@ export function keepQueueSlot(core: Core, hold: Hold, queue: string): void {
 }
 
 /**
- * Whether this hold still delays its job's next attempt and its job's cleanup jobs (`run_if`). It does while the
- * execution may still run without having reported an outcome, and while `keepQueueSlot` keeps its queue slot. It also
- * does as long as the hold of one of its steps causes such a delay.
+ * Whether this hold still delays the work that follows its job: cleanup jobs (`run_if`) and, in the cases that
+ * `stoppingDependency` lists, the job's next attempt. It does while the execution may still run without having reported
+ * an outcome, and while `keepQueueSlot` keeps its queue slot. It also does as long as the hold of one of its steps
+ * causes such a delay.
  */
 export function delaysFollowers(core: Core, { run, turnIn, awaitsSteps }: Hold): boolean {
   if (turnIn !== null || !(run.terms.hasOutcome || awaitsSteps)) return true;

@@ -10,9 +10,8 @@ import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
- * Whether a peer may be an executor for a task. Another user's peer may not if the owner has configured the task with a
- * `[[task]]` table, which appears in the policy as an executor named `task:NAME`. {@link mayServe} adds the rule for
- * queued commands.
+ * Whether a peer may be an executor for a task. Another user's peer may not if the policy has an executor named
+ * `task:NAME` for that task, as it has for each `[[task]]` table. {@link mayServe} adds the rule for queued commands.
  */
 export function mayOffer(core: Core, peer: Peer, task: string): boolean {
   return !peer.isForeign || !core.policy.executors.has(`task:${task}`);

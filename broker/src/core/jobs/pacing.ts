@@ -12,8 +12,8 @@ import { settledFields } from './job-view.js';
 
 const MAX_WINDOW_BYTES = 1_048_576;
 /**
- * `max_unread_bytes` is divided by this number to get the size of a peer's send window. The rest of that limit is left
- * for replies, and for the one message that may overshoot the window.
+ * `max_unread_bytes` is divided by this number to get the size of a peer's send window, up to {@link MAX_WINDOW_BYTES}.
+ * The rest of `max_unread_bytes` is left for replies, and for the one message that may overshoot the window.
  */
 const WINDOWS_PER_LIMIT = 32;
 /** How often per send window the core asks for confirmation of the sent bytes, so that small messages never stall. */

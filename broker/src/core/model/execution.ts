@@ -27,7 +27,7 @@ export class Execution implements StoredExecution {
   isBusy = false;
   /**
    * What the job was waiting for, to be quoted in a timeout error; not durable. It is the `detail` of the job's last
-   * progress update, or null unless that update had the stage `waiting`.
+   * progress update before the timeout, or null unless that update had the stage `waiting`.
    */
   waitDetail: string | null = null;
   /** Whether this job was waiting for jobs that could not start while the host was stopping; not durable. */

@@ -47,15 +47,16 @@ export class Hold {
   /** Whether the execution itself has stopped, and the hold remains only until its steps have stopped too. */
   awaitsSteps = false;
   /**
-   * The id of a closing or closed session that this work belongs to. It is set if the executor is disconnected and the
-   * work may still run. The session is then not reported as stopped until the work is known to have ended.
+   * The id of the session that this work belongs to. It is set if the session is closing or closed, the executor is
+   * disconnected and the work may still run. It is also set when a restarted broker restores the hold of work without
+   * an outcome. The session is then not reported as stopped until the work is known to have ended.
    */
   sessionId: string | null = null;
   /** The queue in which the work still occupies a slot after it has reported its outcome. See `keepQueueSlot`. */
   turnIn: string | null = null;
   /**
    * The executor's connection, if the broker had given this work up as lost, but the executor has reconnected and still
-   * runs it. The hold then lasts until the executor reports.
+   * runs it. It is set only if something waits for the work to stop. The hold then waits for the executor's report.
    */
   connection: { inFlight: number } | null = null;
   timer: Timer | null = null;

@@ -54,8 +54,9 @@ export interface ExecutionTerms {
   /** How long the executor may be silent; 0 for the broker's default. */
   readonly silenceMs: number;
   /**
-   * Whether an interruption of this execution is exempt from `max_interruptions`. This is true while the executor
-   * drains. It is also true for a prefetched job that had not started when its executor was lost.
+   * Whether an interruption of this execution is treated as an orderly stop, which does not count towards
+   * `max_interruptions`. This is true while the executor drains. It is also true for a prefetched job that had not
+   * started when its executor was lost.
    */
   readonly excused: boolean;
   readonly needs: Needs | null;
@@ -63,24 +64,27 @@ export interface ExecutionTerms {
   readonly identity: string | null;
   /** The fingerprint of the executor's process, which distinguishes it from a later one with the same pid. */
   readonly mark: string | null;
-  /** Whether the work can keep running after its executor has died, as a container does. */
-  readonly limit?: { readonly timeoutMs: number; readonly stopMs: number } | undefined;
   /**
-   * The named resource units, such as GPU `0`, that the `execute` message assigned. They never change during the run,
+   * This execution's timeout, and how long it may then take to stop. Set only if the owner has capped the timeouts of
+   * the executor's jobs.
+   */
+  readonly limit?: { readonly timeoutMs: number; readonly stopMs: number } | undefined;
+  /** Whether the work can keep running after its executor has died, as a container does. */
+  readonly outlives: boolean;
+  /**
+   * The named resource units, such as GPU `0`, that the `execute` message assigned. The run never gains further units,
    * so `needs` may count more after a reload of the policy. See sharing/units.ts.
    */
-  readonly outlives: boolean;
+  readonly units?: ResourceUnits | undefined;
   /**
    * Set if this step borrows its resources from an enclosing job. Lists the id of the lending execution, then the id of
    * that execution's own lender, and so on. See steps/lending.ts.
    */
-  readonly units?: ResourceUnits | undefined;
-  /**
-   * The id of the parent job's execution, if this job is a step or a part of a step. The parent's resources are not
-   * released until this execution has stopped.
-   */
   readonly lenders?: readonly string[] | undefined;
-  /** For a step and its parts: the id of the parent's execution. The parent keeps its hold until this run stops. */
+  /**
+   * The id of the parent job's execution, if this job is a step or a part of a step. The parent keeps its hold until
+   * this execution has stopped.
+   */
   readonly parent?: string | undefined;
   /** Set once the execution has released its resources to wait for other jobs. See sharing/coordinators.ts. */
   readonly hasCoordinated?: true | undefined;
@@ -237,8 +241,8 @@ export class Job {
   /** Set if another user has submitted, run or cancelled this job or a dependency. See jobs/ownership.ts. */
   foreign: ForeignPart | null = null;
   /**
-   * Set if a script in another job has submitted or retried this job. It is the id of that other job, or the id of its
-   * root job if it is a step.
+   * The id of the job whose script submitted or last retried this job, if any. If that script runs as a step, this is
+   * the id of the step's root job.
    */
   fromJob: string | null = null;
   /** Null unless this job is a step of another job. */

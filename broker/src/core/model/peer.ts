@@ -107,7 +107,10 @@ export class Peer {
   /** The last hold that this client has taken, even if it has released it. The journal has a row for that hold. */
   hold: Hold | null = null;
   helloTimer: Timer | null = null;
-  /** After the executor has refused a job, it gets no new jobs until this time, in monotonic ms. */
+  /**
+   * The executor gets no new jobs until this time, in monotonic ms. It is set after the executor has refused a job. It
+   * is infinite if the executor has reported `interrupted`, or if the broker is closing the connection.
+   */
   refusingUntil = 0;
   /** If the peer missed a `ping`: monotonic ms of its last message. Otherwise null. */
   silentSince: number | null = null;

@@ -25,7 +25,7 @@ export interface Load {
 export interface Registration
   extends Pick<Peer, 'runtimeId' | 'software' | 'offeredSlots' | 'extension' | 'isForeign'> {
   readonly tasks: Readonly<Record<string, Omit<TaskDeclaration, 'attributes'> & { readonly attributes: string }>>;
-  /** The tasks that the executor's previous process had registered, but its latest process has not registered yet. */
+  /** The tasks that an earlier process of the executor had registered, but its latest process has not yet. */
   readonly lateTasks?: readonly string[];
   /** Whether a process of the executor has run long enough to register all its tasks. */
   readonly isComplete?: boolean | undefined;

@@ -13,8 +13,9 @@ export function timeoutOf({ job, terms }: { readonly job: Job; readonly terms: E
 }
 
 /**
- * Whether an execution has run for its timeout plus the grace period for stopping. If its job has already ended or been
- * requeued, for example by a cancellation, `stoppingMs` is the time since then.
+ * Whether an execution has run for its timeout plus the grace period for stopping. Always false unless the owner has
+ * capped its timeout. If its job has already ended or been requeued, for example by a cancellation, `stoppingMs` is the
+ * time since then.
  */
 export function isOverdue({ clock, terms: { limit } }: StoredExecution, hostNow: number, stoppingMs = 0): boolean {
   if (limit === undefined || clock === null) return false;

@@ -18,8 +18,8 @@ export class Session {
   running: Job | null = null;
   runningExecution: StoredExecution | null = null;
   /**
-   * The job that waits while the session's pins (links to cached sources) are replaced with copies. Null if no copying
-   * is in progress.
+   * The last job that had to wait while the session's pins (links to cached sources) are replaced with copies. That job
+   * may have been cancelled since. Null if no copying is in progress.
    */
   awaitsCopies: Job | null = null;
   /** Callbacks that send the replies to pending `close_session` requests once the session has closed. */

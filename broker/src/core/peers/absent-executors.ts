@@ -3,8 +3,8 @@
  * waits for the executor to reconnect or is interrupted.
  *
  * An executor that stays connected but stops answering gets no new jobs, and its jobs are interrupted as after a crash.
- * Their executions keep their slots and sessions until the executor answers or is gone, because the work may still be
- * running.
+ * Their executions keep their slots and sessions until the executor reports their end or is gone, because the work may
+ * still be running.
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
@@ -144,8 +144,8 @@ export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): voi
   // The job's steps could not start while its executor was disconnected.
   core.dispatchWanted = true;
   renewTerms(core, execution);
-  // Restart the timer with the rest of the job's timeout. If the timeout should stay paused, the executor says so with
-  // `held` in a new progress message.
+  // After a restart of the broker the execution has no timer, so start one with the rest of the job's timeout. If the
+  // timeout should stay paused, the executor says so with `held` in a new progress message.
   if (execution.timeLimit === null) renewTimeLimit(core, execution, false);
   const { runtimeId } = peer;
   log(core, 'info', 'execution.resumed', { ...loggedIds(core, execution.job), runtimeId, state: entry.state });
