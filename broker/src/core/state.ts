@@ -106,7 +106,7 @@ export class Core {
   readonly lostSessions = new Set<Session>();
   /** Ids of cancelled schedules that are still remembered, oldest first. */
   readonly endedSchedules = new Set<string>();
-  /** How many times schedules have fired from `since` (monotonic ms) on. Enforces `max_firings` per second. */
+  /** How many firings of schedules were tried from `since` (monotonic ms) on. Enforces `max_firings` per second. */
   firings = { since: Number.NEGATIVE_INFINITY, count: 0 };
   /** Callbacks that fire a schedule with overlap `queue` once its earlier job has ended, by that job's id. */
   readonly queuedFirings = new Map<string, () => void>();

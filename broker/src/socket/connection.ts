@@ -32,7 +32,7 @@ export class Connection {
   pingedAt = Number.NEGATIVE_INFINITY;
   /** How long the peer's process has waited for a disk since the last `ping`. */
   diskWaitMs = 0;
-  /** When the current unfinished frame began (monotonic ms), or `Number.MAX_VALUE` if there is none. */
+  /** When the timeout of the unfinished frame began (monotonic ms), or `Number.MAX_VALUE` without such a frame. */
   unfinishedSince = Number.MAX_VALUE;
   /** The total length, in characters, of the replies to this connection in the commit batch numbered `turn`. */
   repliedChars = 0;

@@ -30,8 +30,8 @@ import { stepRulesOf } from '../steps/step-rules.js';
 /**
  * The reasons why a job cannot start. A job with a later reason in this list is closer to starting.
  *
- * - `parent`: the executor of a step's parent is disconnected, so the parent may no longer run
- * - `loan`: a step needs more resources than its parent holds
+ * - `parent`: the executor of one of a step's ancestors is disconnected, so that ancestor may no longer run
+ * - `loan`: a step needs resources that its ancestors cannot lend it (see `loanFault`)
  * - `capacity`: the host has fewer resources than the job needs
  */
 const BLOCKERS = [

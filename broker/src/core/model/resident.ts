@@ -50,7 +50,7 @@ export interface ResidentRecord {
 export class Resident {
   /** A stand-in peer that keeps the executor's tasks registered while no process serves them. */
   placeholder: Peer | null = null;
-  /** Monotonic ms since which the executor has been loaded but disconnected, or null. */
+  /** When `unloadUnused` first found the executor loaded, idle and disconnected (monotonic ms), or null. */
   awaySince: number | null = null;
   /**
    * The broker may restart the executor to find out whether it registers more tasks. This is the time, in monotonic ms,

@@ -146,7 +146,7 @@ function decline(context: StepContext, offer: Offer, refusal: Refusal): void {
 
 /**
  * Returns why the offer must be rejected, or null. `replaces` is true if the bridge already had this job under a lower
- * epoch. Such an offer needs no free slot, because it takes over the slot of the earlier assignment.
+ * epoch. Such an offer is not rejected here for a lack of slots, because the earlier assignment may still hold one.
  */
 function refusalOf(context: StepContext, payload: Assign, replaces: boolean): Refusal | null {
   const stop = stopReasonOf(context.state);

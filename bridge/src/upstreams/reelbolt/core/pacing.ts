@@ -104,7 +104,10 @@ export function transferAllowanceMs({ answers: { unread }, receivingSince }: Ope
   return unread.reduce((sum, { message }) => sum + message.bytes, 0) / SLOW_LINE_BYTES_PER_MS;
 }
 
-/** Returns the latest time to drop a silent connection while a large message is in transit, or null if none is. */
+/**
+ * Returns the latest time to drop a silent connection while a large message is in transit. Returns null if no such
+ * message is in transit, or if no job's lease is at risk.
+ */
 export function transferDeadline(state: BridgeState, link: OpenLink): number | null {
   const since = Math.min(link.answers.crossing?.since ?? Infinity, link.receivingSince ?? Infinity);
   if (since === Infinity) return null;

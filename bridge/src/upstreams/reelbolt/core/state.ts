@@ -143,7 +143,7 @@ export class BridgeState {
   dialledAt = 0;
   /** An older connection that stays open until the next `welcome`. See handover.ts. */
   retired: number | null = null;
-  /** An `assign` has named its session, which reelhost's early gateways never do. See gateway-kind.ts. */
+  /** True once an `assign` has had a `sessionId`, which reelhost's early gateways never send. See gateway-kind.ts. */
   assignsNameSessions = false;
   isPausedByGateway = false;
   /** The owner has run `pause --now`. See hand-back.ts. */
