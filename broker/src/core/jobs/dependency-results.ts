@@ -45,7 +45,7 @@ function historyFields(parent: Job): string {
 
 /**
  * Returns how many UTF-16 units of results and errors to include. The message must fit into a frame. The results
- * and errors for all slots of the executor may use half of `max_unread_bytes`.
+ * and errors for all of the executor's slots and prefetched jobs may together use half of `max_unread_bytes`.
  */
 function capacityFor({ settings }: Core, job: Job, peer: Peer): number {
   const growth = job.secrets === null || job.secrets === 'missing' ? 0 : job.secrets.growth;

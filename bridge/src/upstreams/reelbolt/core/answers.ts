@@ -52,8 +52,8 @@ export function answer(
     written = write(tooLarge(op, sizes));
   } else if (!written.ok) written = write(problem('invalid_result', 'the answer cannot be sent', false));
   if (!written.ok) return true;
-  // A small answer of an ending job may skip the send queue, because it must arrive before the job's `fail`. That is
-  // safe, because the gateway sends no further large request for an ending job (see `noteRequest` in pacing.ts).
+  // A small answer of an ending job may overtake the queued answers of other jobs, because it must arrive before the
+  // job's `fail`. That is safe, because such an answer triggers no further request (see `noteRequest` in pacing.ts).
   const keepsTurn = job.ending === null && link.unpacedJobs.has(job);
   const message: Answer = { job, opId, messageId: id, text: written.text, bytes: written.payloadBytes, keepsTurn };
   // A successful `close` ends the job, so the job's queued answers are no longer needed.

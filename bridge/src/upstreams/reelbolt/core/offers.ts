@@ -146,7 +146,7 @@ function decline(context: StepContext, offer: Offer, refusal: Refusal): void {
 
 /**
  * Returns why the offer must be rejected, or null. `replaces` is true if the bridge already had this job under a lower
- * epoch. Such an offer is not rejected here for a lack of slots, because the earlier assignment may still hold one.
+ * epoch. Such an offer is not rejected here for a lack of slots, but `acceptProven` still waits for a free one.
  */
 function refusalOf(context: StepContext, payload: Assign, replaces: boolean): Refusal | null {
   const stop = stopReasonOf(context.state);
