@@ -2,7 +2,7 @@
  * Parses received bytes into frames and requests, and passes them to the core.
  *
  * Each commit batch takes a limited number of frames from a connection, and the rest waits for the next batch. So a
- * peer that sends faster than it reads delays only itself. The limit also keeps the broker busy during a flush: it can
+ * peer that sends faster than it reads delays only itself. The limit also keeps the broker busy during a flush. It can
  * handle about half of the jobs while the other half waits for the disk or for executors.
  */
 import type { Logger } from '@reelhost/daemon';
