@@ -26,7 +26,6 @@ function checkWatchEncoder({ watch, executor }: UpConfig, { broker, up }: HostSt
   const isConnected = broker.executors.some(({ name, tasks }) => LOCAL_RUN_TASK in tasks && !isTemporary(name));
   if (isConnected || executor.some(({ name }) => name === 'ffmpeg')) return [];
   const fix = 'add [[executor]] name = "ffmpeg" to the configuration, and run "reelhost reload" if the host is running';
-  return watch
-    .filter(({ task }) => task === undefined)
-    .map(({ folder }) => warn('watch', `no ffmpeg executor is configured, so every file in ${folder} waits`, fix));
+  const waits = (folder: string): string => `no ffmpeg executor is configured, so every file in ${folder} waits`;
+  return watch.filter(({ task }) => task === undefined).map(({ folder }) => warn('watch_executor', waits(folder), fix));
 }

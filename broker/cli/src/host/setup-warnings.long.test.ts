@@ -79,7 +79,7 @@ describe.concurrent('a warning names', () => {
     await eventually(async () => expect(await owner.run('status')).toMatchObject({ code: 0, out: warning }));
     expect(await owner.run('reload')).toMatchObject({ code: 0, err: warning });
     // This host's own ffmpeg executor will not be there for the watch.
-    expect(await workChecks(owner, WATCH)).toMatchObject([{ code: 'watch' }]);
+    expect(await workChecks(owner, WATCH)).toMatchObject([{ code: 'watch_executor' }]);
 
     owner.configure(task('say', 'echo', 'new'));
     expect((await owner.run('submit', 'say', '--wait')).err).not.toContain('has changed');
@@ -117,7 +117,7 @@ describe.concurrent('a warning names', () => {
     expect(checked).toMatchObject({ code: 0, err: expect.stringContaining(`warning: ${message}; ${fix}\n`) });
     expect(checked.err).not.toContain('task safe has');
     const { checks } = JSON.parse((await owner.run('doctor', '--json')).out);
-    expect(checks.filter(({ code }) => code === 'task' || code === 'watch')).toMatchObject([
+    expect(checks.filter(({ code }) => code === 'task' || code.startsWith('watch'))).toMatchObject([
       {
         state: 'warn',
         message: expect.stringContaining('no ffmpeg executor'),
