@@ -42,8 +42,10 @@ describe.skipIf(!requires('program:tmux'))('`top` in a terminal', () => {
     ids.noisy = await owner.ok('submit', '--uses', 'gpu', '--', 'sh', '-c', NOISY);
     ids.first = await owner.ok('submit', '--uses', 'gpu', '--env', 'TOKEN=hunter2', '--', 'true');
     ids.second = await owner.ok('submit', '--uses', 'gpu', '--', 'true');
-    const screen = await tmux.shows(/holds gpu a\n.*Waiting.*\n.*TOKEN=… true .*resource gpu.*\n.* true [\s\S]*exit 1/);
-    expect(screen).toContain('1 of 1 in use · 2 waiting');
+    // The counts are read before the queue, so they can lag behind it for one refresh.
+    const screen = await tmux.shows(
+      /holds gpu a\n.*Waiting.*\n.*TOKEN=… true .*resource gpu.*\n.* true [\s\S]*1 of 1 in use · 2 waiting[\s\S]*exit 1/,
+    );
     expect(screen).not.toMatch(/hunter2|reelhost\.command/);
     expect(await tmux.screen(true)).not.toContain('\x1b');
     expect(await owner.ok('jobs')).toMatch(/TOKEN=… true[\s\S]* s +running/);
