@@ -29,8 +29,9 @@ function queue(name, text) {
   return user.ok('submit', 'script', `${name}.sh`);
 }
 const end = async (id) => JSON.parse((await user.run('wait', id, '--json')).out);
-/** It exits once its step runs, however long that takes to start. */
-const forgetful = (name) => `step copy -- sh -c 'touch ${name}; exec sleep 600' &\n${gate(name)}`;
+/** It exits once its step's command has copied a line. Before that, a signal may end the command without a cancel. */
+const forgetful = (name) =>
+  `step copy -- sh -c 'echo up; exec sleep 600' > ${name} &\nuntil test -s ${name}; do sleep 0.1; done`;
 /** Its stop reaches the broker after its exit, and it leaves another process behind. */
 const stoppingLate = (name) => `${forgetful(name)}; step=$!; (sleep 0.2; kill $step; exec sleep 600) &`;
 
