@@ -144,6 +144,8 @@ const UPSTREAM = /^(?:bridge\/src\/upstreams\/([\w-]+)\/|@reelhost\/([\w-]+)-pro
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'broker/src/core/': ['model', 'jobs', 'sharing', 'steps', 'dispatch', 'handlers', 'sessions', 'schedules', 'peers'],
   'broker/cli/src/': ['core', 'terminal', 'config', 'client'],
+  'broker/cli/src/client/': ['caller', 'state-dir', 'connect', 'jobs', 'health', 'host', 'progress', 'steps'],
+  'broker/cli/src/up/': ['os', 'plan', 'components', 'guest', 'notify', 'host'],
   'sdk/engine/src/': ['core', 'net', 'gateway', 'files', 'restart', 'session', 'media', 'workspace', 'encode'],
   'sdk/executors/command/src/': ['files', 'program', 'sandbox', 'task', 'fleet'],
   'sdk/executors/ffmpeg/src/': ['local', 'chunked'],

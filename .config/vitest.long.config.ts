@@ -17,7 +17,7 @@ const SLOW = `
   random-host/random-host random-pauses random-watch real-ffmpeg real-media reelbolt-media/corpus reelbolt/source-cache
   remotion remotion-own-project render-farm replica-deaths residents runner sandbox-corpus script-steps session-move
   shared-socket-owner slow-disk slow-line slow-start slow-upload soak soak-sizes step-replay step-small-disk
-  submit-step switchover task-sandbox tasks tasks/guide upgrade waiting workflow workspace-session wrappers`
+  submit-step switchover task-sandbox tasks submit/guide upgrade waiting workflow workspace-session wrappers`
   .trim()
   .split(/\s+/);
 

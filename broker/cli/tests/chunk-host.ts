@@ -9,7 +9,7 @@ import { hasProcessEnded } from '@reelhost/daemon/platform';
 import { descendantsOf, Scope, until } from '@reelhost/fixtures/harness';
 import { beeps, differences, numberedFrames, playback, preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, afterEach } from 'vitest';
-import { endLocalHost } from '../src/client/local-host.js';
+import { endLocalHost } from '../src/client/host/local-host.js';
 
 const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
 const scope = new Scope();

@@ -11,9 +11,9 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { HostPolicy } from '@reelhost/protocol';
-import type { Patience } from '../src/client/patience.js';
+import type { Patience } from '../src/client/host/patience.js';
 import type { PartPlan } from '../src/config/part.js';
-import type { HostPlan } from '../src/up/host-plan.js';
+import type { HostPlan } from '../src/up/plan/host-plan.js';
 import type { Message } from './simulated-broker.js';
 import { type Observer, SimulatedHost } from './simulated-host.js';
 import { ONCE, type Program, type Run, taskOf } from './simulated-programs.js';

@@ -2,7 +2,7 @@
  * Drives a simulated host through a seeded series of jobs, scripts, reloads, restarts, crashes and faults of the broker
  * and the disk, and ends it with a stop of some kind. host-properties.ts has the checks.
  */
-import type { Patience } from '../src/client/patience.js';
+import type { Patience } from '../src/client/host/patience.js';
 import { HostProperties } from './host-properties.js';
 import { JOB_OPTIONS, ONCE, taskOf, type Work } from './simulated-programs.js';
 

@@ -8,8 +8,8 @@ import {
   type PresentPart,
   type RunningJob,
   type Snapshot,
-} from '../src/core/host-state.js';
-import { stepHost } from '../src/core/host-step.js';
+} from '../src/core/supervisor/host-state.js';
+import { stepHost } from '../src/core/supervisor/host-step.js';
 
 /** A running part. It is an executor, unless its name is that of another kind. */
 export function part(name: string, more: Partial<PresentPart> = {}): PresentPart {

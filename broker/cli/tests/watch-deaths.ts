@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { until } from '@reelhost/fixtures/harness';
 import { corpusFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { endLocalHost } from '../src/client/local-host.js';
+import { endLocalHost } from '../src/client/host/local-host.js';
 import { REELHOST } from './host.js';
 
 const { ffmpeg, ffprobe } = await corpusFfmpeg();

@@ -5,8 +5,8 @@ import { checkConfig } from '../config/config.js';
 import { expandHome, hostPaths, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
-import { checkParts } from '../up/part-check.js';
-import { planParts } from '../up/plan.js';
+import { checkParts } from '../up/plan/part-check.js';
+import { planParts } from '../up/plan/plan.js';
 import { upWith } from '../up/up.js';
 
 /** The other flags are the table's keys in camel case. */

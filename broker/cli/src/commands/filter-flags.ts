@@ -1,6 +1,6 @@
-/** The flags that select jobs. client/job-filter.ts says what they mean. */
+/** The flags that select jobs. client/jobs/job-filter.ts says what they mean. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { JobState } from '../client/history.js';
+import type { JobState } from '../client/jobs/history.js';
 import { parsePast } from '../terminal/flag-values.js';
 
 const STATES: readonly JobState[] = ['waiting', 'running', 'done', 'failed', 'cancelled'];

@@ -1,14 +1,14 @@
 /** The commands for jobs of any task: submit, wait, follow, retry, rerun, remove, clean, priority and schedules. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { PriorityOptions } from '../jobs/priority.js';
-import type { RemoveOptions } from '../jobs/remove.js';
-import type { FollowJobOptions } from '../tasks/follow-output.js';
-import type { RerunOptions } from '../tasks/rerun.js';
-import type { RetryOptions } from '../tasks/retry.js';
-import type { ScheduleOptions } from '../tasks/schedules.js';
-import type { SubmitOptions } from '../tasks/submit.js';
-import type { WaitOptions } from '../tasks/wait.js';
+import type { PriorityOptions } from '../job-control/priority.js';
+import type { RemoveOptions } from '../job-control/remove.js';
+import type { RerunOptions } from '../job-control/rerun.js';
+import type { RetryOptions } from '../job-control/retry.js';
+import type { ScheduleOptions } from '../schedules/schedules.js';
+import type { SubmitOptions } from '../submit/submit.js';
 import { parseDelay, parseDurationMs, parseStart, parseTimeout } from '../terminal/flag-values.js';
+import type { FollowJobOptions } from '../wait/follow-output.js';
+import type { WaitOptions } from '../wait/wait.js';
 import type { CommandMaker } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 import { parseInteger, withDependencyFlags, withJobFlags, withNameFlags } from './job-flags.js';
@@ -54,7 +54,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
         submit.error(`error: option '--${flag}' is invalid. That time has passed.`);
     }
     const words = task === undefined ? [] : [task, ...operands];
-    maker.end(await (await import('../tasks/submit.js')).submitTask(words, isAfterSeparator(maker, words), options));
+    maker.end(await (await import('../submit/submit.js')).submitTask(words, isAfterSeparator(maker, words), options));
   });
 
   const wait = maker
@@ -64,7 +64,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--timeout <duration>', 'exit 6 after this time; the jobs keep running', parseDurationMs)
     .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: WaitOptions) => {
-      maker.end(await (await import('../tasks/wait.js')).waitForJobs(ids, options));
+      maker.end(await (await import('../wait/wait.js')).waitForJobs(ids, options));
     });
 
   maker
@@ -78,7 +78,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--all', 'also earlier attempts')
     .option('--timeout <duration>', 'exit 6 after this time', parseDurationMs)
     .action(async (id: string | undefined, options: FollowJobOptions) => {
-      maker.end(await (await import('../tasks/follow-output.js')).followJob(id, options));
+      maker.end(await (await import('../wait/follow-output.js')).followJob(id, options));
     });
 
   const retry = maker
@@ -92,7 +92,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--wait', 'then wait for them, as "reelhost wait" does')
     .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: RetryOptions) => {
-      maker.end(await (await import('../tasks/retry.js')).retry(ids, options));
+      maker.end(await (await import('../job-control/retry.js')).retry(ids, options));
     });
 
   const priority = maker
@@ -106,7 +106,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
   withFilterFlags(priority, 'every waiting local job', ['waiting'])
     .option('--json', 'print one JSON line per job')
     .action(async (first: string, rest: string[], options: PriorityOptions) => {
-      maker.end(await (await import('../jobs/priority.js')).changePriority([first, ...rest], options));
+      maker.end(await (await import('../job-control/priority.js')).changePriority([first, ...rest], options));
     });
 
   declareRerun(maker);
@@ -130,7 +130,7 @@ function declareRerun(maker: CommandMaker): void {
     .addOption(new Option('--follow', 'like --wait, but print its output live').conflicts('json'))
     .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: RerunOptions) => {
-      maker.end(await (await import('../tasks/rerun.js')).rerun(ids, options));
+      maker.end(await (await import('../job-control/rerun.js')).rerun(ids, options));
     });
 }
 
@@ -150,7 +150,7 @@ function declareRemoval(maker: CommandMaker): void {
     .alias('rm')
     .argument('[id...]', 'job ids, or prefixes of them')
     .action(async (ids: string[], options: RemoveOptions) => {
-      maker.end(await (await import('../jobs/remove.js')).remove(ids, options));
+      maker.end(await (await import('../job-control/remove.js')).remove(ids, options));
     });
   withFlags(
     maker.hostCommand(
@@ -159,7 +159,7 @@ function declareRemoval(maker: CommandMaker): void {
       '  $ reelhost clean\n  $ reelhost clean --done',
     ),
   ).action(async (options: RemoveOptions) => {
-    maker.end(await (await import('../jobs/remove.js')).remove([], { ...options, all: true }));
+    maker.end(await (await import('../job-control/remove.js')).remove([], { ...options, all: true }));
   });
 }
 
@@ -176,7 +176,7 @@ function declareSchedules(maker: CommandMaker): void {
     .command('list', { isDefault: true })
     .description('List the schedules and when each is due.')
     .action(async () => {
-      maker.end(await (await import('../tasks/schedules.js')).listSchedules(schedules.opts()));
+      maker.end(await (await import('../schedules/schedules.js')).listSchedules(schedules.opts()));
     });
   const add = schedules
     .command('add')
@@ -205,7 +205,7 @@ function declareSchedules(maker: CommandMaker): void {
     const options = add.optsWithGlobals<ScheduleOptions>();
     const words = [task, ...operands];
     maker.end(
-      await (await import('../tasks/schedules.js')).addSchedule(words, isAfterSeparator(maker, words), options),
+      await (await import('../schedules/schedules.js')).addSchedule(words, isAfterSeparator(maker, words), options),
     );
   });
   schedules
@@ -214,7 +214,7 @@ function declareSchedules(maker: CommandMaker): void {
     .description('Remove schedules. Jobs that they have started keep running.')
     .argument('<name...>', 'as in the list')
     .action(async (names: string[]) => {
-      maker.end(await (await import('../tasks/schedules.js')).removeSchedules(names, schedules.opts()));
+      maker.end(await (await import('../schedules/schedules.js')).removeSchedules(names, schedules.opts()));
     });
 }
 

@@ -1,6 +1,6 @@
 /** The commands about work: what runs, what ran, and its end. */
 import { Option } from 'commander';
-import type { CancelOptions } from '../jobs/cancel.js';
+import type { CancelOptions } from '../job-control/cancel.js';
 import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import type { WatchOptions } from '../watch/setup.js';
@@ -97,7 +97,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
   withFilterFlags(cancel, 'every unfinished local job', ['waiting', 'running'])
     .option('--json', 'print one JSON line per job')
     .action(async (ids: string[], options: CancelOptions) => {
-      maker.end(await (await import('../jobs/cancel.js')).cancel(ids, options));
+      maker.end(await (await import('../job-control/cancel.js')).cancel(ids, options));
     });
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { describeOffer } from '../status/offers.js';
-import { offersOf } from '../up/executor-plan.js';
+import { offersOf } from '../up/plan/executor-plan.js';
 import { checkConfig } from './config.js';
 
 const places = { mode: 'user' as const, config: '/etc/r/config.toml', stateDir: '/var/r', socket: '/run/r/tay.sock' };

@@ -1,7 +1,7 @@
 /** One process of `reelhost up`, and the pieces from which its plan is built. */
 import type { ExecutorPolicy } from '@reelhost/protocol';
-import type { PartKind } from '../core/host-state.js';
-import type { PartState } from '../core/supervision.js';
+import type { PartKind } from '../core/supervisor/host-state.js';
+import type { PartState } from '../core/supervisor/supervision.js';
 
 /** One process to keep running. */
 export interface PartPlan {

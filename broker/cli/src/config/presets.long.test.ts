@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { REELHOST } from '../../tests/host.js';
-import { endLocalHost } from '../client/local-host.js';
+import { endLocalHost } from '../client/host/local-host.js';
 import { PRESETS } from './presets.js';
 
 let home: string;

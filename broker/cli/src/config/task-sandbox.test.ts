@@ -3,7 +3,7 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/internal';
 import { afterAll, expect, test } from 'vitest';
-import { planExecutors } from '../up/executor-plan.js';
+import { planExecutors } from '../up/plan/executor-plan.js';
 import { checkConfig } from './config.js';
 import { readLocalConfig } from './local-config.js';
 

@@ -2,7 +2,7 @@ import { type CheckResult, fail, skip } from '@reelhost/daemon/host-check';
 import { BencherTable } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';
-import { planParts } from '../up/plan.js';
+import { planParts } from '../up/plan/plan.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 
 /**

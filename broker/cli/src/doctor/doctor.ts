@@ -5,11 +5,11 @@
  */
 
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
-import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
-import { logoutEnd } from '../client/caller-unit.js';
-import { confirmFfmpegFault, readFfmpegFaults } from '../client/ffmpeg-fault.js';
-import { versionWarnings } from '../client/host-version.js';
-import { serviceStart } from '../client/own-service.js';
+import { logoutEnd } from '../client/caller/caller-unit.js';
+import { serviceStart } from '../client/caller/own-service.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
+import { versionWarnings } from '../client/health/host-version.js';
+import { confirmFfmpegFault, readFfmpegFaults } from '../client/host/ffmpeg-fault.js';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
 import { type HostPaths, hostPaths, type PathOptions, runningHost } from '../config/paths.js';
@@ -19,9 +19,9 @@ import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { sourceCacheWarnings } from '../status/source-cache.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
-import { ownArgs } from '../up/executor-plan.js';
-import { checkParts } from '../up/part-check.js';
-import { type PartPlan, planParts } from '../up/plan.js';
+import { ownArgs } from '../up/plan/executor-plan.js';
+import { checkParts } from '../up/plan/part-check.js';
+import { type PartPlan, planParts } from '../up/plan/plan.js';
 import { version } from '../version.js';
 import { checkBencher } from './bencher-checks.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';

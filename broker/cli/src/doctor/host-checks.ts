@@ -2,14 +2,14 @@
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { diskSpace, SourceCacheFolder } from '@reelhost/daemon/internal';
 import { nearestFolder } from '@reelhost/daemon/private-folder';
-import { type Fields, fieldsOf } from '../client/json-fields.js';
 import { COMMAND_FILE } from '../command-file.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostPaths } from '../config/paths.js';
+import { type Fields, fieldsOf } from '../core/json-fields.js';
 import { CommandError } from '../exit-codes.js';
 import { readDeviceKey } from '../host/device-key.js';
 import { formatBytes } from '../terminal/amounts.js';
-import { askProgram, UNANSWERED } from '../up/part-check.js';
+import { askProgram, UNANSWERED } from '../up/plan/part-check.js';
 import { sqliteVersion } from '../version.js';
 
 const LOW_DISK_BYTES = 5 * 1024 ** 3;

@@ -1,5 +1,5 @@
 import { type CheckResult, warn } from '@reelhost/daemon/host-check';
-import type { BridgeStatus } from '../client/bridge-status.js';
+import type { BridgeStatus } from '../client/state-dir/bridge-status.js';
 import type { UpConfig } from '../config/config.js';
 import { flagsOfPart } from './network-checks.js';
 

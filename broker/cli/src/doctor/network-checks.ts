@@ -5,9 +5,9 @@
 import { lookup } from 'node:dns/promises';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
-import { connectionFailure, requestGateway, routeTo } from '../client/gateway-call.js';
+import { connectionFailure, requestGateway, routeTo } from '../client/connect/gateway-call.js';
 import type { UpConfig } from '../config/config.js';
-import { planParts } from '../up/plan.js';
+import { planParts } from '../up/plan/plan.js';
 
 const ANSWER_WITHIN_MS = 8_000;
 

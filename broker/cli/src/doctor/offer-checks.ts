@@ -1,9 +1,9 @@
 import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
-import { expectedExecutors } from '../client/part-troubles.js';
+import { expectedExecutors } from '../client/health/part-troubles.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';
 import { describeOffer, offerWarnings } from '../status/offers.js';
-import { offersOf } from '../up/executor-plan.js';
+import { offersOf } from '../up/plan/executor-plan.js';
 
 /** Lists what the file offers, and what the running host still does. Only the latter knows its executors and gateway. */
 export function checkOffers(config: UpConfig | undefined, host: HostStatus): CheckResult[] {

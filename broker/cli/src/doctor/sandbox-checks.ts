@@ -2,7 +2,7 @@
 import { type CheckResult, skip } from '@reelhost/daemon/host-check';
 import type { UpConfig } from '../config/config.js';
 import type { TaskConfig } from '../config/work-tables.js';
-import { planExecutors } from '../up/executor-plan.js';
+import { planExecutors } from '../up/plan/executor-plan.js';
 
 /** The words before the flags of a task's executor: the command's file, `executor` and `command`. */
 const LEADING_WORDS = 3;

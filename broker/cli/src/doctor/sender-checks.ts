@@ -10,7 +10,7 @@ import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
 import { senderIdOf } from '@reelhost/daemon/internal';
 import { z } from 'zod';
-import { connectionFailure, requestGateway } from '../client/gateway-call.js';
+import { connectionFailure, requestGateway } from '../client/connect/gateway-call.js';
 import type { UpConfig } from '../config/config.js';
 import { HOW_TO_JOIN, joinedGateways, storedCredential } from '../config/sender-credential.js';
 

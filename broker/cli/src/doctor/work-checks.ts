@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { type CheckResult, warn } from '@reelhost/daemon/host-check';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
-import { unlessInJob } from '../client/setup-warnings.js';
+import { unlessInJob } from '../client/health/setup-warnings.js';
 import type { UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { shellScriptWarnings } from '../config/shell-scripts.js';

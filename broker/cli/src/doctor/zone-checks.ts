@@ -1,7 +1,7 @@
 /** Checks that schedules and `[guest]` hours will follow the same clock as the rest of the host. */
 import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
-import { withBroker } from '../client/broker-access.js';
-import { readSchedules } from '../client/schedule-list.js';
+import { withBroker } from '../client/connect/broker-access.js';
+import { readSchedules } from '../client/jobs/schedule-list.js';
 import type { PathOptions } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
 import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';

@@ -1,7 +1,7 @@
 /** `reelhost gateway test`: a sample job that shows that a runner takes work, can encode, and can move files. */
 import { randomUUID } from 'node:crypto';
-import { interruptSignal } from '../client/interrupt-signal.js';
-import { INTERRUPTED } from '../client/job-progress.js';
+import { interruptSignal } from '../client/caller/interrupt-signal.js';
+import { INTERRUPTED } from '../client/progress/job-progress.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';

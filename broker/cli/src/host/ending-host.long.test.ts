@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { test as base, describe, expect } from 'vitest';
 import { User } from '../../tests/user.js';
-import { isFfmpeg } from '../client/ffmpeg-probing.js';
-import { readUpStatus } from '../client/status-file.js';
+import { isFfmpeg } from '../client/health/ffmpeg-probing.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
 
 const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 const CONFIG = `[[task]]

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { FaultyDisk, requires, Scope } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, test as ownerTest, python } from '../../tests/owner.js';
-import { readUpStatus } from '../client/status-file.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
 
 const STT = fileURLToPath(new URL('../../tests/stt.py', import.meta.url));
 

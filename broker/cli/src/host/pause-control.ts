@@ -7,10 +7,10 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { MAX_NOTE_CHARS } from '@reelhost/daemon/host-files';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
 import { readGate } from '@reelhost/daemon/work-gate';
-import { readLiveBridges } from '../client/bridge-status.js';
-import { rereadGate } from '../client/broker-status.js';
-import { locateNamedHost } from '../client/locate-host.js';
-import { type PauseChange, writePause } from '../client/work-gate.js';
+import { rereadGate } from '../client/health/broker-status.js';
+import { locateNamedHost } from '../client/host/locate-host.js';
+import { readLiveBridges } from '../client/state-dir/bridge-status.js';
+import { type PauseChange, writePause } from '../client/state-dir/work-gate.js';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 

@@ -1,12 +1,10 @@
 /** `reelhost pause --now`: checks what became of the running work, and says so. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { jobTypeOfTask } from '@reelhost/sdk';
-import { BRIDGES, isLeased, readBridgeStatus } from '../client/bridge-status.js';
-import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
-import { closedSessions, isWorking, type JobEntry } from '../client/history.js';
-import { shortId, withoutDashes } from '../client/job-ids.js';
-import { stepName } from '../client/job-names.js';
-import { fieldsOf, textOf } from '../client/json-fields.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
+import { closedSessions, isWorking, type JobEntry } from '../client/jobs/history.js';
+import { shortId, withoutDashes } from '../client/jobs/job-ids.js';
+import { stepName } from '../client/jobs/job-names.js';
 import {
   describePauseLimits,
   HANDED_BACK_REASON,
@@ -15,8 +13,10 @@ import {
   type PauseLimits,
   withPauseLimits,
   withSuspendLimits,
-} from '../client/owner-endings.js';
+} from '../client/jobs/owner-endings.js';
+import { BRIDGES, isLeased, readBridgeStatus } from '../client/state-dir/bridge-status.js';
 import type { RunningHost } from '../config/paths.js';
+import { fieldsOf, textOf } from '../core/json-fields.js';
 import { count } from '../terminal/amounts.js';
 import { cut } from '../terminal/table.js';
 import { requirePaused } from './pause-control.js';

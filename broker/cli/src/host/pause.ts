@@ -2,12 +2,12 @@
 import { readHostFile } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
-import { GATEWAY_PAUSE, readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { versionWarnings } from '../client/host-version.js';
-import { shortId } from '../client/job-ids.js';
-import { describePauseLimits, limitedBy, OLDER_BRIDGE } from '../client/owner-endings.js';
-import { isUpAlive, isUpStopping, readUpStatus } from '../client/status-file.js';
-import { describeGate, LEAVE_NOTE, type PauseChange } from '../client/work-gate.js';
+import { versionWarnings } from '../client/health/host-version.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import { describePauseLimits, limitedBy, OLDER_BRIDGE } from '../client/jobs/owner-endings.js';
+import { GATEWAY_PAUSE, readBridgeStatus, readRemoteJobs } from '../client/state-dir/bridge-status.js';
+import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
+import { describeGate, LEAVE_NOTE, type PauseChange } from '../client/state-dir/work-gate.js';
 import type { PathOptions, RunningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';

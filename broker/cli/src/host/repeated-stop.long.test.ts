@@ -3,8 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
-import { askToStop } from '../client/requests.js';
-import { readUpStatus } from '../client/status-file.js';
+import { askToStop } from '../client/host/requests.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
 
 const CONFIG = `[[task]]
 name = "long"

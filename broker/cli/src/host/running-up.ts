@@ -1,8 +1,8 @@
 /** Finds the `reelhost up` that a command wants to stop or change. */
 
-import { readBrokerStatus } from '../client/broker-status.js';
-import { locateNamedHost } from '../client/locate-host.js';
-import { isUpAlive, readUpStatus, type UpStatus } from '../client/status-file.js';
+import { readBrokerStatus } from '../client/health/broker-status.js';
+import { locateNamedHost } from '../client/host/locate-host.js';
+import { isUpAlive, readUpStatus, type UpStatus } from '../client/state-dir/status-file.js';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 

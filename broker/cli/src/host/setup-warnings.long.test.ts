@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { BrokerHome, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, python, test } from '../../tests/owner.js';
-import { readUpStatus } from '../client/status-file.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
 import { checkConfig } from '../config/config.js';
 import { checkWork } from '../doctor/work-checks.js';
 

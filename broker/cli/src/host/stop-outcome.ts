@@ -1,8 +1,9 @@
 /** What became of the jobs that a stop waited for. A script may reach its wait for queued jobs long after the stop began. */
-import { withBroker } from '../client/broker-access.js';
-import { findEntries, inBatches, type JobEntry } from '../client/history.js';
-import { shortId } from '../client/job-ids.js';
-import { serviceStart } from '../client/own-service.js';
+
+import { serviceStart } from '../client/caller/own-service.js';
+import { withBroker } from '../client/connect/broker-access.js';
+import { findEntries, inBatches, type JobEntry } from '../client/jobs/history.js';
+import { shortId } from '../client/jobs/job-ids.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError } from '../exit-codes.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';

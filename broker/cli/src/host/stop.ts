@@ -2,14 +2,20 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
-import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { type HeldJob, rereadGate } from '../client/broker-status.js';
-import type { JobEntry } from '../client/history.js';
-import { shortId } from '../client/job-ids.js';
-import { endedNow, runPriceLines, withSuspendLimits } from '../client/owner-endings.js';
-import { awaitedJobs, mayEndWithScript, type Patience, type PatienceFlags, patienceOf } from '../client/patience.js';
-import { askToStop } from '../client/requests.js';
-import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/status-file.js';
+import { type HeldJob, rereadGate } from '../client/health/broker-status.js';
+import {
+  awaitedJobs,
+  mayEndWithScript,
+  type Patience,
+  type PatienceFlags,
+  patienceOf,
+} from '../client/host/patience.js';
+import { askToStop } from '../client/host/requests.js';
+import type { JobEntry } from '../client/jobs/history.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import { endedNow, runPriceLines, withSuspendLimits } from '../client/jobs/owner-endings.js';
+import { readBridgeStatus, readRemoteJobs } from '../client/state-dir/bridge-status.js';
+import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/state-dir/status-file.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';

@@ -5,8 +5,8 @@ import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, python, test } from '../../tests/owner.js';
-import { withBroker } from '../client/broker-access.js';
-import { readUpStatus } from '../client/status-file.js';
+import { withBroker } from '../client/connect/broker-access.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
 import { askWhatRuns } from './work-left.js';
 
 const WAITS = 'its broker does not answer; waiting for it';

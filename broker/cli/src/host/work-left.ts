@@ -1,14 +1,14 @@
 /** What still works on this computer after a pause, and the wait until it is done. */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import { readBridgeStatus, readRemoteJobs } from '../client/bridge-status.js';
-import { askBroker, type BrokerStatus, readBrokerStatus } from '../client/broker-status.js';
-import { inspect } from '../client/connection.js';
-import { outagesOf, outageText } from '../client/gateway-outages.js';
-import type { JobEntry, Progress } from '../client/history.js';
-import { withoutDashes } from '../client/job-ids.js';
-import { type AskOptions, askAcrossRestarts } from '../client/next-broker.js';
-import { readUpStatus } from '../client/status-file.js';
+import { inspect } from '../client/connect/connection.js';
+import { type AskOptions, askAcrossRestarts } from '../client/connect/next-broker.js';
+import { askBroker, type BrokerStatus, readBrokerStatus } from '../client/health/broker-status.js';
+import { outagesOf, outageText } from '../client/health/gateway-outages.js';
+import type { JobEntry, Progress } from '../client/jobs/history.js';
+import { withoutDashes } from '../client/jobs/job-ids.js';
+import { readBridgeStatus, readRemoteJobs } from '../client/state-dir/bridge-status.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
 import { type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';

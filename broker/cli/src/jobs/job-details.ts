@@ -1,9 +1,9 @@
 /** Reads what the lists of the broker leave out: arguments, result and error of one job. */
 
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
-import { inspect } from '../client/connection.js';
-import { shownError } from '../client/executor-death.js';
-import { type Fields, fieldsOf, textOf } from '../client/json-fields.js';
+import { inspect } from '../client/connect/connection.js';
+import { shownError } from '../client/jobs/executor-death.js';
+import { type Fields, fieldsOf, textOf } from '../core/json-fields.js';
 
 export interface JobDetails {
   readonly task: string;

@@ -1,12 +1,12 @@
 /** What the list of jobs and the view of one job share. */
 
 import { outageIn } from '@reelhost/daemon/internal';
-import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/history.js';
-import { ID_SHOWN, type IdFormat } from '../client/job-ids.js';
-import { stepName } from '../client/job-names.js';
-import { serviceStart } from '../client/own-service.js';
-import { failedRunText } from '../client/owner-endings.js';
-import { type Waiting, waitText } from '../client/waiting.js';
+import { serviceStart } from '../client/caller/own-service.js';
+import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/jobs/history.js';
+import { ID_SHOWN, type IdFormat } from '../client/jobs/job-ids.js';
+import { stepName } from '../client/jobs/job-names.js';
+import { failedRunText } from '../client/jobs/owner-endings.js';
+import { type Waiting, waitText } from '../client/jobs/waiting.js';
 import type { PathOptions } from '../config/paths.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { FOR_GATEWAY, progressText } from '../terminal/progress-text.js';

@@ -1,10 +1,10 @@
 /** What `jobs` says below its table: how many jobs there are, also beyond the rows that it shows. */
 import type { JobView } from '@reelhost/protocol/internal';
-import type { Broker } from '../client/connection.js';
-import { entryOf, type JobEntry, type JobState, keyOf, newestUntitledJobs, wholeOf } from '../client/history.js';
-import { type JobFilter, LISTS } from '../client/job-filter.js';
-import type { IdFormat } from '../client/job-ids.js';
-import { taskKeys } from '../client/task-names.js';
+import type { Broker } from '../client/connect/connection.js';
+import { entryOf, type JobEntry, type JobState, keyOf, newestUntitledJobs, wholeOf } from '../client/jobs/history.js';
+import { type JobFilter, LISTS } from '../client/jobs/job-filter.js';
+import type { IdFormat } from '../client/jobs/job-ids.js';
+import { taskKeys } from '../client/jobs/task-names.js';
 import { count } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 import { withoutHost } from './job-text.js';

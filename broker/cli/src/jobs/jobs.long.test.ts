@@ -2,7 +2,7 @@
 import { BrokerClient, type JsonObject } from '@reelhost/sdk';
 import { expect, it } from 'vitest';
 import { config, dir, PACKAGE, reelhost, Up } from '../../tests/host.js';
-import { type HistoryQuery, type JobEntry, readActivity, readHistory } from '../client/history.js';
+import { type HistoryQuery, type JobEntry, readActivity, readHistory } from '../client/jobs/history.js';
 
 /** Serves the ops of a gateway's session, and a task of a local program. */
 const EXECUTOR = `import { createExecutor, TaskError } from '@reelhost/sdk';

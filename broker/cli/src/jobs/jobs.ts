@@ -1,14 +1,14 @@
 /** `reelhost jobs`: what ran, what failed, and why. */
 
-import { GATEWAY_PAUSE, readBridgeStatus } from '../client/bridge-status.js';
-import { withBroker } from '../client/broker-access.js';
-import { outageText, readOutages } from '../client/gateway-outages.js';
-import type { JobEntry } from '../client/history.js';
-import { versionWarnings } from '../client/host-version.js';
-import { type FilterFlags, filterOf, listJobs } from '../client/job-filter.js';
-import { envNamesOf, markedName } from '../client/job-names.js';
-import { readUpStatus } from '../client/status-file.js';
-import { readUniqueIds } from '../client/unique-ids.js';
+import { withBroker } from '../client/connect/broker-access.js';
+import { outageText, readOutages } from '../client/health/gateway-outages.js';
+import { versionWarnings } from '../client/health/host-version.js';
+import type { JobEntry } from '../client/jobs/history.js';
+import { type FilterFlags, filterOf, listJobs } from '../client/jobs/job-filter.js';
+import { envNamesOf, markedName } from '../client/jobs/job-names.js';
+import { readUniqueIds } from '../client/jobs/unique-ids.js';
+import { GATEWAY_PAUSE, readBridgeStatus } from '../client/state-dir/bridge-status.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';

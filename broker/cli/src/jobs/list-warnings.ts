@@ -1,9 +1,9 @@
 /** The warnings below a list of jobs, for somebody who has not waited for a batch. */
 import type { BrokerClient } from '@reelhost/sdk';
-import type { JobEntry } from '../client/history.js';
-import { isLocal } from '../client/job-filter.js';
-import { executorWarnings } from '../client/step-warnings.js';
-import { readUniqueIds } from '../client/unique-ids.js';
+import type { JobEntry } from '../client/jobs/history.js';
+import { isLocal } from '../client/jobs/job-filter.js';
+import { readUniqueIds } from '../client/jobs/unique-ids.js';
+import { executorWarnings } from '../client/steps/step-warnings.js';
 import { plain } from '../terminal/terminal.js';
 import { restartAdvice } from '../terminal/wait-reasons.js';
 

@@ -1,10 +1,10 @@
 /** What to do about a failed job. It names `retry` only where that can succeed. */
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
-import type { JobEntry } from '../client/history.js';
-import { OWN_SUBMITTERS } from '../client/job-filter.js';
-import type { IdFormat } from '../client/job-ids.js';
-import { fieldsOf, textOf } from '../client/json-fields.js';
+import type { JobEntry } from '../client/jobs/history.js';
+import { OWN_SUBMITTERS } from '../client/jobs/job-filter.js';
+import type { IdFormat } from '../client/jobs/job-ids.js';
+import { fieldsOf, textOf } from '../core/json-fields.js';
 import type { JobDetails } from './job-details.js';
 
 /** The validator's rules that depend on files or on the host. All others refuse the same command again. */

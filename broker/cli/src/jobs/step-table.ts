@@ -1,7 +1,7 @@
 /** The steps in `reelhost jobs ID`. */
-import type { JobEntry } from '../client/history.js';
-import type { IdFormat } from '../client/job-ids.js';
-import { stepName } from '../client/job-names.js';
+import type { JobEntry } from '../client/jobs/history.js';
+import type { IdFormat } from '../client/jobs/job-ids.js';
+import { stepName } from '../client/jobs/job-names.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { shorten, table } from '../terminal/table.js';
 import { type Colors, lineWidth, plain } from '../terminal/terminal.js';

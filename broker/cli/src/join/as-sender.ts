@@ -8,7 +8,7 @@ import { hashOfToken, newSenderToken, SENDER_ID, SENDER_PAIR_PATH, senderIdOf } 
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { z } from 'zod';
-import { callGateway } from '../client/gateway-call.js';
+import { callGateway } from '../client/connect/gateway-call.js';
 import { senderFiles, storedCredential } from '../config/sender-credential.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { printJson, remark } from '../terminal/terminal.js';

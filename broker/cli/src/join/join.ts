@@ -5,8 +5,8 @@
 import { hostname } from 'node:os';
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
-import { patienceOf } from '../client/patience.js';
-import { askUp } from '../client/requests.js';
+import { patienceOf } from '../client/host/patience.js';
+import { askUp } from '../client/host/requests.js';
 import { readConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { expandHome, hostPaths } from '../config/paths.js';

@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/pairing';
 import { mayAskProxy, mayConnect, ownNetworks } from '@reelhost/daemon/store-rule';
 import { z } from 'zod';
-import { callGateway } from '../client/gateway-call.js';
+import { callGateway } from '../client/connect/gateway-call.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type DevicePublicKey, signWithDeviceKey } from '../host/device-key.js';
 

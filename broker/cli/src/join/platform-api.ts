@@ -5,7 +5,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { PAIR_PATH } from '@reelhost/daemon/pairing';
 import { z } from 'zod';
-import { connectionFailure, type Reply, requestGateway } from '../client/gateway-call.js';
+import { connectionFailure, type Reply, requestGateway } from '../client/connect/gateway-call.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type DevicePublicKey, signWithDeviceKey } from '../host/device-key.js';
 import { formatDuration } from '../terminal/amounts.js';

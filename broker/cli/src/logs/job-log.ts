@@ -1,8 +1,8 @@
 /** Finds the lines of one job in the host's log. */
 
-import { readHostLog } from '../client/host-log.js';
-import { withoutDashes } from '../client/job-ids.js';
-import { readLine } from '../client/log-line.js';
+import { withoutDashes } from '../client/jobs/job-ids.js';
+import { readHostLog } from '../client/state-dir/host-log.js';
+import { readLine } from '../client/state-dir/log-line.js';
 import type { LoggedEvent } from '../core/narration.js';
 
 /** The ids by which a line names a job: the gateway's, the broker's, the session. */

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BrowserPage, requires, Scope } from '@reelhost/fixtures/harness';
 import { expect, it, onTestFinished } from 'vitest';
-import type { JobEntry } from '../client/history.js';
+import type { JobEntry } from '../client/jobs/history.js';
 import { summarizeDay } from '../core/day-summary.js';
 import { reportPage, runsOf } from './report-page.js';
 

@@ -1,8 +1,8 @@
 /** The picture of a day as one HTML file: lanes, durations, failures by reason. */
 import { responsiveLanesSvg, type Span, type Stretch } from '@reelhost/daemon/timeline-lanes';
 import { escapeHtml, legend, timelinePage } from '@reelhost/daemon/timeline-markup';
-import type { JobEntry, OpEntry } from '../client/history.js';
-import { type IdFormat, shortId } from '../client/job-ids.js';
+import type { JobEntry, OpEntry } from '../client/jobs/history.js';
+import { type IdFormat, shortId } from '../client/jobs/job-ids.js';
 import { assignLanes, type DaySummary, union } from '../core/day-summary.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 

@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { withBroker } from '../client/broker-access.js';
-import { readHistory } from '../client/history.js';
-import { readUniqueIds } from '../client/unique-ids.js';
+import { withBroker } from '../client/connect/broker-access.js';
+import { readHistory } from '../client/jobs/history.js';
+import { readUniqueIds } from '../client/jobs/unique-ids.js';
 import { expandHome, type PathOptions } from '../config/paths.js';
 import { summarizeDay } from '../core/day-summary.js';
 import { CommandError, ExitCode } from '../exit-codes.js';

@@ -1,9 +1,9 @@
 /** Whether the host runs ffmpeg in a sandbox, as its executors have registered it. */
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import type { BrokerClient } from '@reelhost/sdk';
-import { inspect } from '../client/connection.js';
-import { restartAdvice } from '../client/ffmpeg-probing.js';
-import { fieldsOf, textOf } from '../client/json-fields.js';
+import { inspect } from '../client/connect/connection.js';
+import { restartAdvice } from '../client/health/ffmpeg-probing.js';
+import { fieldsOf, textOf } from '../core/json-fields.js';
 
 /** The fields of `--json`. */
 export interface Confinement {

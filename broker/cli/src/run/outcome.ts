@@ -1,6 +1,6 @@
 /** Tells how a job of `reelhost run` has ended. */
 import type { JobOutcome, OutcomeError } from '@reelhost/sdk';
-import { fieldsOf, isFields, listOf, numberOf, textOf } from '../client/json-fields.js';
+import { fieldsOf, isFields, listOf, numberOf, textOf } from '../core/json-fields.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { print, remark } from '../terminal/terminal.js';
 import { noticesOf, tellPresetResult } from './preset-result.js';

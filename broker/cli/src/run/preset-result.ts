@@ -1,6 +1,6 @@
 /** Prints what a preset job reports: its notices, and the plan of a dry run. */
 import type { Notice } from '@reelhost/media';
-import { fieldsOf, isFields, listOf, numberOf, textOf } from '../client/json-fields.js';
+import { fieldsOf, isFields, listOf, numberOf, textOf } from '../core/json-fields.js';
 import { print, printable, remark } from '../terminal/terminal.js';
 
 /** The notices in the result of a local job. */

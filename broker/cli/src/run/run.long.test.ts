@@ -17,7 +17,7 @@ import { refusingPort, requires } from '@reelhost/fixtures/harness';
 import { BrokerClient, type JobOutcome, type JsonObject } from '@reelhost/sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Answer, isGone, REELHOST } from '../../tests/host.js';
-import { endLocalHost } from '../client/local-host.js';
+import { endLocalHost } from '../client/host/local-host.js';
 
 const AWKWARD = "12:30 the talk, part 1's [x] 100%.mov";
 const SOURCE = ['-f', 'lavfi', '-i', 'testsrc2=size=64x64:rate=10'];

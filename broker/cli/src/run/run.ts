@@ -10,15 +10,15 @@ import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';
-import { asCommandError } from '../client/broker-access.js';
-import { clearFleetOf } from '../client/cancelled-encode.js';
-import { requireStateDir } from '../client/connection.js';
-import { withJobHost } from '../client/enclosing-job.js';
-import { interruptSignal } from '../client/interrupt-signal.js';
-import { type JobFlags, jobOptions } from '../client/job-options.js';
-import { INTERRUPTED } from '../client/job-progress.js';
-import { awaitJobs } from '../client/job-wait.js';
-import { keepHost, openHost, untilLost } from '../client/local-host.js';
+import { withJobHost } from '../client/caller/enclosing-job.js';
+import { interruptSignal } from '../client/caller/interrupt-signal.js';
+import { asCommandError } from '../client/connect/broker-access.js';
+import { requireStateDir } from '../client/connect/connection.js';
+import { keepHost, openHost, untilLost } from '../client/host/local-host.js';
+import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
+import { type JobFlags, jobOptions } from '../client/jobs/job-options.js';
+import { INTERRUPTED } from '../client/progress/job-progress.js';
+import { awaitJobs } from '../client/progress/job-wait.js';
 import {
   asStepError,
   deliverResult,
@@ -31,7 +31,7 @@ import {
   stepTerms,
   stoppedStepCode,
   warnIfStale,
-} from '../client/step-request.js';
+} from '../client/steps/step-request.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';

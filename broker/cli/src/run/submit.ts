@@ -19,11 +19,11 @@ import {
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
-import { clearFleetOf } from '../client/cancelled-encode.js';
-import { codeOf, inspect, requireStateDir } from '../client/connection.js';
-import { selectJobs, UNFINISHED } from '../client/job-filter.js';
-import type { JobOptions } from '../client/job-options.js';
-import { enqueueJob } from '../client/unconfirmed-job.js';
+import { codeOf, inspect, requireStateDir } from '../client/connect/connection.js';
+import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
+import { selectJobs, UNFINISHED } from '../client/jobs/job-filter.js';
+import type { JobOptions } from '../client/jobs/job-options.js';
+import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
 import type { Distribution } from './distribution.js';
 
 /** What to run, and where. */

@@ -1,6 +1,6 @@
 /** Whether the service of a user goes on when nobody is logged in. */
 import { userInfo } from 'node:os';
-import { lingers } from '../client/systemd.js';
+import { lingers } from '../client/caller/systemd.js';
 
 /** The drawback and its cure; null where there is none, and on systems without logind. */
 export function lingerFault(user: string = userInfo().username): { message: string; fix: string } | null {

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { managerEnvironment, unitFile } from '../client/systemd.js';
+import { managerEnvironment, unitFile } from '../client/caller/systemd.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { runShort } from '../short-program.js';
 import { LAUNCHD_LABEL, launchdJob, type Service, systemdUnit } from './service-file.js';

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
-import * as systemd from '../client/systemd.js';
+import * as systemd from '../client/caller/systemd.js';
 import { checkService, type ServiceChecks } from './service-check.js';
 import { systemdUnit } from './service-file.js';
 

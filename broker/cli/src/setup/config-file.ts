@@ -13,8 +13,8 @@ import { IDLE_STOP_SEC, LOCAL_HOST_CONFIG } from '../config/local-host-config.js
 import type { HostPaths } from '../config/paths.js';
 import { asMeant } from '../config/typed-text.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { checkParts } from '../up/part-check.js';
-import { planParts } from '../up/plan.js';
+import { checkParts } from '../up/plan/part-check.js';
+import { planParts } from '../up/plan/plan.js';
 import { type Values, withKeys, withoutTable, withTopKey } from './toml-edit.js';
 
 const NEW_CONFIG = `# The configuration of "reelhost up". docs/reference/configuration.md lists all keys.

@@ -14,7 +14,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
-import { hasFfmpeg, offersOf } from '../up/executor-plan.js';
+import { hasFfmpeg, offersOf } from '../up/plan/executor-plan.js';
 import { type GatewayEntry, readConfigToJoin, refuseUsedConfig, writeConfig } from './config-file.js';
 import { ask, canAsk } from './question.js';
 

@@ -1,6 +1,6 @@
 /** The jobs that occupy a host: those that the broker runs, and remote ones that a bridge holds between two ops. */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import type { JobEntry } from '../client/history.js';
+import type { JobEntry } from '../client/jobs/history.js';
 import type { HostStatus } from './host-status.js';
 
 export interface ActiveJob extends Pick<JobEntry, 'id' | 'from' | 'what' | 'name' | 'org'> {

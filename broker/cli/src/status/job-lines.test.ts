@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readActivity } from '../client/history.js';
+import { readActivity } from '../client/jobs/history.js';
 import { colorsFor } from '../terminal/terminal.js';
 import { jobLines } from './job-lines.js';
 

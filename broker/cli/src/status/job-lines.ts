@@ -1,10 +1,10 @@
 /** The work of a host in a few lines: whose it is, how far, how long still, what next, is there room. */
 
-import type { BrokerStatus } from '../client/broker-status.js';
-import { MOST_COUNTED } from '../client/history.js';
-import { ID_SHOWN, type IdFormat, shortId } from '../client/job-ids.js';
-import { envNamesOf, markedName, stepName } from '../client/job-names.js';
-import { continuationLines, describePauseLimits, limitedBy } from '../client/owner-endings.js';
+import type { BrokerStatus } from '../client/health/broker-status.js';
+import { MOST_COUNTED } from '../client/jobs/history.js';
+import { ID_SHOWN, type IdFormat, shortId } from '../client/jobs/job-ids.js';
+import { envNamesOf, markedName, stepName } from '../client/jobs/job-names.js';
+import { continuationLines, describePauseLimits, limitedBy } from '../client/jobs/owner-endings.js';
 import { stepText } from '../jobs/job-text.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';

@@ -1,6 +1,7 @@
 /** What `reelhost status` says about the model relay. */
-import type { BridgeStatus } from '../client/bridge-status.js';
-import type { Trouble } from '../client/trouble.js';
+
+import type { Trouble } from '../client/health/trouble.js';
+import type { BridgeStatus } from '../client/state-dir/bridge-status.js';
 import type { Colors } from '../terminal/terminal.js';
 
 const SHOWN_MODELS = 3;

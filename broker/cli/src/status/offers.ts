@@ -1,12 +1,12 @@
 /** The tasks that a running host offers to its gateway. */
 import { describeRange, OFFERS_TASK, type OfferState } from '@reelhost/daemon/internal';
-import type { BridgeStatus } from '../client/bridge-status.js';
-import type { BrokerStatus } from '../client/broker-status.js';
-import { listOf } from '../client/json-fields.js';
-import { possibleServers } from '../client/part-tasks.js';
-import type { UpPartStatus } from '../client/status-file.js';
-import type { Trouble } from '../client/trouble.js';
+import type { BrokerStatus } from '../client/health/broker-status.js';
+import { possibleServers } from '../client/health/part-tasks.js';
+import type { Trouble } from '../client/health/trouble.js';
+import type { BridgeStatus } from '../client/state-dir/bridge-status.js';
+import type { UpPartStatus } from '../client/state-dir/status-file.js';
 import { OFFER_PARTS } from '../config/part.js';
+import { listOf } from '../core/json-fields.js';
 import { count } from '../terminal/amounts.js';
 
 export interface OfferStatus extends Omit<OfferState, 'problem'> {

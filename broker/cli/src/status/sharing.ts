@@ -2,11 +2,11 @@
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
-import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
-import { inspect } from '../client/connection.js';
-import { findHolder } from '../client/history.js';
-import { jobName } from '../client/job-names.js';
-import { readSchedules } from '../client/schedule-list.js';
+import { inspect } from '../client/connect/connection.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
+import { findHolder } from '../client/jobs/history.js';
+import { jobName } from '../client/jobs/job-names.js';
+import { readSchedules } from '../client/jobs/schedule-list.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { type Colors, plain } from '../terminal/terminal.js';
 

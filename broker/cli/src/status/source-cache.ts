@@ -1,8 +1,8 @@
 /** The source cache in `status`. Its size comes from the disk, so it shows on a stopped host too. */
 import { SourceCacheFolder } from '@reelhost/daemon/internal';
-import type { BrokerStatus } from '../client/broker-status.js';
-import { numberOf } from '../client/json-fields.js';
-import type { Trouble } from '../client/trouble.js';
+import type { BrokerStatus } from '../client/health/broker-status.js';
+import type { Trouble } from '../client/health/trouble.js';
+import { numberOf } from '../core/json-fields.js';
 import { count, formatBytes } from '../terminal/amounts.js';
 import type { Colors } from '../terminal/terminal.js';
 

@@ -7,7 +7,7 @@ import { requires } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
 import { describe, expect, it } from 'vitest';
 import { children, config, dir, PACKAGE, REELHOST, REGISTERED_EXECUTOR, reelhost, Up } from '../../tests/host.js';
-import { readBrokerStatus } from '../client/broker-status.js';
+import { readBrokerStatus } from '../client/health/broker-status.js';
 import type { HostStatus, Trouble } from './host-status.js';
 
 /** Starts a host with one executor and without a gateway. */

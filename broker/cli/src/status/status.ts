@@ -1,13 +1,13 @@
 /** `reelhost status`: shows the state of the host. Exit code 0 healthy, 3 not running, 4 otherwise. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { COMMAND_TASKS } from '@reelhost/daemon/internal';
-import { BRIDGES, type BridgeName, type BridgeStatus, GATEWAY_PAUSE } from '../client/bridge-status.js';
-import type { ExecutorStatus } from '../client/broker-status.js';
-import { listOf } from '../client/json-fields.js';
-import { describeGate } from '../client/work-gate.js';
+import type { ExecutorStatus } from '../client/health/broker-status.js';
+import { BRIDGES, type BridgeName, type BridgeStatus, GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
+import { describeGate } from '../client/state-dir/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { COMMAND_PARTS, OFFER_PARTS } from '../config/part.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
+import { listOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';

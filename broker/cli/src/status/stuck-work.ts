@@ -1,8 +1,8 @@
 /** The trouble of a host whose jobs wait behind work that does not stop. */
-import type { BrokerStatus } from '../client/broker-status.js';
-import { jobName } from '../client/patience.js';
-import type { UpPartStatus } from '../client/status-file.js';
-import type { Trouble } from '../client/trouble.js';
+import type { BrokerStatus } from '../client/health/broker-status.js';
+import type { Trouble } from '../client/health/trouble.js';
+import { jobName } from '../client/host/patience.js';
+import type { UpPartStatus } from '../client/state-dir/status-file.js';
 
 /** One for each executor. The message has the remedy, because `health` prints nothing else. */
 export function stuckTroubles({ stats }: BrokerStatus, parts: readonly UpPartStatus[]): Trouble[] {

@@ -1,8 +1,8 @@
 /** What `top` shows of the host itself. Executors, the broker and the bridges appear only through their troubles. */
 
-import { GATEWAY_PAUSE } from '../client/bridge-status.js';
-import { shortId } from '../client/job-ids.js';
-import { describeGate } from '../client/work-gate.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import { GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
+import { describeGate } from '../client/state-dir/work-gate.js';
 import { failedText, pauseLimitLines } from '../status/job-lines.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';

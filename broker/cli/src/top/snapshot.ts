@@ -1,8 +1,8 @@
 /** Reads what `top` shows. The cost of a read depends on the size of the screen, not on the length of the queue. */
 import type { JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
-import { ANSWER_WITHIN_MS, askBroker } from '../client/broker-status.js';
-import { inspect } from '../client/connection.js';
+import { inspect } from '../client/connect/connection.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
 import {
   entryOf,
   findEntries,
@@ -12,13 +12,13 @@ import {
   readFailedRuns,
   readHistory,
   wholeOf,
-} from '../client/history.js';
-import { type IdFormat, shortId, withoutDashes } from '../client/job-ids.js';
-import { envNamesOf, jobName } from '../client/job-names.js';
-import { fieldsOf, numberOf, textOf } from '../client/json-fields.js';
-import { withCommandTitles } from '../client/queued-command.js';
-import { readUniqueIds, type ShownJob, shownIds } from '../client/unique-ids.js';
+} from '../client/jobs/history.js';
+import { type IdFormat, shortId, withoutDashes } from '../client/jobs/job-ids.js';
+import { envNamesOf, jobName } from '../client/jobs/job-names.js';
+import { withCommandTitles } from '../client/jobs/queued-command.js';
+import { readUniqueIds, type ShownJob, shownIds } from '../client/jobs/unique-ids.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
+import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { resultText, stepText } from '../jobs/job-text.js';
 import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';

@@ -5,9 +5,9 @@
 import { dirname } from 'node:path';
 import { programProblem, reclaimSocket } from '@reelhost/daemon/internal';
 import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
-import { readBrokerStatus } from '../client/broker-status.js';
-import { earlyEndWarning } from '../client/caller-unit.js';
-import { printSetupWarnings } from '../client/setup-warnings.js';
+import { earlyEndWarning } from '../client/caller/caller-unit.js';
+import { readBrokerStatus } from '../client/health/broker-status.js';
+import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -16,14 +16,14 @@ import { hostPaths, resumesWithoutConfig } from '../config/paths.js';
 import { shellScriptWarnings } from '../config/shell-scripts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, remark } from '../terminal/terminal.js';
-import { runHost } from './host-life.js';
-import type { HostPlan } from './host-plan.js';
-import { dropInheritance } from './inheritance.js';
-import { lastingSocket } from './lasting-socket.js';
-import { upOutput } from './log.js';
-import { requireStartable } from './part-check.js';
-import { planParts } from './plan.js';
-import { takeOver } from './predecessor.js';
+import { upOutput } from './components/log.js';
+import { runHost } from './host/host-life.js';
+import { dropInheritance } from './os/inheritance.js';
+import { lastingSocket } from './os/lasting-socket.js';
+import { takeOver } from './os/predecessor.js';
+import type { HostPlan } from './plan/host-plan.js';
+import { requireStartable } from './plan/part-check.js';
+import { planParts } from './plan/plan.js';
 
 /** The options of every command that runs a host. */
 export interface UpOptions {

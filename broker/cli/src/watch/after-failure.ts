@@ -1,5 +1,5 @@
 /** Decides what a watch does next when a file's job did not succeed. */
-import { fieldsOf } from '../client/json-fields.js';
+import { fieldsOf } from '../core/json-fields.js';
 
 /** Describes how a watched file's job has failed. */
 export interface Failure {

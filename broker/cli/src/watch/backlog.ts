@@ -1,11 +1,11 @@
 /** Tracks which files of a watched folder need a job, and records how their jobs have ended. */
 import { join } from 'node:path';
 import type { JobOutcome } from '@reelhost/sdk';
-import { setAwaited } from '../client/awaited-jobs.js';
-import { fieldsOf, numberOf } from '../client/json-fields.js';
+import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { runningHost } from '../config/paths.js';
+import { fieldsOf, numberOf } from '../core/json-fields.js';
 import { noticesOf } from '../run/preset-result.js';
-import { endOf } from '../tasks/job-end.js';
+import { endOf } from '../wait/job-end.js';
 import { afterTaskFailure, type NextStep } from './after-failure.js';
 import { CurrentJobs } from './current-job.js';
 import { EncodeAttempts } from './encode-attempts.js';

@@ -8,7 +8,7 @@ import { fileMark, jobFile, openOrders } from '@reelhost/daemon/local-run';
 import { BrokerError } from '@reelhost/sdk';
 import { expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';
-import { setAwaited } from '../client/awaited-jobs.js';
+import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { Backlog } from './backlog.js';
 import { CurrentJobs, UnrecordedJobError } from './current-job.js';
 import { statFile } from './folder.js';

@@ -11,8 +11,8 @@
  */
 import { fileErrorMessage, readOutputMarks } from '@reelhost/daemon/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
-import { isAwaited, setAwaited } from '../client/awaited-jobs.js';
-import { codeOf, inspect } from '../client/connection.js';
+import { codeOf, inspect } from '../client/connect/connection.js';
+import { isAwaited, setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { jobIdOf } from './identity.js';
 import type { Memo, WatchMemory } from './memory.js';

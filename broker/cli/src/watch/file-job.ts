@@ -1,13 +1,13 @@
 /** Finds or submits the job of a watched file, so that the file's work is not done twice. */
 import { isOlderThan } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
-import { inspect, requireStateDir } from '../client/connection.js';
-import { findEntries } from '../client/history.js';
-import { timeoutOf } from '../client/job-options.js';
-import { readSkippedSteps, type SkippedSteps } from '../client/step-replays.js';
-import { readSteps, readStepViews } from '../client/steps.js';
+import { inspect, requireStateDir } from '../client/connect/connection.js';
+import { findEntries } from '../client/jobs/history.js';
+import { timeoutOf } from '../client/jobs/job-options.js';
+import { readSkippedSteps, type SkippedSteps } from '../client/steps/step-replays.js';
+import { readSteps, readStepViews } from '../client/steps/steps.js';
+import { retryAsOwner } from '../job-control/retry-orders.js';
 import { readJobLog } from '../logs/job-log.js';
-import { retryAsOwner } from '../tasks/retry-orders.js';
 import type { Attempt } from './backlog.js';
 import type { Arrival, Feed } from './feed.js';
 import { jobIdOf } from './identity.js';

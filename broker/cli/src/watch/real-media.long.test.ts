@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { REELHOST } from '../../tests/host.js';
 import { CASES, SOURCES } from '../../tests/media-cases.js';
 import { ffmpeg, inspect } from '../../tests/media-tools.js';
-import { endLocalHost } from '../client/local-host.js';
+import { endLocalHost } from '../client/host/local-host.js';
 import { PRESETS } from '../config/presets.js';
 
 const cases = Object.entries(CASES).filter(([name]) => name.match(process.env['REELHOST_MEDIA_CASES'] ?? ''));

@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isBackup, isDiskError, isPlaylist, readOutputMarks } from '@reelhost/daemon/internal';
 import { fileMark } from '@reelhost/daemon/local-run';
-import { fieldsOf, listOf, numberOf, textOf } from '../client/json-fields.js';
+import { fieldsOf, listOf, numberOf, textOf } from '../core/json-fields.js';
 import type { Memo } from './memory.js';
 
 type Fingerprints = Pick<Memo, 'results' | 'inherited'>;

@@ -20,7 +20,7 @@ import { join } from 'node:path';
 import { Lines } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { REELHOST } from '../../tests/host.js';
-import { endLocalHost } from '../client/local-host.js';
+import { endLocalHost } from '../client/host/local-host.js';
 
 const COMMAND = ['--', '-i', '{in}', '-c:v', 'mpeg4', '-an', '{out}.mov'];
 

@@ -1,0 +1,60 @@
+/** How every command connects to a broker and reads its state. */
+
+import { stateDirOf } from '@reelhost/daemon/internal';
+import { INSPECT_READERS, type InspectReplies, isOlderThan } from '@reelhost/protocol/internal';
+import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { olderHostError } from './older-host.js';
+
+/** `command` names the client in the broker's log, and to `submitterOf`. The client logs nothing. @throws BrokerError */
+export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
+  return BrokerClient.connect({ socketPath, software: `reelhost ${command}`, onEvent: () => undefined, ...options });
+}
+
+/** The code of a `BrokerError`; undefined for any other error. */
+export function codeOf(error: unknown): string | undefined {
+  return error instanceof BrokerError ? error.code : undefined;
+}
+
+/** A broker before 0.3.0 may still run after an upgrade. */
+export function isEarlierRelease({ terms }: BrokerClient): boolean {
+  return isOlderThan(terms.brokerVersion, '0.3');
+}
+
+/** A broker before 0.4.0 would ignore or not know `feature`. @throws CommandError unhealthy */
+export function requireCurrentRelease({ terms }: BrokerClient, feature: string): void {
+  if (isOlderThan(terms.brokerVersion, '0.4')) throw olderHostError(feature);
+}
+
+/** The host's state directory. @throws CommandError for another Tay broker */
+export function requireStateDir({ terms }: BrokerClient): string {
+  const stateDir = stateDirOf(terms);
+  if (stateDir === undefined) throw new CommandError(ExitCode.unhealthy, 'this broker is not a reelhost broker');
+  return stateDir;
+}
+
+/** What answers `inspect`. */
+export type Broker = Pick<BrokerClient, 'inspect'> & Partial<Pick<BrokerClient, 'terms'>>;
+
+/** A page of the broker's state, with the promised types whatever it has sent. @throws BrokerError */
+export async function inspect<What extends keyof InspectReplies>(
+  client: Broker,
+  what: What,
+  query?: InspectQuery,
+): Promise<{ readonly data: InspectReplies[What]; readonly nextCursor: string | null }> {
+  const { data, nextCursor } = await client.inspect(what, query);
+  return { data: INSPECT_READERS[what](data) as InspectReplies[What], nextCursor };
+}
+
+/** Every page of a list. @throws BrokerError */
+export async function* inspectPages<What extends keyof InspectReplies>(
+  client: Broker,
+  what: What,
+  query?: InspectQuery,
+): AsyncGenerator<InspectReplies[What]> {
+  for (let cursor: string | null | undefined; cursor !== null; ) {
+    const page = await inspect(client, what, { ...query, cursor });
+    yield page.data;
+    cursor = page.nextCursor;
+  }
+}

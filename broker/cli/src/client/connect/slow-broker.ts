@@ -1,0 +1,56 @@
+/**
+ * Decides how long a job command waits for a broker that is running but slow to reply, as on a slow disk. The limit
+ * applies to the handshake and to each reply. A user's own `--timeout` shortens it, and so does the end of the host.
+ */
+import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
+import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
+import type { ReplyPatience } from '@reelhost/sdk/internal';
+import type { HostPaths } from '../../config/paths.js';
+import { connect } from './connection.js';
+import { isUpRunning, NOTE_AFTER_MS, noteBrokerError, noteBrokerWait, type WaitLimit } from './next-broker.js';
+
+/** The timeout of a request while its command is stopping, or while the host is down and may be restarting. */
+const SHORT_WAIT_MS = 30_000;
+const POLL_MS = 1_000;
+const LATE = "the host's broker is slow to answer, perhaps because of a busy disk";
+
+export interface BrokerWait {
+  /** Default: {@link MAX_DISK_WAIT_MS}. */
+  readonly withinMs?: number | undefined;
+  readonly waitLimit?: WaitLimit | undefined;
+  /** The minimum timeouts under any `waitLimit`, so that a command can still learn that a job has already ended. */
+  readonly least?: Pick<ClientOptions, 'connectTimeoutMs' | 'requestTimeoutMs'>;
+  /** Is aborted when the command stops. */
+  readonly signal?: AbortSignal | undefined;
+  /** Receives the notices about the wait. By default, they go to standard error. */
+  readonly note?: ((text: string) => void) | undefined;
+}
+
+/** Like `connect`, but it fails at once if nothing listens. @throws BrokerError */
+export function connectToSlowBroker(
+  { socket, stateDir }: Pick<HostPaths, 'socket' | 'stateDir'>,
+  command: string,
+  options: ClientOptions,
+  { withinMs = MAX_DISK_WAIT_MS, waitLimit, least, signal, note }: BrokerWait,
+): Promise<BrokerClient> {
+  const limitMs = (waitedMs: number, leastMs = 0): number =>
+    Math.min(withinMs, Math.max(leastMs, waitedMs + Math.ceil(waitLimit?.leftMs() ?? withinMs)));
+  const connectTimeoutMs = limitMs(0, least?.connectTimeoutMs);
+  const notify = (): void => noteBrokerWait(LATE, note);
+  const settings: ClientOptions & ReplyPatience = {
+    ...options,
+    connectOnce: true,
+    connectTimeoutMs,
+    requestTimeoutMs: POLL_MS,
+    keepsWaiting: (waitedMs, isConnected) => {
+      if (waitedMs >= limitMs(waitedMs, least?.requestTimeoutMs)) return false;
+      if (signal?.aborted || (!isConnected && !isUpRunning(stateDir))) return waitedMs < SHORT_WAIT_MS;
+      if (waitedMs < NOTE_AFTER_MS) return true;
+      if (!isConnected) noteBrokerError(stateDir, note);
+      notify();
+      return true;
+    },
+  };
+  const timer = connectTimeoutMs > NOTE_AFTER_MS ? setTimeout(notify, NOTE_AFTER_MS) : undefined;
+  return connect(socket, command, settings).finally(() => clearTimeout(timer));
+}

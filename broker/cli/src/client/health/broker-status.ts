@@ -1,0 +1,222 @@
+/** Asks the broker over its socket what it is doing. Waits a second at most. */
+import { existsSync } from 'node:fs';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
+import type { RuntimeView, StatsView } from '@reelhost/protocol/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { textOf } from '../../core/json-fields.js';
+import { codeOf, connect, inspect } from '../connect/connection.js';
+import { type Activity, findEntries, findHolder, inBatches, type JobEntry, readActivity } from '../jobs/history.js';
+
+/** A job that occupies an executor, also while it is being cancelled. */
+export interface HeldJob {
+  readonly jobId: string;
+  readonly task: string;
+  /** It would run again after a graceful interruption. */
+  readonly repeatable: boolean;
+  /** The ids of the running jobs that wait for it, unless it is a step. */
+  readonly awaitedBy?: readonly string[];
+  /** It waits for an independent job that has no executor, or whose start time has not come. */
+  readonly stalled?: true;
+  /** It cannot end before a queued job that a stop would not start. */
+  readonly awaitsQueue?: true;
+  /** `stop --drain` would start those jobs, because the waiting script has submitted them itself. */
+  readonly awaitsOwn?: true;
+  /** It cannot end before a queued job that the present pause holds. */
+  readonly awaitsResume?: true;
+}
+
+/** An executor that is connected, or on standby. */
+export interface ExecutorStatus {
+  /** Its name in the configuration. */
+  readonly name: string | null;
+  readonly jobs: readonly HeldJob[];
+  /** The id that the executor gave itself in `hello`. */
+  readonly runtimeId: string;
+  /** Its SDK or program, with the version. Null if it names none. */
+  readonly software: string | null;
+  /** Null if the broker knows no process for it. */
+  readonly pid: number | null;
+  /** The number of its slots in use. */
+  readonly inFlight: number;
+  /** The number of its slots. */
+  readonly maxConcurrency: number;
+  /** Time since its last message, in milliseconds; null when the broker does not measure it. */
+  readonly silentMs: number | null;
+  /** Set while it is stopped for lack of work: `stopping`, `stopped` or `starting`. A job starts it. */
+  readonly standby?: string;
+  /** Task key to the attributes it declared (versions, digests). */
+  readonly tasks: RuntimeView['tasks'];
+}
+
+/** The jobs that take a slot although their state is not `running`. */
+interface SlotHolders {
+  /** They wait only for their executor to leave standby. */
+  readonly starting: readonly JobEntry[];
+  /** They were cancelled or have timed out, and their handlers have not returned. */
+  readonly stopping: readonly JobEntry[];
+}
+
+/** The broker's answer; `stats` is its own object, see docs/reference/local-protocol.md. */
+export interface BrokerStatus {
+  /** The broker has replied on its socket. */
+  readonly answers: boolean;
+  /** Why it does not answer: a code that stays the same, and a sentence. */
+  readonly code: 'broker_not_running' | 'broker_stuck' | 'socket_forbidden' | 'broker_failed' | null;
+  /** Null while it answers. */
+  readonly reason: string | null;
+  /** A socket file is there. */
+  readonly socketExists: boolean;
+  /** Null when it does not answer. */
+  readonly stats: StatsView | null;
+  /** The executors that serve tasks, with those tasks. */
+  readonly executors: readonly ExecutorStatus[];
+  /** All executors, also those that offer nothing now. */
+  readonly connected: readonly Omit<ExecutorStatus, 'tasks'>[];
+  /** Why executors that are connected offer nothing. They are not among `executors`. */
+  readonly faults: readonly ExecutorFault[];
+  /** Null when it does not answer. */
+  readonly activity: (Activity & SlotHolders) | null;
+}
+
+/** The longest wait of `reelhost status`. */
+export const ANSWER_WITHIN_MS = 1_000;
+const GATE_WITHIN_MS = 5_000;
+
+/** Connects, asks, disconnects. Never throws. @param withinMs longest wait for the connection and for an answer */
+export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_MS): Promise<BrokerStatus> {
+  try {
+    const { stats, runtimes, activity } = await askBroker(socket, withinMs, async (client) => {
+      const [{ data: stats }, { data: runtimes }] = await Promise.all([
+        inspect(client, 'stats'),
+        inspect(client, 'runtimes'),
+      ]);
+      const [activity, starting, stopping] = await Promise.all([
+        readActivity(client, new Date().setHours(0, 0, 0, 0), stats),
+        readSlotHolders(client, stats, 'starting'),
+        readSlotHolders(client, stats, 'stopping'),
+      ]);
+      return { stats, runtimes, activity: { ...activity, starting, stopping } };
+    });
+    const offering = runtimes
+      .filter(({ tasks, tasks_omitted }) => Object.keys(tasks).length > 0 || tasks_omitted !== undefined)
+      .map(readExecutor);
+    const executors = offering.filter(({ tasks }) => !(EXECUTOR_FAULT_TASK in tasks));
+    return {
+      answers: true,
+      code: null,
+      reason: null,
+      socketExists: true,
+      stats,
+      executors,
+      connected: runtimes.map(readExecutor).map(({ tasks: _, ...connection }) => connection),
+      faults: [...offering.flatMap(faultsOf), ...containerFaults(executors)],
+      activity,
+    };
+  } catch (error) {
+    const [code, reason] = failureOf(error, socket);
+    return {
+      answers: false,
+      code,
+      reason,
+      socketExists: existsSync(socket),
+      stats: null,
+      executors: [],
+      connected: [],
+      faults: [],
+      activity: null,
+    };
+  }
+}
+
+async function readSlotHolders(client: BrokerClient, stats: StatsView, reason: string): Promise<JobEntry[]> {
+  const slots = stats.held_slots?.filter((slot) => slot.reason === reason) ?? [];
+  const find = reason === 'starting' ? findHolder : findEntries;
+  return (await inBatches(slots, ({ job_id }) => find(client, job_id))).flat();
+}
+
+/** A small part of {@link readBrokerStatus}, for callers that ask regularly. Never throws. */
+export async function readConnected(
+  socket: string,
+  withinMs: number,
+): Promise<Pick<BrokerStatus, 'code' | 'connected'>> {
+  try {
+    const { data } = await askBroker(socket, withinMs, (client) => inspect(client, 'runtimes'));
+    return { code: null, connected: data.map(readExecutor) };
+  } catch (error) {
+    return { code: failureOf(error, socket)[0], connected: [] };
+  }
+}
+
+/** Connects for one question. @throws BrokerError */
+export async function askBroker<T>(
+  socket: string,
+  withinMs: number,
+  ask: (client: BrokerClient) => Promise<T>,
+): Promise<T> {
+  const limits = { connectTimeoutMs: withinMs, requestTimeoutMs: withinMs };
+  const client = await connect(socket, 'status', { ...limits, reconnect: false });
+  try {
+    return await ask(client);
+  } finally {
+    void client.close();
+  }
+}
+
+/** Makes the broker apply a changed work gate now. One that does not answer finds it at its next poll or start. */
+export async function rereadGate(socket: string): Promise<void> {
+  await askBroker(socket, GATE_WITHIN_MS, (client) => client.reloadPolicy()).catch(() => undefined);
+}
+
+function failureOf(error: unknown, socket: string): [BrokerStatus['code'], string] {
+  switch (codeOf(error)) {
+    case 'not_running':
+      return ['broker_not_running', `nothing listens on ${socket}`];
+    case 'connect_timeout':
+    case 'request_timeout':
+      return ['broker_stuck', 'it does not answer'];
+    case 'socket_forbidden':
+      return ['socket_forbidden', (error as Error).message];
+    default:
+      return ['broker_failed', (error as Error).message];
+  }
+}
+
+function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
+  const { code, message, fix } = tasks[EXECUTOR_FAULT_TASK]?.attributes ?? {};
+  return typeof code === 'string' ? [{ code, message: textOf(message) ?? code, fix: textOf(fix) }] : [];
+}
+
+/** Without a usable engine the Remotion executor stays registered. That is a fault if no other executor can work. */
+function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] {
+  const reasons = executors.map(({ tasks }) =>
+    Object.values(tasks)
+      .map(({ attributes }) => textOf(attributes['containerReason']))
+      .find((reason) => reason !== null),
+  );
+  const [message] = reasons;
+  return message && !reasons.includes(undefined) ? [{ code: 'container_unavailable', message, fix: null }] : [];
+}
+
+export function readExecutor(runtime: RuntimeView): ExecutorStatus {
+  return {
+    name: runtime.name || null,
+    jobs: (runtime.jobs ?? []).map(({ job_id, task, repeatable, awaited_by: awaitedBy, stalled, ...job }) => ({
+      jobId: job_id,
+      task,
+      repeatable,
+      ...(awaitedBy && { awaitedBy }),
+      ...(stalled && { stalled }),
+      ...(job.awaits_queue && { awaitsQueue: true }),
+      ...(job.awaits_own && { awaitsOwn: true }),
+      ...(job.awaits_resume && { awaitsResume: true }),
+    })),
+    runtimeId: runtime.runtime_id,
+    software: runtime.software || null,
+    pid: runtime.pid,
+    inFlight: runtime.in_flight,
+    maxConcurrency: runtime.max_concurrency,
+    silentMs: runtime.silent_ms ?? null,
+    ...(runtime.standby !== undefined && { standby: runtime.standby }),
+    tasks: runtime.tasks,
+  };
+}

@@ -1,0 +1,44 @@
+/** Tells whether an executor's script still is what `up` recorded when the process started. It restarts nothing. */
+import { readFile, stat } from 'node:fs/promises';
+import { answersSoon } from '@reelhost/daemon/internal';
+import { digestOf } from '../../config/config-source.js';
+import type { UpPartStatus, UpStatus } from '../state-dir/status-file.js';
+import type { Trouble } from './trouble.js';
+
+/** A larger file, such as a compiled program, is compared by size and time, because `submit` must stay fast. */
+const MAX_HASHED_BYTES = 1_048_576;
+
+/** A string that changes with the file's content. Undefined unless it is a regular file that can be read now. */
+export async function fingerprintOf(file: string): Promise<string | undefined> {
+  try {
+    // A call that waits for a hung mount would keep this process from exiting, even if nothing awaits it.
+    if (!(await answersSoon(file))) return undefined;
+    const stats = await stat(file);
+    if (!stats.isFile()) return undefined;
+    return stats.size > MAX_HASHED_BYTES ? `${stats.size} ${stats.mtimeMs}` : digestOf(await readFile(file, 'latin1'));
+  } catch {
+    return undefined;
+  }
+}
+
+/** One warning for each `[[executor]]` among `parts` that runs old code, and is not about to restart. */
+export async function editedScriptWarnings(up: UpStatus, parts: readonly UpPartStatus[]): Promise<Trouble[]> {
+  const warnings = new Map<string, Trouble>();
+  for (const { name, pid, leavesAfter } of parts) {
+    const script = up.scripts?.find((each) => each.pid === pid);
+    if (script === undefined || leavesAfter != null) continue;
+    const fingerprint = await fingerprintOf(script.file);
+    if (fingerprint === undefined || fingerprint === script.fingerprint) continue;
+    // With `count`, the processes are named `executor stt 1` and so on.
+    const [, executor = ''] = name.split(' ');
+    const isAmbiguous = up.parts.some((part) =>
+      [executor, `task ${executor}`, `watch ${executor}`].includes(part.name),
+    );
+    warnings.set(executor, {
+      code: 'script_changed',
+      message: `${script.file} has changed since the executor ${executor} started, so the old code still runs`,
+      fix: `to load it: reelhost restart ${isAmbiguous ? `"executor ${executor}"` : executor}`,
+    });
+  }
+  return [...warnings.values()];
+}

@@ -1,0 +1,23 @@
+/** Tells when the running host is older than this command. */
+import { LOCAL_HOST } from '../../config/local-host-config.js';
+import { version } from '../../version.js';
+import { isUpAlive, type UpStatus } from '../state-dir/status-file.js';
+import type { Trouble } from './trouble.js';
+
+/** An upgrade replaces the files, but the host runs the old code until it restarts. */
+export function versionWarnings(
+  running: string | undefined,
+  up: UpStatus | null,
+  installed: string = version,
+): (Trouble & { fix: string })[] {
+  const release = (text: string): string => text.split(/[-+]/)[0] ?? '';
+  // localeCompare would load ICU's collation data, so the usual case is decided first.
+  if (!running || running === installed) return [];
+  if (release(running).localeCompare(release(installed), 'en', { numeric: true }) >= 0) return [];
+  const message = `the running host is version ${running}, older than this command (${installed})`;
+  const fix =
+    up !== null && isUpAlive(up) && up.config === LOCAL_HOST
+      ? 'restart it: reelhost stop --wait; your next "run" or "submit" starts the new version'
+      : 'restart its service, or: reelhost stop --wait && reelhost up';
+  return [{ code: 'host_outdated', message, fix }];
+}

@@ -1,0 +1,35 @@
+/** Names the tables of the configuration that a host on demand leaves out, although their owner expects them to work. */
+import { readFileSync, statSync } from 'node:fs';
+import type { UpConfig } from '../../config/config.js';
+import { LOCAL_HOST } from '../../config/local-host-config.js';
+import { hostPaths } from '../../config/paths.js';
+import { serviceStart } from '../caller/own-service.js';
+import type { UpStatus } from '../state-dir/status-file.js';
+import type { Trouble } from './trouble.js';
+
+/** Most files have none of these keys, and `status` then need not load the parser. */
+const MAY_HAVE_TABLE = /^[^\w#\n]*(?:watch|bridge|bencher)\b/m;
+
+/** Reads the file as it is now, because a reload would not start these tables either. */
+export async function ignoredTableWarnings(up: UpStatus, stateDir: string): Promise<Trouble[]> {
+  if (up.config !== LOCAL_HOST || up.source === undefined || up.stopping === true) return [];
+  const { file } = up.source;
+  // A file may be missing, and `reload` and `submit` report an invalid one.
+  const config = await readIfRelevant(file).catch(() => undefined);
+  const tables = [
+    ...(config?.watch.length ? ['[[watch]]'] : []),
+    ...(config?.bridge?.enabled ? ['[bridge]'] : []),
+    ...(config?.bencher?.enabled ? ['[bencher]'] : []),
+  ];
+  if (tables.length === 0) return [];
+  const message = `this host was started on demand, so it ignores ${tables.join(' and ')} in ${file}`;
+  const fix = `start a permanent host, which takes over: ${serviceStart({ config: file, stateDir }) ?? 'reelhost up'}`;
+  return [{ code: 'config_ignored', message, fix }];
+}
+
+async function readIfRelevant(file: string): Promise<UpConfig | undefined> {
+  // Reading a pipe would block.
+  if (!statSync(file).isFile() || !MAY_HAVE_TABLE.test(readFileSync(file, 'utf8'))) return undefined;
+  const { readConfig } = await import('../../config/config.js');
+  return readConfig(hostPaths({ config: file }));
+}

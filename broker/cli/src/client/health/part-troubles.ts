@@ -1,0 +1,145 @@
+/** What the status file of `reelhost up` says is wrong, or not finished yet. */
+
+import { type ConfigSource, hasChanged } from '../../config/config-source.js';
+import { formatDuration } from '../../terminal/amounts.js';
+import { enclosingJob } from '../caller/enclosing-job.js';
+import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../state-dir/status-file.js';
+import type { BrokerStatus } from './broker-status.js';
+import { isProbing, PROBING_TEXT } from './ffmpeg-probing.js';
+import { possibleServers } from './part-tasks.js';
+import type { Trouble } from './trouble.js';
+
+/** An executor that needs longer may never connect. */
+export const LOADS_WITHIN_MS = 60_000;
+
+/** Parts that do not run, and executors that have not connected since a crash. */
+export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
+  const loading = unconnected(up, broker);
+  return up.parts.flatMap((part): Trouble[] => {
+    const { name, executor, phase, lastExit, startsAt, since } = part;
+    if (phase === 'failed') {
+      const then = isTriedAgain(part) ? '; it is tried again by itself, or at once with' : ', then';
+      const fix = `fix the cause (see: reelhost logs)${then}: reelhost restart ${executor ?? JSON.stringify(name)}`;
+      return [{ code: 'part_given_up', message: crashText(part), fix }];
+    }
+    if (part.crashed === true && loading.includes(part)) {
+      const fix = `started again ${formatDuration(Math.max(0, Date.now() - since))} ago; see: reelhost logs`;
+      return [{ code: 'part_restarting', message: crashText(part), fix }];
+    }
+    if (part.crashed === true && broker.answers && awaitsFirstStart(part, broker))
+      return [
+        { code: 'part_restarting', message: crashText(part), fix: 'it starts again in its turn; see: reelhost logs' },
+      ];
+    if (phase !== 'waiting') return [];
+    const advice =
+      executor !== undefined && lastExit?.code === 0
+        ? 'an executor keeps running: to run a program once per job, use [[task]]'
+        : 'see: reelhost logs, reelhost doctor';
+    const again = formatDuration(Math.max(0, (startsAt ?? 0) - Date.now()));
+    const fix = `retrying in ${again}; ${advice}`;
+    return [{ code: 'part_restarting', message: `${name} is not running: ${causeOf(part)}`, fix }];
+  });
+}
+
+/** For a job that lacks an executor: the crashes of those that could serve its task. */
+export function executorCrashes(stateDir: string, task: string): string[] {
+  // What a job prints may go to a gateway.
+  const up = enclosingJob() === undefined ? readUpStatus(stateDir) : null;
+  if (up === null || !isUpAlive(up)) return [];
+  return possibleServers(up.parts, task)
+    .filter(({ crashed, phase }) => crashed === true || phase === 'failed')
+    .map((part) => `${crashText(part)} (see: reelhost logs)`);
+}
+
+function isTriedAgain({ phase, startsAt }: UpPartStatus): boolean {
+  return phase === 'failed' && typeof startsAt === 'number';
+}
+
+function crashText(part: UpPartStatus): string {
+  if (isTriedAgain(part)) return `${part.name} keeps failing: ${causeOf(part)}`;
+  const state = part.phase === 'failed' ? 'failed and will not be restarted' : 'has not connected since it failed';
+  return `${part.name} ${state}: ${causeOf(part)}`;
+}
+
+function causeOf({ lastError, reason, lastExit }: UpPartStatus): string {
+  const how = lastExit === null ? 'it ended' : `it ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}`;
+  return lastError ?? reason ?? how;
+}
+
+/** Executors that still load, parts that drain, and a configuration that is not in force. */
+export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
+  const loading = unconnected(up, broker).filter(({ crashed }) => crashed !== true);
+  const warnings = loading.map((part): Trouble => {
+    const { executor, since } = part;
+    const ageMs = Math.max(0, Date.now() - since);
+    const advice = isProbing(part) ? PROBING_TEXT : 'it must connect to $TAY_SOCKET_PATH; its output: reelhost logs';
+    const fix = ageMs < LOADS_WITHIN_MS ? null : advice;
+    return {
+      code: 'executor_not_connected',
+      message: `${executor}: started ${formatDuration(ageMs)} ago, not connected yet`,
+      fix,
+    };
+  });
+  for (const { executor } of queuedResidents(up, broker).filter(({ crashed }) => crashed !== true)) {
+    const message = `${executor}: not loaded yet; it starts when its resources are free and the host takes work`;
+    warnings.push({ code: 'executor_not_connected', message, fix: null });
+  }
+  for (const { name, executor, leavesAfter } of up.parts) {
+    if (leavesAfter == null || leavesAfter.length === 0) continue;
+    const fix = `to interrupt it: reelhost ${up.stopping === true ? 'stop' : `restart ${executor}`} --now`;
+    warnings.push({
+      code: 'part_draining',
+      message: `${name} takes no new job, and finishes ${leavesAfter.join(', ')}`,
+      fix,
+    });
+  }
+  if (up.source !== undefined && up.stopping !== true && hasChanged(up.source)) warnings.push(configChanged(up.source));
+  return warnings;
+}
+
+/** The warning for an edit that the host has not applied. */
+export function configChanged({ file }: ConfigSource): Trouble {
+  const message = `${file} has changed since the host read it`;
+  return { code: 'config_changed', message, fix: 'to apply it: reelhost reload' };
+}
+
+/** The executors that run, but that the broker does not know yet. */
+function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] {
+  if (!broker.answers) return [];
+  const isWaking = (name: string): boolean => broker.connected.some((each) => each.name === name && each.standby);
+  return parts.filter(
+    (part) =>
+      part.executor !== undefined && part.phase === 'running' && !isConnected(part, broker) && !isWaking(part.executor),
+  );
+}
+
+/** Whether it is a resident executor whose tasks the broker does not know, and which waits for its resources. */
+export function awaitsFirstStart(part: UpPartStatus, { connected }: Pick<BrokerStatus, 'connected'>): boolean {
+  return part.resident === true && part.phase === 'standby' && !connected.some(({ name }) => name === part.executor);
+}
+
+/** The resident executors that wait for their first start. */
+function queuedResidents({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] {
+  return broker.answers ? parts.filter((part) => awaitsFirstStart(part, broker)) : [];
+}
+
+/** The executors that load or wait to, so that their tasks are still unknown. */
+export function expectedExecutors(
+  up: (UpStatus & { readonly alive: boolean }) | null,
+  broker: BrokerStatus,
+): UpPartStatus[] {
+  return up?.alive === true ? [...unconnected(up, broker), ...queuedResidents(up, broker)] : [];
+}
+
+/** Whether the broker has a connection of this executor. */
+export function isConnected(
+  { executor, pid }: Pick<UpPartStatus, 'executor' | 'pid'>,
+  { connected }: Pick<BrokerStatus, 'connected'>,
+): boolean {
+  return connected.some((each) => {
+    if (each.standby !== undefined) return false;
+    const name = each.name ?? each.runtimeId;
+    // All tasks have one pid.
+    return name === executor || (pid !== null && each.pid === pid && !name.startsWith('task:'));
+  });
+}

@@ -1,0 +1,14 @@
+/** Warnings about a host's set-up are for its owner. A command inside a job has none, because a job's output is data. */
+import { remark } from '../../terminal/terminal.js';
+import { enclosingJob } from '../caller/enclosing-job.js';
+import type { Trouble } from './trouble.js';
+
+/** Returns the warnings, or none inside a job. */
+export function unlessInJob<Warning>(warnings: readonly Warning[]): readonly Warning[] {
+  return enclosingJob() === undefined ? warnings : [];
+}
+
+/** Prints each warning with its remedy on standard error, except inside a job. */
+export function printSetupWarnings(warnings: readonly Pick<Trouble, 'message' | 'fix'>[]): void {
+  for (const { message, fix } of unlessInJob(warnings)) remark(`warning: ${message}${fix === null ? '' : `; ${fix}`}`);
+}

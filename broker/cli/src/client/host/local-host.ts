@@ -1,0 +1,372 @@
+/**
+ * The host that `run`, `submit` and `watch` start when none runs: `reelhost up --local`, detached from the terminal and
+ * without a gateway. It ends when it has had nothing to do for a while, and makes way for `reelhost up`.
+ */
+import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import { MAX_DISK_WAIT_MS, NO_JOB_MARKER } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { takeStateFolder } from '@reelhost/daemon/private-folder';
+import { processMark } from '@reelhost/daemon/processes';
+import { readGate } from '@reelhost/daemon/work-gate';
+import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
+import { COMMAND_FILE } from '../../command-file.js';
+import { LOCAL_HOST } from '../../config/local-host-config.js';
+import { type HostPaths, type PathOptions, type RunningHost, runningHost } from '../../config/paths.js';
+import { type FfmpegAbsence, type OwnHost, withoutBroker, withoutFfmpeg } from '../../core/host-reach.js';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { remark } from '../../terminal/terminal.js';
+import { enclosingJob } from '../caller/enclosing-job.js';
+import { inheritanceWarning } from '../caller/inherited-limits.js';
+import { outsideJob } from '../caller/outside-job.js';
+import { codeOf, inspect } from '../connect/connection.js';
+import {
+  AWAY,
+  awaitsBroker,
+  brokerAway,
+  isUpRunning,
+  NOTE_AFTER_MS,
+  noteBrokerError,
+  noteBrokerWait,
+} from '../connect/next-broker.js';
+import { connectToSlowBroker } from '../connect/slow-broker.js';
+import { readBrokerStatus } from '../health/broker-status.js';
+import { isFfmpeg, isProbing, PROBING_TEXT, PROBING_WITHIN_MS, pollDelayMs } from '../health/ffmpeg-probing.js';
+import { HostLog } from '../state-dir/host-log.js';
+import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus, type UpStatus } from '../state-dir/status-file.js';
+import { describeGate } from '../state-dir/work-gate.js';
+import { confirmFfmpegFault, wakeFfmpeg } from './ffmpeg-fault.js';
+import { notStarted, whyNoFfmpeg } from './host-start-error.js';
+import { reloadIfChanged } from './requests.js';
+
+const START_WITHIN_MS = 60_000;
+const MAX_TRIES = 5;
+const APPEAR_WITHIN_MS = 10_000;
+const TELL_PROBING_AFTER_MS = 10_000;
+/** Longest orderly end. */
+const END_WITHIN_MS = 40_000;
+const LOOK_EVERY_MS = 50;
+const START_AGAIN_MS = 500;
+/** A broker that is away for longer does not come back by itself. */
+const LOST_MS = 5_000;
+
+/** What {@link openHost} needs to know. */
+export interface HostChoice extends PathOptions {
+  /** Use the host that runs, and start none. */
+  readonly attached?: boolean | undefined;
+  /** False: the broker suffices. */
+  readonly needsFfmpeg?: boolean;
+  /** The broker records the jobs of this connection as those of a watch. */
+  readonly isWatch?: boolean;
+  /** With either, the command waits for its jobs. The broker must know that if the command is part of a job. */
+  readonly wait?: boolean | undefined;
+  readonly follow?: boolean | undefined;
+  /** The command queues a list of jobs, which a pause or a plain stop holds even if a job waits for them. */
+  readonly isBatch?: boolean;
+  /** Ends the wait for a broker that does not listen, and shortens that for a reply. */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Connects to the host that runs, or to one that it starts. Waits until an executor can run ffmpeg. A host that is
+ * killed meanwhile is started again.
+ * @throws CommandError when this computer lacks something
+ */
+export async function openHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient> {
+  for (let tries = 1; tries <= MAX_TRIES; tries += 1) {
+    const client = await tryHost(options, note);
+    if (client === undefined) continue;
+    const up = readUpStatus(runningHost(options).stateDir);
+    const warning = up?.config === LOCAL_HOST && processMark(up.pid) === up.mark && inheritanceWarning(up.pid);
+    if (warning) note(warning);
+    return client;
+  }
+  throw new CommandError(ExitCode.unhealthy, 'the host was killed repeatedly; see "reelhost logs"');
+}
+
+/** One try to reach a host. */
+interface Attempt {
+  readonly options: HostChoice;
+  readonly note: (text: string) => void;
+  host: RunningHost;
+  readonly askedAt: number;
+  ownHost: OwnHost;
+  /** The last host that this command has started, and what will end it early. */
+  started?: { readonly pid: number | undefined; readonly warning: Promise<string | undefined> };
+}
+
+/** Undefined when the host was killed meanwhile. */
+async function tryHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient | undefined> {
+  const host = runningHost(options);
+  const attempt: Attempt = { options, note, host, askedAt: Date.now(), ownHost: 'none' };
+  const up = readUpStatus(host.stateDir);
+  // The user did not start this host, and so cannot be expected to reload it.
+  if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
+  if (isStopping(up) && !isOwnWorkOfJob(options)) {
+    const unless = enclosingJob() === undefined ? '' : ', unless it drains and this script waits for them';
+    note(`the host is stopping; new jobs wait for its next start${unless}`);
+  }
+  const connection = await reachBroker(attempt);
+  if (connection === undefined) return undefined;
+  const endNote = noteProbing(attempt);
+  const client = await reachExecutor(attempt, connection).finally(endNote);
+  if (client !== undefined) await warnOfEarlyEnd(attempt);
+  return client;
+}
+
+/** Says once why the wait for the executor is long. Call the result when that wait ends. */
+function noteProbing({ host, note }: Attempt): () => void {
+  const timer = setInterval(() => {
+    const executor = readUpStatus(host.stateDir)?.parts.find(isFfmpeg);
+    if (executor?.builtIn !== true || executor.phase !== 'running') return;
+    clearInterval(timer);
+    note(`waiting for ${executor.name}: ${PROBING_TEXT}`);
+  }, TELL_PROBING_AFTER_MS);
+  return () => clearInterval(timer);
+}
+
+async function warnOfEarlyEnd({ started, host, options, note }: Attempt): Promise<void> {
+  // Another command's host may have been faster.
+  if (started === undefined || readUpStatus(host.stateDir)?.pid !== started.pid) return;
+  const warning = await started.warning;
+  // A quiet `run` drops notes. If it does not wait, nothing else would show that its job may never run.
+  if (warning !== undefined) (options.wait === true ? note : remark)(`warning: ${warning}`);
+}
+
+/** The job that waits for what this command submits. */
+function waitingJob({ wait, follow }: HostChoice): string | undefined {
+  return wait === true || follow === true ? enclosingJob() : undefined;
+}
+
+/** Whether a running job waits for the one job that this command submits. Neither a pause nor a stop holds that. */
+function isOwnWorkOfJob(options: HostChoice): boolean {
+  return waitingJob(options) !== undefined && options.isBatch !== true && options.isWatch !== true;
+}
+
+async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
+  const { options, askedAt } = attempt;
+  const wants = options.attached === true ? 'wait' : 'start';
+  let lateAt = askedAt + START_WITHIN_MS;
+  for (;;) {
+    options.signal?.throwIfAborted();
+    // A broker notes its lasting socket when it starts.
+    const host = runningHost(options);
+    attempt.host = host;
+    const connection = await tryConnect(attempt);
+    if (connection !== undefined) return connection;
+    const waitedMs = Date.now() - askedAt;
+    if (waitedMs >= NOTE_AFTER_MS && awaitsBroker(host.stateDir, waitedMs)) {
+      noteBrokerError(host.stateDir, attempt.note);
+      // A command that has started the host has already said so.
+      if (attempt.started === undefined) noteBrokerWait(AWAY, attempt.note);
+      lateAt = Math.min(Date.now() + START_WITHIN_MS, askedAt + MAX_DISK_WAIT_MS);
+    }
+    const isLate = Date.now() > lateAt;
+    switch (withoutBroker({ wants, isUpRunning: isUpRunning(host.stateDir), ownHost: attempt.ownHost, isLate })) {
+      case 'start over':
+        return undefined;
+      case 'broker away':
+        throw brokerAway();
+      case 'no host':
+        throw new CommandError(ExitCode.notRunning, `no host is running at ${host.publicSocket}`);
+      case 'start failed':
+        throw await notStarted(host.stateDir);
+      case 'start host': {
+        const isFirst = attempt.started === undefined;
+        await startHost(attempt);
+        // The disk, or the handshake with a host that has ended since, may have used up the time.
+        if (isFirst) lateAt = Date.now() + START_WITHIN_MS;
+        break;
+      }
+      case 'forget own host':
+        // If the other command's host dies too, a later turn starts ours.
+        attempt.ownHost = 'none';
+        await wait(START_AGAIN_MS);
+        break;
+      case 'wait':
+        await wait(LOOK_EVERY_MS);
+    }
+  }
+}
+
+async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Promise<BrokerClient | undefined> {
+  const { stateDir } = attempt.host;
+  const connectedAt = Date.now();
+  const appearsBy = connectedAt + APPEAR_WITHIN_MS;
+  const latestAt = connectedAt + MAX_DISK_WAIT_MS;
+  let lateAt = connectedAt + START_WITHIN_MS;
+  // Later starts do not prolong the wait, or an executor that keeps dying in its probes would make it endless.
+  const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < lateAt;
+  while (needsExecutorNow(attempt)) {
+    // Read first, so that another turn follows a slow retry that has ended a fault.
+    const turnAt = Date.now();
+    const isLate = turnAt > lateAt;
+    const state = await Promise.race([canRun(client), lost]);
+    if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(stateDir, 'standby')))) break;
+    // A slow disk can hold up both requests, and the executor starts only after them.
+    lateAt = Math.min(lateAt + Date.now() - turnAt, latestAt);
+    if (state === 'lost') return void (await client.close());
+    const fault = await Promise.race([confirmFfmpegFault(client, stateDir, attempt.askedAt, PROBING_WITHIN_MS), lost]);
+    if (fault === 'lost') continue;
+    const up = readUpStatus(stateDir);
+    const executor = up?.parts.find(isFfmpeg);
+    const action = withoutFfmpeg({
+      executor: executorState(executor),
+      fault,
+      isStopping: isStopping(up),
+      isOnDemand: up?.config === LOCAL_HOST,
+      isWithinJob: enclosingJob() !== undefined,
+      ownHost: attempt.ownHost,
+      isPastGrace: Date.now() > appearsBy,
+      isLate: isLate && !up?.parts.some(isAwaited),
+    });
+    if (action === 'submit') break;
+    if (action !== 'wait') {
+      await client.close();
+      const error = await whyNoFfmpeg(stateDir, fault, executor);
+      if (action === 'end host' && (await endIdleHost(attempt.host)) && attempt.ownHost === 'none') return undefined;
+      throw error;
+    }
+    await wait(pollDelayMs(connectedAt));
+  }
+  return client;
+}
+
+/** The executor takes no local job while the host may not work. The user is told then that the job waits at the broker. */
+function needsExecutorNow({ options, host, note }: Attempt): boolean {
+  const gate = readGate(host.stateDir);
+  if (gate.isOpen || isOwnWorkOfJob(options)) return options.needsFfmpeg !== false;
+  const exception = options.needsFfmpeg === false ? ' (tasks with ignore_pause still start)' : '';
+  note(`new jobs wait${exception}: this host is ${describeGate(gate)}`);
+  return false;
+}
+
+/** False if jobs of other executors run, which must not be cut off. */
+async function endIdleHost({ socket, stateDir }: HostPaths): Promise<boolean> {
+  if ((await readBrokerStatus(socket)).executors.some(({ inFlight }) => inFlight > 0)) return false;
+  await endLocalHost(stateDir);
+  return true;
+}
+
+function isStopping(up: UpStatus | null): boolean {
+  return up !== null && isUpAlive(up) && isUpStopping(up);
+}
+
+/**
+ * A host may end between {@link openHost} and the request that submits a job. This starts another one then, to which
+ * `client` repeats its open requests. Call the result once the jobs are submitted.
+ */
+export function keepHost(client: BrokerClient, options: HostChoice, note: (text: string) => void): () => void {
+  const { lost, end } = untilLost(client);
+  const released = new AbortController();
+  const restart = async (): Promise<void> => {
+    const next = await openHost({ ...options, signal: released.signal }, note);
+    await next.close();
+  };
+  lost.then(restart).catch(({ message }: Error) => released.signal.aborted || note(message));
+  return () => {
+    end();
+    released.abort();
+  };
+}
+
+/** Resolves when the host has been away for so long that it must be started again. Call `end` when nobody waits. */
+export function untilLost(client: BrokerClient): { readonly lost: Promise<undefined>; end(): void } {
+  let seenAt = Date.now();
+  let timer: NodeJS.Timeout | undefined;
+  const lost = new Promise<undefined>((resolve) => {
+    timer = setInterval(() => {
+      if (client.isConnected) seenAt = Date.now();
+      else if (Date.now() - seenAt > LOST_MS) resolve(undefined);
+    }, LOST_MS / 5);
+  });
+  return { lost, end: () => clearInterval(timer) };
+}
+
+/** Ends the host that `reelhost run` started, if one runs. Its jobs are in the journal, and run again under the next one. */
+export async function endLocalHost(stateDir: string): Promise<void> {
+  const host = readUpStatus(stateDir);
+  if (host === null || host.config !== LOCAL_HOST || host.mark === null) return;
+  const until = Date.now() + END_WITHIN_MS;
+  if (processMark(host.pid) === host.mark) process.kill(host.pid, 'SIGTERM');
+  while (processMark(host.pid) === host.mark && Date.now() < until) await wait(LOOK_EVERY_MS);
+}
+
+interface Connection {
+  readonly client: BrokerClient;
+  /** Settles when the connection breaks for the first time. */
+  readonly lost: Promise<'lost'>;
+}
+
+async function tryConnect({ host, options, note }: Attempt): Promise<Connection | undefined> {
+  const withinJob = waitingJob(options);
+  let lose: () => void = () => undefined;
+  const lost = new Promise<'lost'>((resolve) => {
+    lose = () => resolve('lost');
+  });
+  try {
+    const settings: ClientOptions = {
+      runtimeId: `reelhost-run-${process.pid}`,
+      fromJob: enclosingJob(),
+      ...(withinJob !== undefined && { withinJob, passiveWait: !isOwnWorkOfJob(options) }),
+      onEvent: (event) => event === 'client.disconnected' && lose(),
+    };
+    const command = options.isWatch === true ? 'watch' : 'run';
+    const client = await connectToSlowBroker(host, command, settings, { note, signal: options.signal });
+    return { client, lost };
+  } catch (error) {
+    if (codeOf(error) === 'not_running') return undefined;
+    const code = codeOf(error) === 'socket_forbidden' ? ExitCode.badConfig : ExitCode.unhealthy;
+    throw new CommandError(code, `the broker: ${(error as Error).message}`, { cause: error });
+  }
+}
+
+/** An owner's own executor of that name reports what it lacks by its exit code. */
+function executorState(part: UpPartStatus | undefined): FfmpegAbsence['executor'] {
+  if (part === undefined) return 'unlisted';
+  const { phase, lastExit } = part;
+  return phase === 'failed' || (phase === 'waiting' && lastExit?.code === ExitCode.badConfig) ? 'unusable' : 'starting';
+}
+
+async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not yet' | 'lost'> {
+  const answer = await inspect(client, 'runtimes').catch(() => undefined);
+  if (answer === undefined) return 'lost';
+  const servers = answer.data.filter(({ tasks }) => LOCAL_RUN_TASK in tasks);
+  if (servers.length === 0) return 'not yet';
+  return servers.some(({ standby }) => standby === undefined) ? 'ready' : 'standby';
+}
+
+async function startHost(attempt: Attempt): Promise<void> {
+  const { host, options } = attempt;
+  // The start is repeated for as long as another host holds the lock.
+  const note: Attempt['note'] = attempt.started === undefined ? attempt.note : () => undefined;
+  const { stateDir, publicSocket, config } = host;
+  // Here the user sees the whole error.
+  if (existsSync(config)) await (await import('../../config/local-config.js')).readLocalConfig(host);
+  else if (process.env['REELHOST_CONFIG']) note(`warning: REELHOST_CONFIG names a missing file: ${config}`);
+  note('starting a host; it stops when it is idle');
+  const isLazy = options.needsFfmpeg === false;
+  takeStateFolder(stateDir);
+  const log = new HostLog(stateDir);
+  // `up` writes the log itself. This is for what it says when it cannot start.
+  const output = log.open();
+  // A host that npm seems to have started would end with npm.
+  const { npm_command: _, ...env } = outsideJob(process.env);
+  const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: publicSocket, REELHOST_CONFIG: config };
+  const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local', ...(isLazy ? ['--lazy'] : [])], {
+    cwd: '/',
+    detached: true,
+    stdio: ['ignore', output, output],
+    env: { ...env, ...places, REELHOST_CHILD: NO_JOB_MARKER },
+  });
+  log.close();
+  attempt.ownHost = 'running';
+  child.once('exit', (code) => {
+    attempt.ownHost = code === null ? 'killed' : code === ExitCode.alreadyRunning ? 'not needed' : 'failed';
+  });
+  child.unref();
+  // systemd is asked while the host starts, so the command takes no longer.
+  const warning = import('../caller/caller-unit.js').then((unit) => unit.earlyEndWarning('caller', stateDir));
+  attempt.started = { pid: child.pid, warning };
+}

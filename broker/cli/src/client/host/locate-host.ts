@@ -1,0 +1,30 @@
+/** Pauses and status files are in a host's state directory, so a command must use that of the broker it talks to. */
+import { stateDirOf } from '@reelhost/daemon/internal';
+import { notedSocket, type PathOptions, runningHost } from '../../config/paths.js';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../health/broker-status.js';
+
+/** Without `--state-dir`, adds the state directory of the broker on the socket, if one answers. */
+export async function locateHost<Options extends PathOptions>(options: Options): Promise<Options> {
+  if (options.stateDir !== undefined) return options;
+  const { socket, publicSocket } = runningHost(options);
+  const stateDir = await askBroker(socket, ANSWER_WITHIN_MS, async ({ terms }) => stateDirOf(terms)).catch(
+    () => undefined,
+  );
+  return stateDir === undefined ? options : { ...options, socket: publicSocket, stateDir };
+}
+
+/**
+ * For a command that changes a host: only a socket that the user has named overrides the state directory.
+ * @throws CommandError notRunning if nothing answers on `--socket`, and the default state directory is another host's
+ */
+export async function locateNamedHost<Options extends PathOptions>(options: Options): Promise<Options> {
+  const { REELHOST_STATE_DIR, TAY_SOCKET_PATH } = process.env;
+  if (options.socket === undefined) return TAY_SOCKET_PATH && !REELHOST_STATE_DIR ? locateHost(options) : options;
+  const located = await locateHost(options);
+  if (located.stateDir !== undefined || REELHOST_STATE_DIR) return located;
+  const { publicSocket: socket, stateDir } = runningHost(options);
+  if ((notedSocket(stateDir) ?? socket) === socket) return located;
+  const advice = 'name its state directory with --state-dir';
+  throw new CommandError(ExitCode.notRunning, `no host answers on ${socket}; ${advice}`);
+}

@@ -1,0 +1,58 @@
+/** Which running jobs a stop or a restart waits for before it sends SIGTERM. The others get `stop_sec`. */
+import type { Patience } from '../../core/supervisor/host-state.js';
+import type { BrokerStatus, HeldJob } from '../health/broker-status.js';
+
+export type { Patience };
+
+/** The flags of `stop` and `restart`. */
+export interface PatienceFlags {
+  readonly drain?: boolean;
+  readonly now?: boolean;
+}
+
+/** What the flags ask for. */
+export function patienceOf({ drain, now }: PatienceFlags): Patience {
+  return now === true ? 'none' : drain === true ? 'all' : 'unrepeatable';
+}
+
+/** The jobs to wait for, of the named executors, also of one that starts or is away. Null while the broker cannot tell. */
+export function awaitedJobs(
+  { stats, connected }: BrokerStatus,
+  executors: readonly (string | undefined)[],
+  patience: Patience,
+): HeldJob[] | null {
+  if (patience === 'none') return [];
+  // An executor may have left between the two questions to the broker.
+  const accounted = connected.reduce((sum, { inFlight }) => sum + inFlight, 0);
+  if (stats === null || stats.in_flight > accounted) return null;
+  const jobs = new Map<string, HeldJob>();
+  for (const { job_id: jobId, task, repeatable, executor, reason } of stats.held_slots ?? []) {
+    if (reason !== 'stopping' && executors.includes(executor)) jobs.set(jobId, { jobId, task, repeatable });
+  }
+  for (const { name, runtimeId, jobs: running } of connected) {
+    if (executors.includes(name ?? runtimeId)) for (const job of running) jobs.set(job.jobId, job);
+  }
+  return [...jobs.values()].filter(({ repeatable }) => patience === 'all' || !repeatable);
+}
+
+/**
+ * Whether only scripts that the stop interrupts wait for this job. They may cancel it then, so nobody can promise that it
+ * finishes or starts over. `finishing` are the jobs that the stop waits for.
+ */
+export function mayEndWithScript(
+  { connected, activity }: BrokerStatus,
+  id: string,
+  finishing: readonly HeldJob[],
+): boolean {
+  const finishes = (waiter: string): boolean => {
+    const root = activity?.running.find(({ runningStepIds }) => runningStepIds?.includes(waiter))?.id;
+    return finishing.some(({ jobId }) => jobId === waiter || jobId === root);
+  };
+  const job = connected.flatMap(({ jobs }) => jobs).find(({ jobId }) => jobId === id);
+  return job?.awaitedBy !== undefined && !job.awaitedBy.some(finishes);
+}
+
+/** `transcribe 1a2b3c4d` */
+export function jobName({ task, jobId }: Pick<HeldJob, 'task' | 'jobId'>): string {
+  return `${task} ${jobId.slice(0, 8)}`;
+}

@@ -1,0 +1,172 @@
+/**
+ * How a command asks `reelhost up` for something. It writes `<id>.request` into a private folder and sends SIGUSR2;
+ * `up` writes `<id>.reply`. This works while the broker is down, and gives executors on the socket no say.
+ */
+
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { processMark } from '@reelhost/daemon/processes';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
+import { hasChanged } from '../../config/config-source.js';
+import { CommandError, ExitCode, type ExitCodeValue } from '../../exit-codes.js';
+import { NOTE_AFTER_MS, noteBrokerWait } from '../connect/next-broker.js';
+import { olderHostError } from '../connect/older-host.js';
+import type { UpLog } from '../state-dir/host-log.js';
+import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../state-dir/status-file.js';
+import type { Patience } from './patience.js';
+
+const LOOK_EVERY_MS = 25;
+const REPLY_WITHIN_MS = 60_000;
+
+export type UpRequest =
+  | { readonly type: 'reload' }
+  /** Plans again with the configuration in force: the first queued command needs parts. */
+  | { readonly type: 'replan' }
+  | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
+  /** Starts a part that is on standby. */
+  | { readonly type: 'wake'; readonly name: string }
+  /** Stops the host as Ctrl-C does. `by`: the command that asks. */
+  | { readonly type: 'stop'; readonly by: string }
+  | { readonly type: 'drain' };
+
+/** What a request has set in motion: names of parts, and in `applied` the settings that needed no restart. */
+export type UpChanges = Readonly<Record<'started' | 'restarted' | 'stopped' | 'applied', readonly string[]>>;
+
+export const NO_CHANGES: UpChanges = { started: [], restarted: [], stopped: [], applied: [] };
+
+type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; readonly message: string };
+
+/** Sends a request. @throws CommandError the refusal of `up`; notRunning or unhealthy without a reply */
+export async function askUp(
+  stateDir: string,
+  up: UpStatus,
+  request: UpRequest,
+  withinMs = REPLY_WITHIN_MS,
+): Promise<UpChanges> {
+  // SIGUSR2 would kill it.
+  if (up.stopping === undefined) {
+    throw olderHostError('this command');
+  }
+  const file = send(stateDir, up, request);
+  try {
+    for (const until = Date.now() + withinMs; Date.now() < until; await wait(LOOK_EVERY_MS)) {
+      const wasAlive = isUpAlive(up);
+      if (existsSync(`${file}.reply`)) {
+        const reply = JSON.parse(readFileSync(`${file}.reply`, 'utf8')) as Reply;
+        if ('changes' in reply) return reply.changes;
+        throw new CommandError(reply.code, reply.message);
+      }
+      if (!wasAlive) throw new CommandError(ExitCode.notRunning, 'the host has just stopped');
+    }
+    throw new CommandError(ExitCode.unhealthy, `reelhost up (process ${up.pid}) does not answer; see: reelhost logs`);
+  } finally {
+    withdraw(file);
+  }
+}
+
+/** For a command that submits. `up` flushes a new policy before it replies, so it gets as long as a broker does. */
+export async function askUpPatiently(stateDir: string, up: UpStatus, request: UpRequest): Promise<void> {
+  const timer = setTimeout(() => noteBrokerWait('the host is still applying its configuration'), NOTE_AFTER_MS);
+  await askUp(stateDir, up, request, MAX_DISK_WAIT_MS).finally(() => clearTimeout(timer));
+}
+
+/** @returns the path of the request and its reply, without an ending */
+function send(stateDir: string, up: UpStatus, request: UpRequest): string {
+  const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
+  try {
+    writeFileSync(file, JSON.stringify({ ...request, to: up.mark }));
+    // The host's user must be able to read a request of root.
+    chmodSync(file, 0o644);
+    renameSync(file, `${file}.request`);
+    signalUp(up, 'SIGUSR2');
+    return file;
+  } catch (error) {
+    withdraw(file);
+    throw error;
+  }
+}
+
+function withdraw(file: string): void {
+  for (const ending of ['', '.request', '.reply']) rmSync(`${file}${ending}`, { force: true });
+}
+
+/**
+ * Begins an orderly stop. Unlike a second signal, a second request does not hurry the host.
+ * @returns false if it was stopping already
+ * @throws CommandError
+ */
+export async function askToStop(
+  stateDir: string,
+  up: UpStatus,
+  request: Extract<UpRequest, { type: 'stop' | 'drain' }>,
+): Promise<boolean> {
+  if (isUpStopping(readUpStatus(stateDir))) return false;
+  if (request.type === 'drain' || up.takesStop === true) {
+    try {
+      // Like a signal, a plain stop needs no reply, and stays pending while `up` is frozen.
+      if (request.type === 'stop') send(stateDir, up, request);
+      else await askUp(stateDir, up, request);
+      return true;
+    } catch (error) {
+      if (error instanceof CommandError && error.code === ExitCode.notRunning) return false;
+      if (error instanceof CommandError || request.type === 'drain') throw error;
+    }
+  }
+  // The host is older, or the request cannot be written, as on a full disk.
+  signalUp(up, 'SIGINT');
+  return true;
+}
+
+/** Makes a host reload if its file has changed. @throws CommandError badConfig if the file is wrong */
+export async function reloadIfChanged(stateDir: string, up: UpStatus): Promise<void> {
+  if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !hasChanged(up.source)) return;
+  await askUpPatiently(stateDir, up, { type: 'reload' });
+}
+
+/** Answers requests one at a time, for as long as the process lives. */
+export function serveRequests(stateDir: string, log: UpLog, handle: (request: UpRequest) => Promise<UpChanges>): void {
+  const folder = join(stateDir, HOST_FILES.upRequests);
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { mode: 0o700 });
+  const mark = processMark(process.pid);
+  const answer = async (file: string): Promise<Reply> => {
+    try {
+      const request = JSON.parse(readFileSync(file, 'utf8')) as UpRequest & { readonly to?: string };
+      // A slow command may write its request after the `up` that it found has been replaced.
+      if (request.to !== undefined && request.to !== mark)
+        throw new CommandError(ExitCode.notRunning, 'the host has just stopped');
+      return { changes: await handle(request) };
+    } catch (error) {
+      return {
+        code: error instanceof CommandError ? error.code : ExitCode.unexpected,
+        message: (error as Error).message,
+      };
+    } finally {
+      rmSync(file, { force: true });
+    }
+  };
+  const answerAll = async (): Promise<void> => {
+    for (const name of readdirSync(folder).filter((each) => each.endsWith('.request'))) {
+      writeWhole(join(folder, name.replace('.request', '.reply')), JSON.stringify(await answer(join(folder, name))), {
+        flush: false,
+      });
+    }
+  };
+  let queue = Promise.resolve();
+  process.on('SIGUSR2', () => {
+    queue = queue.then(answerAll).catch(({ message }: Error) => log('warn', 'up.request_failed', { reason: message }));
+  });
+}

@@ -1,0 +1,486 @@
+/**
+ * Reads from the broker what ran on this host, what failed and why.
+ *
+ * An entry is what a person calls a job: a job of the gateway with all its ops, or a single job of a local program. A
+ * gateway's job is a session here, and each of its ops is a job of that session. The broker's lists have all that an
+ * entry needs, so a page of them answers for many entries.
+ */
+
+import { isCommandTask } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
+import { wholeOfQueue } from '@reelhost/protocol';
+import {
+  isBencherJob,
+  type JobView,
+  type ReportedFacts,
+  reportedFacts,
+  type StatsView,
+} from '@reelhost/protocol/internal';
+import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
+import { type Fields, fieldsOf, numberOf, textOf, timeOf } from '../../core/json-fields.js';
+import { type Broker, inspect, inspectPages } from '../connect/connection.js';
+import { EARLY_ENDINGS, FAILED_RUNS, HANDED_BACK_REASON } from './owner-endings.js';
+import { withCommandTitles } from './queued-command.js';
+import type { Waiting } from './waiting.js';
+
+/** How a job, or one op of it, stands. */
+export type JobState = 'waiting' | 'running' | 'done' | 'failed' | 'cancelled';
+
+/** How far a running op is, as its program says. */
+export interface Progress extends ReportedFacts {
+  readonly stage: string | null;
+  /** From 0 to 100. Null if the executor gives none. */
+  readonly percent: number | null;
+  readonly detail: string | null;
+  readonly suspended?: true;
+}
+
+/** One execution: an op of a gateway's job, or the whole of a local one. Times are RFC 3339, UTC. */
+export interface OpEntry {
+  /** The broker's id of the job. */
+  readonly id: string;
+  /** The op's name. Null for a job that is no op. */
+  readonly op: string | null;
+  readonly state: JobState;
+  readonly createdAt: string;
+  /** Null while it waits. */
+  readonly startedAt: string | null;
+  /** Null until it has ended. */
+  readonly endedAt: string | null;
+  /** Why it failed. */
+  readonly reason: string | null;
+  /** The latest report of its executor. Null without one. */
+  readonly progress: Progress | null;
+  /** The code or exception class of its last error. */
+  readonly errorType?: string | undefined;
+  /** It is done without a run, because of `--run-if`. */
+  readonly skipped?: boolean | undefined;
+  /** Part of the time since `startedAt`. Absent if it was never suspended. */
+  readonly suspendedMs?: number | undefined;
+  /** Only while it waits. */
+  readonly waiting?: Waiting | undefined;
+}
+
+/** A step that has not ended. */
+export interface CurrentStep extends Pick<OpEntry, 'id' | 'state' | 'startedAt' | 'progress' | 'waiting'> {
+  /** The names of the steps around it, and then its own. */
+  readonly stepPath: readonly string[];
+}
+
+export interface FailedStep extends Pick<CurrentStep, 'id' | 'stepPath'>, Pick<OpEntry, 'errorType'> {
+  readonly reason: string;
+}
+
+/** One job as a person means it. */
+export interface JobEntry {
+  /** The gateway's id of the job, else the broker's. */
+  readonly id: string;
+  readonly from: 'gateway' | 'bencher' | 'local';
+  /** From `--name`, a watch or the gateway. */
+  readonly name?: string | undefined;
+  /** The organisation of a remote job, if its gateway gave one. */
+  readonly org?: string | undefined;
+  /** The job type, the task, or the command of `run` or `submit`. */
+  readonly what: string;
+  readonly task: string;
+  readonly state: JobState;
+  readonly createdAt: string;
+  /** Null until it has started. */
+  readonly startedAt: string | null;
+  /** Null until it has ended. */
+  readonly endedAt: string | null;
+  /** Why it ended early, or why its last failed op failed. Otherwise null. */
+  readonly reason: string | null;
+  /** How many of `ops` have failed. */
+  readonly failedOps: number;
+  /** Set among the running jobs: it only waits for its parts, and none runs on this host. */
+  readonly isIdle?: true;
+  /** It is running, and its processes are suspended. */
+  readonly suspended?: true;
+  /** It is cancelled here, and its gateway has it again. */
+  readonly handedBack?: true;
+  /** It is cancelled here, and nobody replays it, so its workflow run has failed. */
+  readonly failedRun?: true;
+  /** With `failedRun`: its cause as a code, such as `owner_stopped` or `lease_expired`. */
+  readonly failedRunCode?: string;
+  /** Lists leave out 0. */
+  readonly priority?: number | undefined;
+  /** Up to 8 of its innermost unfinished steps, running ones first. */
+  readonly currentSteps?: readonly CurrentStep[] | undefined;
+  /** Set among the running jobs: all its running steps. */
+  readonly runningStepIds?: readonly string[];
+  /** Of a failed job: the step that failed last in its last attempt. */
+  readonly failedStep?: FailedStep | undefined;
+  /** Of a step: the id of its job. */
+  readonly root?: string | undefined;
+  /** Of a step: the names of the steps around it, and then its own. */
+  readonly stepPath?: readonly string[] | undefined;
+  /** The ops of a remote job. A local job has one entry, for itself. */
+  readonly ops: readonly OpEntry[];
+}
+
+/** Which entries are wanted; the newest come first. */
+export interface HistoryQuery {
+  readonly limit: number;
+  /** Unix milliseconds; nothing that was made before. */
+  readonly since?: number | undefined;
+  /** Unix milliseconds; nothing that was made then or later. */
+  readonly until?: number | undefined;
+  readonly failed?: boolean | undefined;
+  readonly tasks?: readonly string[] | undefined;
+}
+
+/** What a host is doing. */
+export interface Activity {
+  /** The oldest first. */
+  readonly running: readonly JobEntry[];
+  /** Jobs in which something failed today; counted up to 100. */
+  readonly failedToday: number;
+  /** The tasks of waiting jobs; at most 100. */
+  readonly awaited: readonly string[];
+}
+
+export const MOST_COUNTED = 100;
+/** The most jobs that the broker lists at once. */
+const PAGE = 500;
+/** The first page has one job for each missing entry, the next one four, and so on. Most jobs have one op. */
+const PAGE_GROWTH = 4;
+/** Requests at once: enough to keep the broker busy while its disk flushes. */
+const AT_ONCE = 256;
+/** Sessions that are shown for an ambiguous id. */
+const MOST_SESSIONS = 32;
+
+/** The newest entries. `isCut`: there are more. */
+export async function readHistory(
+  client: Broker,
+  { limit, since = 0, until = Number.POSITIVE_INFINITY, failed = false, tasks }: HistoryQuery,
+): Promise<{ readonly jobs: readonly JobEntry[]; readonly isCut: boolean }> {
+  const groups = new Map<string, JobView[]>();
+  let readBackTo = 0;
+  const missing = (): number => limit + 1 - groups.size;
+  const wantsMore = (job: JobView): boolean => {
+    // Failed jobs are sorted by their end, all others by their beginning.
+    const at = (failed ? job.completed_at : job.created_at) ?? 0;
+    const isLeftOut =
+      wholeOf(job) !== undefined || tasks?.includes(job.task) === false || (failed && foundNothing(job));
+    if (at >= until || (at >= since && isLeftOut)) return true;
+    if (at >= since) {
+      const known = groups.get(keyOf(job));
+      if (known === undefined) groups.set(keyOf(job), [job]);
+      else known.push(job);
+      if (missing() > 0) return true;
+    }
+    readBackTo = Math.max(readBackTo, at);
+    // A retried job keeps its old time, but is listed among the new ones.
+    return at < since && (job.completed_at ?? job.scheduled_at ?? job.started_at ?? 0) >= since;
+  };
+  for await (const page of newestJobs(client, missing, {
+    state: failed ? 'failed' : undefined,
+    tasks,
+    topLevel: true,
+  })) {
+    if (!page.every(wantsMore)) break;
+  }
+  const entries: JobEntry[] = [];
+  const cut: string[] = [];
+  for (const [key, jobs] of groups) {
+    const openedAt = jobs[0]?.session?.opened_at ?? null;
+    if (openedAt === null || (!failed && openedAt > readBackTo)) entries.push(entryOf(jobs));
+    else cut.push(key);
+  }
+  for (const entry of await inBatches(cut, (key) => readSession(client, key))) entries.push(entry);
+  entries.sort(newestFirst);
+  return { jobs: entries.slice(0, limit), isCut: entries.length > limit };
+}
+
+/** What runs now, and how much has failed since a moment. Costs the broker little, so it may be asked often. */
+export async function readActivity(client: Broker, since: number, stats: StatsView): Promise<Activity> {
+  const running = new Map<string, JobView[]>();
+  const steps = new Map<string, JobView[]>();
+  const withParts = new Set<string>();
+  for await (const page of newestJobs(client, () => PAGE, { state: 'executing' })) {
+    for (const job of page) {
+      const whole = wholeOf(job);
+      if (whole === undefined) running.set(keyOf(job), [...(running.get(keyOf(job)) ?? []), job]);
+      else withParts.add(whole);
+      if (job.root !== undefined) steps.set(job.root, [...(steps.get(job.root) ?? []), job]);
+    }
+  }
+  // The step of an op belongs to the gateway's job.
+  for (const job of [...running.values()].flat()) {
+    const own = steps.get(job.id);
+    if (own !== undefined && steps.delete(job.id)) steps.set(keyOf(job), own);
+  }
+  // Steps go on while their job waits for its next attempt.
+  for (const root of steps.keys()) if (!running.has(root)) running.set(root, [...(await jobsOf(client, root))]);
+  const failed = new Set<string>();
+  for await (const page of newestJobs(client, () => MOST_COUNTED, { state: 'failed', topLevel: true })) {
+    const today = page.filter((job) => (job.completed_at ?? 0) >= since);
+    for (const job of today) if (wholeOf(job) === undefined && !foundNothing(job)) failed.add(keyOf(job));
+    if (today.length < page.length || failed.size >= MOST_COUNTED) break;
+  }
+  const isIdle = ({ id, progress }: JobView): boolean => progress?.coordinating === true && !withParts.has(id);
+  const isAtWork = (job: JobView): boolean => job.state === 'executing' && !isSuspended(job) && !isIdle(job);
+  return {
+    running: [...running].reverse().map(([key, jobs]): JobEntry => {
+      const own = steps.get(key);
+      if (own === undefined) return { ...entryOf(jobs), ...(jobs.some(isIdle) && { isIdle: true }) };
+      const { suspended: _, ...entry } = entryOf(jobs);
+      const all = [...jobs, ...own];
+      const isHeld = all.some(isSuspended) && !all.some(isAtWork);
+      return {
+        ...entry,
+        state: 'running',
+        runningStepIds: own.map(({ id }) => id),
+        ...(isHeld && { suspended: true }),
+      };
+    }),
+    failedToday: Math.min(failed.size, MOST_COUNTED),
+    awaited: stats.awaited_tasks ?? (await awaitedTasks(client)),
+  };
+}
+
+/** For a broker of an earlier release, which may still run after an upgrade. */
+async function awaitedTasks(client: Broker): Promise<string[]> {
+  const { data } = await inspect(client, 'jobs', { limit: MOST_COUNTED, state: 'available' });
+  return [...new Set(data.map(({ task }) => task))];
+}
+
+/** The entries whose id, here or at the gateway, begins with `id`. The id of an op stands for this op alone. */
+export async function findEntries(client: Broker, id: string): Promise<JobEntry[]> {
+  const all = await jobsOf(client, id);
+  // A part is not listed, so it must not make the id of a listed job ambiguous.
+  const listed = all.filter((job) => wholeOf(job) === undefined);
+  const found = listed.length > 0 ? listed : all;
+  const ops = found.filter((job) => job.id.startsWith(id));
+  if (ops.length > 0) return ops.map(entryOfOp);
+  if (found.length > 0) return [entryOf(found)];
+  // Only its session knows the gateway's id of a job.
+  const sessions = await inspect(client, 'sessions', { id, limit: MOST_SESSIONS });
+  const each = await inBatches(sessions.data, (session) => jobsOf(client, session.session_id));
+  return each.filter((jobs) => jobs.length > 0).map(entryOf);
+}
+
+/** The entry of the job with this id, unless it is gone. An op of a gateway's job stands for that job. */
+export async function findHolder(client: Broker, id: string): Promise<JobEntry[]> {
+  const found = (await jobsOf(client, id)).filter((job) => job.id === id);
+  return found.map((job) => {
+    const entry = entryOf([job]);
+    return entry.from === 'gateway' ? entry : entryOfOp(job);
+  });
+}
+
+function entryOfOp(op: JobView): JobEntry {
+  return entryOf([{ ...op, session_id: undefined, session: undefined }]);
+}
+
+/** The entry of a session, with all its ops. */
+export async function readSession(client: Broker, sessionId: string): Promise<JobEntry> {
+  // The id of another job may begin with it.
+  return entryOf((await jobsOf(client, sessionId)).filter((job) => job.session_id === sessionId));
+}
+
+/** The sessions that were closed for this reason at `since` (Unix milliseconds) or later. */
+export async function closedSessions(client: Broker, reason: string, since: number): Promise<Fields[]> {
+  const found: Fields[] = [];
+  // `id` also matches the beginning of any label.
+  for await (const page of inspectPages(client, 'sessions', { id: reason, limit: PAGE })) {
+    for (const session of page.map(fieldsOf)) {
+      const isRecent = (numberOf(session['closed_at']) ?? since) >= since;
+      if (isRecent && fieldsOf(session['labels'])['closeReason'] === reason) found.push(session);
+    }
+  }
+  return found;
+}
+
+/** The bridge has ended this job, so its `reason` says more than its last op. */
+export function hasEndedEarly({ from, state, reason }: JobEntry): boolean {
+  return from === 'gateway' && state === 'cancelled' && reason !== null;
+}
+
+/** The gateway's jobs that ended here at the cost of their workflow run. Their state is `cancelled`. */
+export async function readFailedRuns(client: Broker, since: number, limit: number): Promise<JobEntry[]> {
+  const reasons = [...FAILED_RUNS.keys()];
+  const lists = await Promise.all(reasons.map((reason) => closedSessions(client, reason, since)));
+  // The broker lists sessions by their id.
+  const endOf = (session: Fields): number => numberOf(session['closed_at']) ?? Number.MAX_SAFE_INTEGER;
+  const newest = lists.flat().sort((a, b) => endOf(b) - endOf(a));
+  const ids = newest.slice(0, limit).map((session) => String(session['session_id']));
+  const entries = await inBatches(ids, (id) => readSession(client, id));
+  return entries.filter(({ failedRun }) => failedRun);
+}
+
+export function hasFailedWithDependency({ ops }: JobEntry): boolean {
+  return ops[0]?.errorType === 'dependency_failed';
+}
+
+/** Times in UTC sort as text. */
+export function newestFirst({ createdAt: a }: JobEntry, { createdAt: b }: JobEntry): number {
+  return Number(a < b) - Number(a > b);
+}
+
+/** The job that this one is a part of, such as the video of a chunk. */
+export function wholeOf(job: JobView): string | undefined {
+  return wholeOfQueue(job.queue);
+}
+
+/** Whether it runs, and is not suspended. */
+export function isWorking({ state, progress }: CurrentStep): boolean {
+  return state === 'running' && progress?.suspended !== true;
+}
+
+function isSuspended(job: JobView): boolean {
+  return job.suspended_since !== undefined;
+}
+
+/** A gateway's job is a session here. */
+export function keyOf(job: JobView): string {
+  return job.session_id || job.id;
+}
+
+/** All pages of a list. `missing`: how many entries the caller still wants. */
+export async function* newestJobs(
+  client: Broker,
+  missing: () => number,
+  query: InspectQuery,
+): AsyncGenerator<readonly JobView[]> {
+  for await (const page of newestUntitledJobs(client, missing, query)) yield withCommandTitles(client, page);
+}
+
+/** Like {@link newestJobs}, but without the titles of queued commands, each of which costs a file read. */
+export async function* newestUntitledJobs(
+  client: Broker,
+  missing: () => number,
+  query: InspectQuery,
+): AsyncGenerator<readonly JobView[]> {
+  let each = 1;
+  for (let cursor: string | null | undefined; cursor !== null; each *= PAGE_GROWTH) {
+    const page = await inspect(client, 'jobs', { ...query, limit: Math.min(PAGE, missing() * each), cursor });
+    yield page.data;
+    cursor = page.nextCursor;
+  }
+}
+
+/** The jobs of a session, or those whose id begins with `id`; newest first. */
+async function jobsOf(client: Broker, id: string): Promise<readonly JobView[]> {
+  const jobs: JobView[] = [];
+  for await (const page of newestJobs(client, () => PAGE, { id })) jobs.push(...page);
+  return jobs;
+}
+
+/** @param jobs those of one session, or a single one; newest first */
+export function entryOf(jobs: readonly JobView[]): JobEntry {
+  const ops = jobs.map(opOf).reverse();
+  const { id = '', task = '', title, queue = '', session_id, session } = jobs[0] ?? {};
+  const { name, priority, steps, failed_step: failedStep, root, step_path: stepPath } = jobs[0] ?? {};
+  const currentSteps = steps?.map(currentStepOf);
+  const jobId = textOf(session?.labels['jobId']);
+  const remote = jobId === null ? undefined : session?.labels;
+  const jobType = jobTypeOfTask(task);
+  const isBencher = isBencherJob(task, queue);
+  const counted = ops.filter((_, at) => !foundNothing(jobs.at(-1 - at) ?? {}));
+  const failed = counted.filter(({ state }) => state === 'failed');
+  const has = (state: JobState): boolean => counted.some((op) => op.state === state);
+  const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
+  const closeReason = textOf(remote?.['closeReason']) ?? '';
+  const earlyEnd = EARLY_ENDINGS.get(closeReason);
+  // Between two ops nothing runs, and the job goes on all the same.
+  const state =
+    earlyEnd !== undefined ? 'cancelled' : found !== 'waiting' && session?.state === 'open' ? 'running' : found;
+  const isOver = state !== 'running' && state !== 'waiting';
+  return {
+    id: jobId ?? (session_id || id),
+    from: isBencher ? 'bencher' : jobId === null ? 'local' : 'gateway',
+    name: textOf(remote?.['name']) ?? name,
+    org: textOf(remote?.['org']) ?? undefined,
+    what:
+      (session_id !== undefined && jobType) ||
+      ((task === LOCAL_RUN_TASK || isCommandTask(task) || isBencher) && title) ||
+      task,
+    task,
+    state,
+    createdAt: ops[0]?.createdAt ?? '',
+    startedAt: ops[0]?.startedAt ?? null,
+    endedAt: isOver
+      ? (ops
+          .map(({ endedAt }) => endedAt ?? '')
+          .sort()
+          .at(-1) ?? null)
+      : null,
+    reason: earlyEnd ?? failed.at(-1)?.reason ?? null,
+    failedOps: failed.length,
+    ...(closeReason === HANDED_BACK_REASON && { handedBack: true }),
+    ...(FAILED_RUNS.has(closeReason) && { failedRun: true, failedRunCode: closeReason }),
+    ...(jobs.some(isSuspended) && !currentSteps?.some(isWorking) && { suspended: true }),
+    priority,
+    currentSteps,
+    failedStep: failedStep && {
+      id: failedStep.id,
+      stepPath: failedStep.step_path,
+      reason: failedStep.failure,
+      errorType: failedStep.error_type,
+    },
+    root,
+    stepPath,
+    ops,
+  };
+}
+
+/** An engine learns whether a path exists by listing or reading it. The answer "no" is no failure of its job. */
+function foundNothing({ op, errors }: Partial<JobView>): boolean {
+  return (op === 'listFiles' || op === 'readFile') && errors?.[0]?.type === 'not_found';
+}
+
+const STATES: Readonly<Record<string, JobState>> = {
+  scheduled: 'waiting',
+  available: 'waiting',
+  retryable: 'waiting',
+  executing: 'running',
+  completed: 'done',
+  discarded: 'failed',
+  cancelled: 'cancelled',
+};
+
+function currentStepOf(step: NonNullable<JobView['steps']>[number]): CurrentStep {
+  const { id, state, startedAt, progress, waiting } = opOf(step);
+  return { id, stepPath: step.step_path, state, startedAt, progress, waiting };
+}
+
+function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobView>): OpEntry {
+  const reason = job.failure || null;
+  const since = job.suspended_since;
+  return {
+    id: job.id,
+    op: job.op || null,
+    // A program that failed ends a completed job.
+    state: reason === null ? (STATES[job.state] ?? 'waiting') : 'failed',
+    createdAt: timeOf(job.created_at) ?? '',
+    startedAt: timeOf(job.started_at),
+    endedAt: timeOf(job.completed_at),
+    reason,
+    skipped: job.skipped,
+    suspendedMs: since === undefined ? job.suspended_ms : (job.suspended_ms ?? 0) + Math.max(0, Date.now() - since),
+    errorType: job.errors?.[0]?.type || undefined,
+    waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
+    // The end of a suspension is the last report of a silent program, and says nothing about its progress.
+    progress:
+      progress && (progress.stage !== 'resumed' || progress.percent !== null || progress.detail)
+        ? {
+            stage: progress.stage || null,
+            percent: progress.percent,
+            detail: progress.detail || null,
+            ...reportedFacts(progress),
+            ...(since !== undefined && { suspended: true }),
+          }
+        : null,
+  };
+}
+
+/** Maps with a bounded number of requests at once. */
+export async function inBatches<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = [];
+  for (let at = 0; at < items.length; at += AT_ONCE) {
+    results.push(...(await Promise.all(items.slice(at, at + AT_ONCE).map(work))));
+  }
+  return results;
+}

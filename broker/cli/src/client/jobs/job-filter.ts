@@ -1,0 +1,172 @@
+/** The filters that `jobs`, `wait`, `cancel`, `retry` and `priority` share, and the jobs that they select. */
+import type { JobView } from '@reelhost/protocol/internal';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { count } from '../../terminal/amounts.js';
+import { remark } from '../../terminal/terminal.js';
+import { type Broker, inspectPages } from '../connect/connection.js';
+import {
+  closedSessions,
+  entryOf,
+  inBatches,
+  type JobEntry,
+  type JobState,
+  newestFirst,
+  newestJobs,
+  readHistory,
+  readSession,
+  wholeOf,
+} from './history.js';
+import { isSingleJob } from './job-ids.js';
+import { EARLY_ENDINGS } from './owner-endings.js';
+import { taskKeys } from './task-names.js';
+
+/** Each state is also a flag of its own. */
+export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>> {
+  readonly all?: boolean;
+  readonly task?: readonly string[];
+  readonly state?: readonly JobState[];
+  readonly since?: Date;
+}
+
+/** A job must match each member that is set. */
+export interface JobFilter {
+  /** As they were typed. */
+  readonly tasks?: readonly string[] | undefined;
+  /** An unknown task is a warning, not an error. */
+  readonly onlyWarns?: boolean | undefined;
+  /** Task keys, in place of `tasks`. */
+  readonly keys?: readonly string[] | undefined;
+  readonly states?: readonly JobState[] | undefined;
+  /** Unix milliseconds. With a final state the job's end counts, otherwise its submission. */
+  readonly since?: number | undefined;
+}
+
+/** The jobs that a command may act on, and how many others matched. */
+export interface Selection {
+  /** Within a state, the newest first. So a job comes before those that it depends on. */
+  readonly jobs: readonly JobEntry[];
+  readonly foreign: number;
+}
+
+/** The broker's lists, in the order of a job's life: a job that moves on during the search is still found. */
+export const LISTS: Readonly<Record<JobState, readonly string[]>> = {
+  waiting: ['scheduled', 'retryable', 'available'],
+  running: ['executing'],
+  done: ['completed'],
+  failed: ['failed'],
+  cancelled: ['cancelled'],
+};
+const STATES = Object.keys(LISTS) as JobState[];
+export const UNFINISHED: readonly JobState[] = ['waiting', 'running'];
+
+/** The submitters that are reelhost's own commands. */
+export const OWN_SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
+
+export function filterOf(flags: FilterFlags): JobFilter {
+  const states = STATES.filter((state) => flags[state] === true || flags.state?.includes(state));
+  return { tasks: flags.task, states: states.length === 0 ? undefined : states, since: flags.since?.getTime() };
+}
+
+/**
+ * The filter of a command that acts on jobs of the states `taken`; undefined if it was given ids.
+ * @throws CommandError usage for both ids and filters, for neither, and for another state
+ */
+export function actionFilter(
+  ids: readonly string[],
+  flags: FilterFlags,
+  taken: readonly JobState[] = STATES,
+): JobFilter | undefined {
+  const filter = filterOf(flags);
+  const isFiltered = flags.all === true || Object.values(filter).some((value) => value !== undefined);
+  if (isFiltered === ids.length > 0) {
+    const shortForm = taken.includes('waiting') ? '--waiting' : '--failed';
+    throw new CommandError(ExitCode.usage, `give either ids of jobs or a filter: --task NAME, ${shortForm} or --all`);
+  }
+  const wrong = filter.states?.find((state) => !taken.includes(state));
+  if (wrong !== undefined)
+    throw new CommandError(ExitCode.usage, `this command takes ${taken.join(' and ')} jobs, not ${wrong} ones`);
+  return isFiltered ? filter : undefined;
+}
+
+/** The newest jobs that match. `isCut`: there are more. @throws CommandError usage for an unknown task */
+export async function listJobs(
+  client: Broker,
+  filter: JobFilter,
+  hostRuns: boolean,
+  limit: number,
+): Promise<{ readonly jobs: readonly JobEntry[]; readonly isCut: boolean }> {
+  const jobs = (await findMatches(client, filter, hostRuns, limit + 1)).sort(newestFirst);
+  return { jobs: jobs.slice(0, limit), isCut: jobs.length > limit };
+}
+
+/** All local jobs that match. @throws CommandError usage for an unknown task */
+export async function selectJobs(client: Broker, filter: JobFilter, hostRuns: boolean): Promise<Selection> {
+  const found = await findMatches(client, filter, hostRuns, Number.POSITIVE_INFINITY);
+  const jobs = found.filter(isLocal);
+  return { jobs, foreign: found.length - jobs.length };
+}
+
+/** False for the work of a gateway or of Bencher, and for any session. */
+export function isLocal(job: JobEntry): boolean {
+  return job.from === 'local' && isSingleJob(job);
+}
+
+export function remarkOnForeign(foreign: number): void {
+  if (foreign > 0) remark(`left out: ${count(foreign, 'job')} of a gateway, of Bencher or in a session`);
+}
+
+/** At least the newest `limit` of each state. Steps, and the parts of a chunked encode, never match. */
+async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean, limit: number): Promise<JobEntry[]> {
+  const { since = 0, states } = filter;
+  const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns, filter.onlyWarns) : filter.keys;
+  if (states === undefined) return [...(await readHistory(client, { limit, since, tasks })).jobs];
+  const found = new Map<string, JobEntry>();
+  // Without a host nothing runs, although the journal says so.
+  const shownState = ({ state }: JobEntry): JobState => (state === 'running' && !hostRuns ? 'waiting' : state);
+  const keep = (entries: readonly JobEntry[]): number => {
+    const matches = entries.filter((job) => states.includes(shownState(job)) && tasks?.includes(job.task) !== false);
+    for (const job of matches) found.set(job.id, job);
+    return matches.length;
+  };
+  const readSessions = sessionReader(client);
+  const isLive = states.includes(hostRuns ? 'running' : 'waiting');
+  const lists = STATES.flatMap((state) =>
+    (state === 'running' ? isLive : states.includes(state)) ? LISTS[state] : [],
+  );
+  for (const state of lists) {
+    if (state === 'failed') {
+      // A session is among these if any of its ops has failed.
+      for (const job of (await readHistory(client, { limit, since, tasks, failed: true })).jobs) found.set(job.id, job);
+      continue;
+    }
+    let missing = limit;
+    for await (const page of newestJobs(client, () => missing, { state, tasks, topLevel: true })) {
+      const timely = page.filter((job) => (job.completed_at ?? job.created_at ?? 0) >= since);
+      const listed = timely.filter((job) => wholeOf(job) === undefined);
+      missing -= keep(listed.filter((job) => job.session_id === undefined).map((job) => entryOf([job])));
+      missing -= keep(await readSessions(listed));
+      // Only finished jobs are sorted by that time.
+      if (missing <= 0 || (timely.length < page.length && page[0]?.completed_at !== null)) break;
+    }
+  }
+  // A job that was ended between two ops has no cancelled op.
+  for (const reason of states.includes('cancelled') ? EARLY_ENDINGS.keys() : []) {
+    const sessions = await closedSessions(client, reason, since);
+    keep(await readSessions(sessions.map((session) => ({ session_id: String(session['session_id']) }))));
+  }
+  // Between two ops a session has no running job.
+  if (isLive)
+    for await (const page of inspectPages(client, 'sessions', { state: 'open' }))
+      keep((await readSessions(page)).filter(({ createdAt }) => Date.parse(createdAt) >= since));
+  return [...found.values()];
+}
+
+/** Reads the sessions of these jobs, each only once. */
+function sessionReader(client: Broker): (jobs: readonly Pick<JobView, 'session_id'>[]) => Promise<JobEntry[]> {
+  const seen = new Set<string>();
+  return (jobs) => {
+    const ids = [...new Set(jobs.flatMap(({ session_id: id }) => (id === undefined || seen.has(id) ? [] : id)))];
+    for (const id of ids) seen.add(id);
+    return inBatches(ids, (id) => readSession(client, id));
+  };
+}

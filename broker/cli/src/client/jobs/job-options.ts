@@ -1,0 +1,83 @@
+/** Turns the flags that commands share into the options of a job. */
+
+import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/protocol';
+import { isOlderThan, type JobLabels, labelsOf, MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
+import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { formatDuration } from '../../terminal/amounts.js';
+import { isEarlierRelease } from '../connect/connection.js';
+import { olderHostError } from '../connect/older-host.js';
+import { findJobs, singleJobIds } from './job-ids.js';
+
+/** Durations are milliseconds. */
+export interface JobFlags extends JobLabels {
+  readonly priority?: number;
+  /** Ids as they were typed. */
+  readonly after?: readonly string[];
+  readonly runIf?: EnqueueRequest['runIf'];
+  readonly uses?: Readonly<Record<string, number>>;
+  readonly exclusive?: boolean;
+  /** `Infinity` for no limit. */
+  readonly timeout?: number;
+  readonly delay?: number | Date;
+  readonly at?: Date;
+  readonly retries?: number;
+  readonly queue?: string;
+}
+
+export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
+
+/** What a task's program inherits from this command. Brokers before 0.3.0 refuse the option `umask`. */
+export function submitter(client: BrokerClient): Pick<JobOptions, 'cwd' | 'umask'> {
+  return { cwd: process.cwd(), umask: isEarlierRelease(client) ? undefined : process.umask() };
+}
+
+/** @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout */
+export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
+  const { priority, runIf, uses, exclusive, retries, queue, delay } = flags;
+  if (runIf !== undefined && runIf !== 'success' && isEarlierRelease(client))
+    throw olderHostError('--run-if', ExitCode.usage);
+  const after = flags.after && singleJobIds(await findJobs(client, flags.after));
+  const start = typeof delay === 'number' ? { delayMs: delay } : { runAt: (flags.at ?? delay)?.getTime() };
+  return {
+    priority,
+    after,
+    runIf,
+    uses,
+    exclusive,
+    retries,
+    queue,
+    ...labelsOf(flags),
+    name: jobName(flags.name),
+    timeoutMs: timeoutOf(client, flags.timeout),
+    ...start,
+  };
+}
+
+/** The name that a watch or a schedule gives its jobs. Both must work with a broker before 0.5.0, which takes none. */
+export function nameIfSupported({ terms }: BrokerClient, name: string | undefined): string | undefined {
+  return isOlderThan(terms.brokerVersion, '0.5') ? undefined : name;
+}
+
+/** A name only helps people, so its characters must not cost the job. */
+export function jobName(name: string | undefined): string | undefined {
+  if (!name) return undefined;
+  const printable = name.replace(/[\p{Cc}\p{Cs}]/gu, '?');
+  const { read } = new TextEncoder().encodeInto(printable, new Uint8Array(MAX_JOB_NAME_BYTES));
+  return printable.slice(0, read);
+}
+
+/** By default the longest that the broker allows. Its own default of 30 s would end most real work. */
+export function timeoutOf(client: BrokerClient, timeout: number | undefined): number {
+  const most = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
+  if (timeout === undefined) return most;
+  const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);
+  // An earlier broker does not tell its limit, which its owner may have raised.
+  if (wanted <= most || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
+  const limit = formatDuration(most);
+  if (isEarlierRelease(client)) throw olderHostError(`a --timeout of more than ${limit}`, ExitCode.usage);
+  throw new CommandError(
+    ExitCode.usage,
+    `--timeout: this host allows at most ${limit}; see max_timeout_ms in [broker] args`,
+  );
+}

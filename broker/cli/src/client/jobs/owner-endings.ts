@@ -1,0 +1,125 @@
+/** What it costs a gateway's job when the host's owner takes the host back, from the facts that the bridge records. */
+import type { BridgeJob } from '@reelhost/daemon/host-files';
+import { isPausedNow, type WorkGate } from '@reelhost/daemon/work-gate';
+import { count, formatMoment } from '../../terminal/amounts.js';
+
+/** The reasons with which the bridge closes the job's session. */
+export const HANDED_BACK_REASON = 'handed_back';
+export const OWNER_STOPPED_REASON = 'owner_stopped';
+export const PAUSE_TOO_LONG_REASON = 'pause_too_long';
+
+/** The reasons that fail a workflow run, each with its cause in words. The owner's own stop needs none. */
+export const FAILED_RUNS: ReadonlyMap<string, string | null> = new Map([
+  [OWNER_STOPPED_REASON, null],
+  [PAUSE_TOO_LONG_REASON, 'paused too long'],
+  ['lease_expired', 'its lease expired'],
+  ['unserved', 'its executor or the broker was away'],
+  ['timed_out', 'it timed out'],
+]);
+
+/** Names a key of `FAILED_RUNS` for a narrow column, which cuts the end. */
+export function failedRunText(code: string): string {
+  return `run failed: ${FAILED_RUNS.get(code) ?? 'stopped on this host'}`;
+}
+
+/** How the history names each early end. */
+export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
+  ...[...FAILED_RUNS].map(
+    ([code, cause]) => [code, `${cause === null ? '' : `${cause}, so `}its workflow run failed`] as const,
+  ),
+  [HANDED_BACK_REASON, 'handed back to the gateway'],
+  ['workspace_expired', 'its lease expired, so its workflow run failed unless the gateway replayed it'],
+  [
+    'workspace_timed_out',
+    'its session ended during a pause, so its workflow run failed unless the gateway replayed it',
+  ],
+  ['lease_lost', 'this host lost its lease'],
+]);
+
+/** ReelBolt replays a Remotion session only if it finds a machine at that moment. */
+export const NEEDS_ANOTHER_MACHINE = 'workflow run fails unless another machine takes it';
+
+/** A bridge up to 0.4.0 calls every end a hand-back, and does not report `isReplayed`. */
+export const OLDER_BRIDGE =
+  'the bridge is older than this command: at ReelBolt, an analysis or a compile fails its run instead';
+
+export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>> &
+  Pick<BridgeJob, 'continuesAt' | 'isReplayed'>;
+
+/** The jobs that `pause --now` keeps, the most urgent first. */
+export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
+  return jobs
+    .filter((job): job is Job & PauseLimits => job.resumeBy !== undefined && job.finishBy !== undefined)
+    .sort((a, b) => a.resumeBy.localeCompare(b.resumeBy));
+}
+
+/** Those of them that `pause --now` suspends, which are all but Remotion sessions. */
+export function withSuspendLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
+  return withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed !== true);
+}
+
+/** Those for which this pause is a risk. Any pause keeps the engine from rebuilding a Remotion session here. */
+export function limitedBy(gate: WorkGate, jobs: readonly BridgeJob[]): (BridgeJob & PauseLimits)[] {
+  return gate.isOpen ? [] : withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed === true || isPausedNow(gate));
+}
+
+/** `resume and finish by 10:42, or its workflow run fails`. Only a bridge of 0.5.0 reports two different times. */
+export function describePauseLimits({ resumeBy, finishBy, isReplayed }: PauseLimits): string {
+  const [resume, finish] = [resumeBy, finishBy].map((time) => formatMoment(new Date(time)));
+  if (isReplayed === true) return `its session ends at ${finish}; resume earlier, or its workspace is lost`;
+  return `resume ${resume === finish ? '' : `by ${resume} `}and finish by ${finish}, or its workflow run fails`;
+}
+
+export function continuationLines({ continuesAt }: Partial<PauseLimits>): string[] {
+  if (continuesAt === undefined) return [];
+  return [`its op continues by itself at ${formatMoment(new Date(continuesAt))}, even during the pause`];
+}
+
+/** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */
+export function endedNow(remote: readonly BridgeJob[]): {
+  /** With `--now`: the ids of jobs that their gateway gets back. */
+  handedBack: string[];
+  /** With `--now`: the ids of remote jobs whose workflow runs fail. */
+  failedRuns: string[];
+} {
+  const idsOf = (isReplayed: boolean): string[] =>
+    remote
+      .filter((job) => job.isReplayed === isReplayed && !job.ending && job.op !== 'close')
+      .map(({ jobId }) => jobId);
+  return { handedBack: idsOf(true), failedRuns: idsOf(false) };
+}
+
+/** What it costs the gateway's customers if the bridge ends at once. */
+export function runPriceLines(remote: readonly BridgeJob[]): string[] {
+  const runs = endedNow(remote).failedRuns.length;
+  const sessions = remotionSessions(remote);
+  return [
+    ...(runs === 0 ? [] : [`this fails ${count(runs, 'workflow run')} at the gateway, which must be started again`]),
+    ...(sessions === 0 ? [] : [`a Remotion session's ${NEEDS_ANOTHER_MACHINE}`]),
+  ];
+}
+
+/** The price of ending the bridge while the host runs on. */
+export function drainPriceLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
+  const runs = endedNow(remote).failedRuns.length;
+  const hasSession = remotionSessions(remote) > 0;
+  return [
+    ...(runs === 0 ? [] : [`${count(runs, 'job')} must finish within drain_limit_sec, or the workflow run fails`]),
+    ...(runs > 0 && isSuspended ? ["the gateway's suspended jobs continue, so that they can finish"] : []),
+    ...(hasSession ? [`if this ends a Remotion session, its ${NEEDS_ANOTHER_MACHINE}`] : []),
+  ];
+}
+
+/** A Remotion session ends with its bridge or its executor, and ReelBolt does not rebuild it on a paused host. */
+export function lostWorkspaceLines(remote: readonly BridgeJob[], leaving: readonly string[], gate: WorkGate): string[] {
+  if (gate.isOpen || !leaving.some((part) => part === 'bridge' || part === 'executor remotion')) return [];
+  const sessions = remotionSessions(remote);
+  return sessions === 0
+    ? []
+    : [`this loses ${count(sessions, 'Remotion workspace')}, which a paused host cannot rebuild`];
+}
+
+/** The number of ReelBolt's Remotion sessions that have work left. */
+function remotionSessions(remote: readonly BridgeJob[]): number {
+  return endedNow(remote.filter(({ drainsAfterCancel }) => drainsAfterCancel)).handedBack.length;
+}

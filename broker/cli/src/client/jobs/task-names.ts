@@ -1,0 +1,49 @@
+/** Turns the names that a user gives to `--task` into task keys. */
+import { COMMAND_TASKS } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
+import { nearest } from '@reelhost/daemon/nearest';
+import { jobTypeOfTask } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { remark } from '../../terminal/terminal.js';
+import { type Broker, inspect } from '../connect/connection.js';
+import { readHistory } from './history.js';
+
+/** Names for the built-in tasks. A task of the owner with such a name comes first. */
+const TASK_ALIASES: ReadonlyMap<string, readonly string[]> = new Map<string, readonly string[]>([
+  ['run', [LOCAL_RUN_TASK]],
+  ['ffmpeg', [LOCAL_RUN_TASK]],
+  ['command', Object.values(COMMAND_TASKS)],
+]);
+/** The newest jobs, whose tasks are offered for a misspelt name. */
+const JOBS_FOR_ADVICE = 500;
+
+/** @throws CommandError usage for a name that no executor serves and no kept job has, unless `onlyWarns` */
+export async function taskKeys(
+  client: Broker,
+  names: readonly string[],
+  hostRuns: boolean,
+  onlyWarns = false,
+): Promise<string[]> {
+  const served = (await inspect(client, 'runtimes')).data.flatMap(({ tasks }) => Object.keys(tasks));
+  const isKnown = async (task: string): Promise<boolean> =>
+    served.includes(task) || (await readHistory(client, { limit: 0, tasks: [task] })).isCut;
+  const keysOf = async (name: string): Promise<readonly string[]> => {
+    if (await isKnown(name)) return [name];
+    const alias = TASK_ALIASES.get(name);
+    if (alias !== undefined) return alias;
+    if (/[^,],[^,]/.test(name)) return taskKeys(client, name.split(',').filter(Boolean), hostRuns, onlyWarns);
+    const remote = `reelbolt.${name}.v1`;
+    if (await isKnown(remote)) return [remote];
+    const recent = (await inspect(client, 'jobs', { limit: JOBS_FOR_ADVICE })).data.map(({ task }) => task);
+    const known = [...new Set([...served, ...recent])].map((task) => jobTypeOfTask(task) ?? task);
+    const meant = nearest(name.toLowerCase(), [...known, ...TASK_ALIASES.keys()]);
+    // Without a host, a task that has no jobs cannot be told from a wrong name.
+    if (meant === undefined && !hostRuns) return [name];
+    const advice = meant === undefined ? 'see: reelhost status' : `did you mean ${meant}?`;
+    const problem = `no job has the task "${name}", and no executor serves it; ${advice}`;
+    if (!onlyWarns) throw new CommandError(ExitCode.usage, problem);
+    remark(`warning: ${problem}`);
+    return [name];
+  };
+  return (await Promise.all(names.map(keysOf))).flat();
+}

@@ -1,0 +1,41 @@
+/** Within a job, polls whether the broker has found that this command's wait can never end. */
+import type { BrokerClient } from '@reelhost/sdk';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { withShortIds } from '../../terminal/wait-reasons.js';
+import { enclosingJob } from '../caller/enclosing-job.js';
+import { inspect } from '../connect/connection.js';
+import { shortId } from '../jobs/job-ids.js';
+
+const POLL_MS = 1_000;
+
+export class EndlessWait {
+  error: CommandError | undefined;
+  /** Resolves when `error` is set. */
+  readonly found: Promise<void>;
+  #isAsking = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** `awaited` returns the id of the first unfinished job. Each of the others is the first in its turn. */
+  constructor(client: BrokerClient, awaited: () => string) {
+    this.found = new Promise((resolve) => {
+      const poll = async (): Promise<void> => {
+        if (!client.isConnected || this.#isAsking) return;
+        this.#isAsking = true;
+        const { data: job } = await inspect(client, 'job', { id: awaited() }).finally(() => {
+          this.#isAsking = false;
+        });
+        if (job.waiting?.endless === undefined) return;
+        const why = withShortIds(job.waiting.endless);
+        const message = `this job would wait forever for job ${shortId(job)}: ${why}; to run work within a job, use --step NAME`;
+        this.error = new CommandError(ExitCode.unexpected, message);
+        resolve();
+      };
+      // A poll that fails is made up for by the next one.
+      if (enclosingJob() !== undefined) this.#timer = setInterval(() => void poll().catch(() => undefined), POLL_MS);
+    });
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+}

@@ -1,0 +1,65 @@
+/** The one way in which a command waits for jobs: it shows their progress or why they wait, and handles Ctrl-C. */
+import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
+import type { ProgressLine } from '../../terminal/progress-line.js';
+import { EndlessWait } from './endless-wait.js';
+import { CANCEL_WITHIN_MS, followProgress } from './job-progress.js';
+import { showWaits } from './wait-notes.js';
+
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export interface JobWait {
+  readonly jobs: readonly JobHandle[];
+  /** Ends the wait. */
+  readonly ended: Promise<unknown>;
+  readonly interrupt: AbortSignal;
+  /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
+  readonly cancels?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
+  /** Gets the reason why the first unfinished job waits. */
+  readonly line: Pick<ProgressLine, 'note' | 'clear' | 'around'> | undefined;
+  /** Gets the progress of a single job. */
+  show(report: ProgressReport): void;
+}
+
+/**
+ * Resolves with `ended`, at the timeout, or after an interrupt.
+ * @throws CommandError within a job, if the wait can never end. It then cancels what an interrupt would.
+ */
+export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<void> {
+  const { jobs, ended, interrupt, line } = wait;
+  const unfinished = new Set(jobs);
+  for (const job of jobs) job.outcome.then(() => unfinished.delete(job)).catch(() => undefined);
+  const [only] = jobs.length === 1 ? jobs : [];
+  if (only !== undefined) void followProgress(only, (report) => unfinished.size === 0 || wait.show(report));
+  const first = (): string => unfinished.values().next().value?.jobId ?? '';
+  const endNotes = line && showWaits(client, first, line);
+  // A broker before 0.7.0 would call a wait endless although it has a timeout.
+  const endless = wait.timeoutMs === undefined ? new EndlessWait(client, first) : undefined;
+  try {
+    await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);
+    if (wait.cancels === true && (interrupt.aborted || endless?.error !== undefined)) {
+      // The last first, so that none starts in the slot of a cancelled one.
+      const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
+      const stopped = Promise.allSettled([...replies, ended]);
+      if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);
+    }
+    if (endless?.error !== undefined) throw endless.error;
+  } finally {
+    endless?.stop();
+    endNotes?.();
+  }
+}
+
+/** Resolves with `work`, the signal or the timeout, whichever comes first. */
+export function untilEnd(
+  work: Promise<unknown>,
+  signal: AbortSignal | undefined,
+  timeoutMs?: number,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    work.then(resolve, reject).then(() => signal?.removeEventListener('abort', resolve));
+    if (signal?.aborted) resolve(undefined);
+    signal?.addEventListener('abort', resolve);
+    if (timeoutMs !== undefined) setTimeout(resolve, Math.min(timeoutMs, MAX_TIMER_MS)).unref();
+  });
+}

@@ -1,0 +1,65 @@
+/** The work gate, as the commands use it, and the one writer of the owner's pause. */
+import { type BridgeControlFile, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
+import { pauseEndIn } from '@reelhost/daemon/internal';
+import { readGate, type WorkGate } from '@reelhost/daemon/work-gate';
+import { formatMoment } from '../../terminal/amounts.js';
+
+/** Marks the pause that `leave` sets for its own drain, and ends. */
+export const LEAVE_NOTE = 'reelhost leave';
+
+/** It replaces the pause in force. */
+export interface PauseChange {
+  /** Whether the pause suspends running jobs, or hands them back. */
+  readonly now?: boolean | undefined;
+  readonly note?: string | undefined;
+  readonly forMs?: number | undefined;
+  /** Take over the end and the note of the pause in force, unless this one has its own. */
+  readonly inherits?: boolean | undefined;
+}
+
+/** `paused until 18:00: it works Mon-Fri 18:00-08:00 only`. */
+export function describeGate({ isOpen, code, note, until }: WorkGate, remedy = '"reelhost resume" ends it'): string {
+  if (isOpen) return 'may run now';
+  const end = until === null ? '' : ` until ${formatMoment(new Date(until))}`;
+  const why = code === 'owner' ? (note ?? (until === null ? remedy : null)) : note;
+  return `paused${end}${why === null ? '' : `: ${why}`}`;
+}
+
+/** Sets the owner's pause; null ends it. @throws the error of the file system */
+export function writePause(stateDir: string, change: PauseChange | null): void {
+  const control: BridgeControlFile = {
+    schema: 'reelhost.bridge-control/1',
+    paused: change !== null,
+    ...(change !== null && fieldsOf(change, change.inherits ? pauseInForce(stateDir) : {})),
+    requestedAt: new Date().toISOString(),
+  };
+  writeHostFile(stateDir, 'bridgeControl', control);
+}
+
+/** Records in the pause in force until when `leave` waits for the gateway's jobs. Undefined removes that time. */
+export function writeLeavesBy(stateDir: string, leavesBy: string | undefined): void {
+  const gate = readGate(stateDir);
+  if (gate.code !== 'owner' || gate.leavesBy === leavesBy) return;
+  const { leavesBy: _, ...pause } = JSON.parse(readHostFile(stateDir, 'bridgeControl')) as BridgeControlFile;
+  writeHostFile(stateDir, 'bridgeControl', { ...pause, ...(leavesBy !== undefined && { leavesBy }) });
+}
+
+type PauseFields = Pick<BridgeControlFile, 'now' | 'note' | 'until' | 'untilUptimeSec'>;
+
+function fieldsOf(change: PauseChange, earlier: PauseFields): PauseFields {
+  const { now, note = earlier.note, forMs } = change;
+  const { until, untilUptimeSec } = forMs === undefined ? earlier : pauseEndIn(forMs);
+  return {
+    ...(now === true && { now }),
+    ...(note !== undefined && { note }),
+    ...(until !== undefined && { until }),
+    ...(untilUptimeSec !== undefined && { untilUptimeSec }),
+  };
+}
+
+/** The pause of `leave` passes nothing on, because the owner's must outlast it. */
+function pauseInForce(stateDir: string): PauseFields {
+  const { code, note } = readGate(stateDir);
+  if (code !== 'owner' || note === LEAVE_NOTE) return {};
+  return JSON.parse(readHostFile(stateDir, 'bridgeControl')) as BridgeControlFile;
+}

@@ -1,0 +1,168 @@
+/** What `submit --step` and `run --step` share. Outside a job a step is an ordinary job that the command waits for. */
+
+import { createHash, randomBytes } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
+import { fullDiskCode, isInterruptedStep } from '@reelhost/protocol/internal';
+import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
+import type { PathOptions } from '../../config/paths.js';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { printOrReport } from '../../terminal/standard-output.js';
+import { remark } from '../../terminal/terminal.js';
+import { enclosingJob, withJobHost } from '../caller/enclosing-job.js';
+import { awaitHost } from '../connect/await-host.js';
+import { inspect } from '../connect/connection.js';
+import type { StepWork } from './step-change.js';
+import { afreshAdvice, staleWarning } from './step-replays.js';
+
+export interface Step {
+  readonly name: string;
+  /** Undefined outside a job. */
+  readonly parent: string | undefined;
+}
+
+/** For the broker's reply to a cancel, because the broker may be away. Half of a stopping script's 2 s. */
+const STOP_WITHIN_MS = 1_000;
+/** For a cancelled step's program. The script's trap runs only afterwards, and may have just 2 s in all. */
+const EXIT_WITHIN_MS = 250;
+const TIMEOUT_EXIT_CODE = 124;
+
+/** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
+const ADVICE: Readonly<Record<string, string>> = {
+  changed: 'restore them or rename the step',
+  parent: 'let the script wait for its steps, or unset REELHOST_JOB_ID for an independent job',
+  limit: 'use fewer steps, or raise that limit in [broker] args',
+  owner_only: 'run the script as that user, or use --wait in place of --step',
+};
+
+/** The advice for a step that cannot be replayed. `rerun` takes only the outermost job. */
+export async function startAfresh(client: BrokerClient, parent: string): Promise<string> {
+  // Without an answer the parent will do: its rerun is refused with the right id.
+  const answer = await inspect(client, 'job', { id: parent }).catch(() => undefined);
+  return afreshAdvice(answer?.data.root ?? parent);
+}
+
+/** Warns on standard error if a step before this replayed one has run again. */
+export async function warnIfStale(client: BrokerClient, jobId: string): Promise<void> {
+  // `jobs ID` warns too, so a broker that has just gone must not fail the step.
+  const answer = await inspect(client, 'job', { id: jobId }).catch(() => undefined);
+  const warning = answer && staleWarning(answer.data);
+  if (warning !== undefined) remark(`reelhost: ${warning}`);
+}
+
+/**
+ * The exit code for the replay of a step that its script had stopped. Such a step has no code of its own, and the script
+ * most often got this one, from `timeout`. Undefined for any other error.
+ */
+export function stoppedStepCode(error: OutcomeError): number | undefined {
+  return isInterruptedStep(error) ? TIMEOUT_EXIT_CODE : undefined;
+}
+
+/** Undefined without `--step`. */
+export function stepOf({ step }: { readonly step?: string | undefined }): Step | undefined {
+  return step === undefined ? undefined : { name: step, parent: enclosingJob() };
+}
+
+/** Waits through a restart of the broker, but starts no host: a job cannot outlive its own. @throws CommandError */
+export function openJobHost(options: PathOptions): Promise<BrokerClient> {
+  return awaitHost({ ...withJobHost(options), wait: true }, 'run');
+}
+
+/**
+ * The options of `enqueue`. `work` is whatever decides the result besides task and arguments. It must be the same in
+ * each attempt of the parent, so it holds neither the inherited environment nor an id.
+ */
+export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'parent' | 'step' | 'fingerprint'> {
+  const { name, parent } = step;
+  if (parent === undefined) return {};
+  const text = JSON.stringify([name, work]);
+  return { parent, step: name, fingerprint: createHash('sha256').update(text).digest('hex') };
+}
+
+/**
+ * Tells the broker that a script does not get a step's output, because a script that ignores this command's exit code
+ * must not be done. A step that has not become a job gets an id that no job has. The broker takes note, and then refuses.
+ */
+export async function reportUndelivered(
+  client: BrokerClient,
+  { name, parent }: Step,
+  jobId = randomBytes(16).toString('hex'),
+): Promise<void> {
+  if (parent !== undefined) await client.cancel(jobId, { undelivered: true, step: name }).catch(() => undefined);
+}
+
+/** Prints a job's result. A step whose result cannot be written is reported as undelivered. */
+export async function deliverResult(
+  client: BrokerClient,
+  step: Step | undefined,
+  jobId: string,
+  print: () => void,
+): Promise<void> {
+  if (step === undefined) print();
+  else await printOrReport(print, () => reportUndelivered(client, step, jobId));
+}
+
+/** Reports a step as undelivered if its command ends with `error` because the host could not store it. */
+export async function reportIfUnstored(client: BrokerClient, step: Step | undefined, error: unknown): Promise<void> {
+  if (step !== undefined && isStorageFault(error)) await reportUndelivered(client, step);
+}
+
+/** The disk is full, or the broker cannot write its journal. */
+function isStorageFault(error: unknown): boolean {
+  if (error instanceof BrokerError) return error.code === 'disk_full' || error.details.reason === 'journal_error';
+  if (error instanceof CommandError) return isStorageFault(error.cause);
+  return fullDiskCode(error) !== undefined;
+}
+
+/** Turns the broker's refusal of a step into the end of a command; any other error stays as it is. */
+export async function asStepError(
+  client: BrokerClient,
+  step: Step | undefined,
+  work: StepWork,
+  error: unknown,
+): Promise<unknown> {
+  if (step?.parent === undefined || !(error instanceof BrokerError) || error.code !== 'step_rejected') return error;
+  let message = naming(step, 'was refused', error.message);
+  if (error.details.reason === 'changed') {
+    const { describeChange } = await import('./step-change.js');
+    // The refusal matters more than a failure to explain it.
+    const change = await describeChange(client, step.parent, step.name, work).catch(() => undefined);
+    message += change === undefined ? '; its folder, --env and --stdin count too' : `: ${change}`;
+  }
+  const advice = ADVICE[error.details.reason ?? ''];
+  if (advice !== undefined) message += `; ${advice}`;
+  if (error.details.reason === 'changed') message += `; ${await startAfresh(client, step.parent)}`;
+  return new CommandError(ExitCode.usage, message, { cause: error });
+}
+
+/**
+ * Awaits the step of a job. A signal ends the step before it ends this process, as it would end the bare command.
+ * Otherwise the step could succeed with files that its script's trap has removed.
+ */
+export async function endingWithSignal<T>(client: BrokerClient, jobId: string, work: Promise<T>): Promise<T> {
+  let stopped: Promise<void> | undefined;
+  const release = (): void => void process.off('SIGINT', onSignal).off('SIGTERM', onSignal);
+  const stop = async (signal: NodeJS.Signals): Promise<void> => {
+    // The broker refuses for a step that has ended, and may be away.
+    await Promise.race([client.cancel(jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined), wait(STOP_WITHIN_MS)]);
+    release();
+    process.kill(process.pid, signal);
+  };
+  const onSignal = (signal: NodeJS.Signals): void => {
+    stopped ??= stop(signal);
+  };
+  process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
+  return await work.finally(() => stopped ?? release());
+}
+
+/** The last line of a step that has not succeeded. It becomes the error of a script that ends with it. */
+export function stepFailure(step: Step, { type, message }: OutcomeError): string {
+  if (type === 'cancelled') return `reelhost: step "${step.name}" is cancelled`;
+  const advice =
+    type === 'deadlock' ? '; give the script all resources of its steps or none, and a task of its own' : '';
+  return `reelhost: ${naming(step, 'failed', message).replace(/\s+/g, ' ')}${advice}`;
+}
+
+function naming({ name }: Step, verb: string, message: string): string {
+  const title = `step "${name}"`;
+  return message.startsWith(title) ? message : `${title} ${verb}: ${message}`;
+}

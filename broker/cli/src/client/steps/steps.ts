@@ -1,0 +1,47 @@
+/** The steps of a job. Each is a job for the broker, but lists show only the job that they belong to. */
+import type { JobView } from '@reelhost/protocol/internal';
+import { type Broker, codeOf, inspect, inspectPages } from '../connect/connection.js';
+import { entryOf, type JobEntry } from '../jobs/history.js';
+import { type IdFormat, shortId } from '../jobs/job-ids.js';
+import { jobName, stepName } from '../jobs/job-names.js';
+import { withCommandTitles } from '../jobs/queued-command.js';
+
+/** The broker's largest page. */
+const PAGE = 500;
+
+/** All recorded steps of a job or of a step, nested ones too, in the order of their first use. */
+export async function readSteps(client: Broker, { id, root = id, stepPath = [] }: JobEntry): Promise<JobEntry[]> {
+  const nested = (await readStepViews(client, root)).filter(
+    ({ step_path: path = [] }) => path.length > stepPath.length && stepPath.every((name, at) => path[at] === name),
+  );
+  return withCommandTitles(client, nested).map((step) => entryOf([step]));
+}
+
+/** The same for an outermost job, as the broker shows them. */
+export async function readStepViews(client: Broker, root: string): Promise<JobView[]> {
+  const all: JobView[] = [];
+  try {
+    for await (const page of inspectPages(client, 'steps', { id: root, limit: PAGE })) all.push(...page);
+  } catch (error) {
+    // A broker before 0.5.0 has no steps, and any may have just forgotten the job.
+    if (!['invalid_inspect', 'not_found', 'job_expired'].includes(codeOf(error) ?? '')) throw error;
+  }
+  return all;
+}
+
+/** "step encode of job 1a2b3c4d (talk.mov)". Undefined for a job that is no step. */
+export async function describeStep(
+  client: Broker,
+  { root, stepPath = [] }: JobEntry,
+  formatId: IdFormat = shortId,
+): Promise<string | undefined> {
+  if (root === undefined) return undefined;
+  const { data } = await inspect(client, 'jobs', { id: root, limit: 1 });
+  const name = data.length === 0 ? '' : ` (${jobName(entryOf(withCommandTitles(client, data)))})`;
+  return `step ${stepName(stepPath)} of job ${formatId({ id: root })}${name}`;
+}
+
+/** Why `reelhost COMMAND` does not take this job. Undefined for a job that is no step. */
+export function stepRefusal({ root }: JobEntry, command: string): string | undefined {
+  return root && `it is a step; name its job: reelhost ${command} ${shortId({ id: root })}`;
+}

@@ -1,0 +1,258 @@
+/** `reelhost cancel`: the end of what runs. */
+
+import type { BridgeJob } from '@reelhost/daemon/host-files';
+import { chunkParentOf, hasReachableChunks, stateDirOf } from '@reelhost/daemon/internal';
+import { jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
+import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
+import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { withBroker } from '../client/connect/broker-access.js';
+import { inspect } from '../client/connect/connection.js';
+import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
+import {
+  hasFailedWithDependency,
+  inBatches,
+  type JobEntry,
+  type JobState,
+  newestFirst,
+  readHistory,
+} from '../client/jobs/history.js';
+import {
+  actionFilter,
+  type FilterFlags,
+  type JobFilter,
+  remarkOnForeign,
+  selectJobs,
+  UNFINISHED,
+} from '../client/jobs/job-filter.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import {
+  HANDED_BACK_REASON,
+  NEEDS_ANOTHER_MACHINE,
+  OLDER_BRIDGE,
+  OWNER_STOPPED_REASON,
+} from '../client/jobs/owner-endings.js';
+import { CANCEL_WITHIN_MS } from '../client/progress/job-progress.js';
+import { readSteps } from '../client/steps/steps.js';
+import type { PathOptions } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { count } from '../terminal/amounts.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
+import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
+
+const REJECTS = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
+const DRAINS = `Its ${NEEDS_ANOTHER_MACHINE}. This host takes no gateway job for 2 minutes, so that another one is chosen.`;
+const RUN_FAILS = 'Its workflow run fails, and must be started again: no other host can take this job over.';
+const UNWRITTEN = 'the request to the bridge cannot be written to the state directory';
+
+/** The fields of `cancel --json`. */
+type Cancelled = { readonly id: string; readonly stopped: boolean } & Pick<JobEntry, 'handedBack' | 'failedRun'>;
+
+type Cancellation = ({ readonly text: string } & Cancelled) | { readonly refusal: string };
+
+/** The options of `cancel`. */
+export interface CancelOptions extends PathOptions, FilterFlags {
+  readonly json?: boolean;
+}
+
+/** Ends what runs of each job, and what waits. An unknown id or task cancels nothing. */
+export async function cancel(ids: readonly string[], options: CancelOptions): Promise<number> {
+  const filter = actionFilter(ids, options, UNFINISHED);
+  return filter === undefined ? cancelNamed(ids, options) : cancelMatches(filter, options);
+}
+
+async function cancelNamed(ids: readonly string[], options: CancelOptions): Promise<number> {
+  const startedAt = Date.now();
+  let jobs: JobEntry[] | undefined;
+  const { ends, dependents } = await withBroker(options, async (client, { stateDir }) => {
+    // Kept if the broker changes: a job that is cancelled by then has not "ended already".
+    jobs ??= await findJobsOrHeld(client, ids, stateDir);
+    // Waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
+    const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
+    const order = jobs.toSorted((a, b) => rank(a) - rank(b) || newestFirst(a, b));
+    const begun = new Map(order.map((job) => [job, cancelJob(client, job, stateDir)]));
+    const ends = await Promise.all(jobs.flatMap((job) => begun.get(job) ?? []));
+    return { ends, dependents: await finish(client, startedAt) };
+  });
+  const refusals: string[] = [];
+  for (const end of ends) {
+    if ('refusal' in end) refusals.push(end.refusal);
+    else if (options.json !== true) print(end.text);
+    else printCancelled(end, ends.length > 1);
+  }
+  remarkOnDependents(dependents);
+  if (refusals.length > 0) throw new CommandError(ExitCode.usage, refusals.join('\n'));
+  return ExitCode.done;
+}
+
+/** No slot is freed before every waiting job is cancelled. It does not chase jobs that are submitted meanwhile. */
+async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise<number> {
+  const startedAt = Date.now();
+  const { states = UNFINISHED } = filter;
+  const ends = new Map<string, { readonly state: JobState } & Cancelled>();
+  const { foreign, dependents } = await withBroker(options, async (client, { stateDir, runs }) => {
+    const cancelState = async (state: JobState, until: number): Promise<number> => {
+      const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, runs);
+      const earlier = jobs.filter(({ createdAt }) => Date.parse(createdAt) <= until);
+      await inBatches(earlier, async (job) => {
+        const end = await cancelJob(client, job, stateDir, job.state === 'waiting');
+        if ('id' in end) ends.set(job.id, { ...end, state });
+      });
+      return foreign;
+    };
+    for (let until = Number.POSITIVE_INFINITY; ; until = startedAt) {
+      const before = ends.size;
+      let foreign = 0;
+      for (const state of states) foreign += await cancelState(state, until);
+      // A job may have gone from running to waiting between the two lists.
+      if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
+    }
+  });
+  if (options.json === true) for (const end of ends.values()) printCancelled(end, true);
+  const all = [...ends.values()];
+  const parts = [
+    ...states.map((state) => `${all.filter((end) => end.state === state).length} ${state}`),
+    ...(all.some(({ stopped }) => !stopped) ? ['some programs are still stopping'] : []),
+  ];
+  if (ends.size === 0) remark(`no ${states.join(' or ')} job to cancel`);
+  else (options.json === true ? remark : print)(`cancelled ${count(ends.size, 'job')}: ${parts.join(', ')}`);
+  const failedRuns = all.filter(({ failedRun }) => failedRun).length;
+  if (failedRuns > 0) remark(`this fails ${count(failedRuns, 'workflow run')}, which must be started again`);
+  remarkOnForeign(foreign);
+  remarkOnDependents(dependents);
+  return ExitCode.done;
+}
+
+function printCancelled({ id, stopped, handedBack, failedRun }: Cancelled, isOneOfMany: boolean): void {
+  printJson(
+    {
+      schema: 'reelhost.cancel/1',
+      id,
+      /** False while its program is still stopping. */
+      stopped,
+      /** Its gateway has it again. */
+      handedBack,
+      /** Nobody replays it, so its workflow run has failed. */
+      failedRun,
+    },
+    isOneOfMany,
+  );
+}
+
+/** Cleans up. @returns how many jobs have failed with a dependency since the command began */
+async function finish(client: BrokerClient, since: number): Promise<number> {
+  // A killed executor may have left the unfinished output of a local run.
+  const stateDir = stateDirOf(client.terms);
+  if (stateDir !== undefined) await sweepWorkFolders(stateDir);
+  const { jobs } = await readHistory(client, { limit: Number.POSITIVE_INFINITY, since, failed: true });
+  return jobs.filter(hasFailedWithDependency).length;
+}
+
+function remarkOnDependents(dependents: number): void {
+  if (dependents > 0)
+    remark(`${count(dependents, 'dependent job')} failed too; a retry of the dependency revives them`);
+}
+
+/** Also closes an idle session that no bridge holds. */
+async function cancelJob(
+  client: BrokerClient,
+  job: JobEntry,
+  stateDir: string,
+  ifWaiting = false,
+): Promise<Cancellation> {
+  const refused = (why: string): Cancellation => ({ refusal: `${shortId(job)} cannot be cancelled: ${why}` });
+  if (job.endedAt !== null && job.from === 'local' && (await removeKeptChunks(client, job, stateDir))) {
+    return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
+  }
+  if (job.endedAt !== null) return refused(`it has already ended (${job.state})`);
+  const answer = job.from === 'gateway' ? await handBack(job.id, stateDir) : undefined;
+  if (answer === 'ending') return refused('it has just ended');
+  if (typeof answer === 'object') return endedByBridge(client, job, answer);
+  const live = job.ops.filter(({ state }) => state === 'running' || state === 'waiting');
+  if (live.length === 0) {
+    if (answer === 'unwritten') return refused(`${UNWRITTEN}; free some disk space, or run: reelhost stop --now`);
+    if (answer === 'ignored') return refused('the bridge does not answer, and no op runs now; see: reelhost status');
+    if (job.ops.length === 0) return refused('it has just ended');
+    const { stopped } = await closeSession(client, job);
+    return { id: job.id, stopped, text: `the session of ${shortId(job)} is closed, and its files are removed` };
+  }
+  try {
+    const manner = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
+    const replies = await Promise.all(live.map((op) => client.cancel(op.id, manner)));
+    const stopped = replies.every((reply) => reply.stopped !== false);
+    // The reply was lost, and the kept files belong to the new run.
+    if (replies.some((reply) => reply.job !== undefined && reply.job.state !== 'cancelled'))
+      return { id: job.id, stopped, text: `${shortId(job)} was cancelled, and has been retried since` };
+    const steps = await stepsWithChunks(client, job, stateDir);
+    for (const { id, task, state } of [job, ...steps]) {
+      if (task !== LOCAL_RUN_TASK || state === 'done') continue;
+      // The disk of a waiting job may have to spin up, whereas that of a running one is silent only if it hangs.
+      if (stopped && (state !== 'running' || (await hasReachableChunks(stateDir, id))))
+        await removeChunks(stateDir, id);
+      await clearFleetOf(client, stateDir, id);
+    }
+    if (stopped && chunkParentOf(stateDir, job.id) !== undefined)
+      remark(`the chunks of ${shortId(job)} could not be removed; cancel it again when their disk answers`);
+    const rest = consequenceOf(job, answer);
+    return {
+      id: job.id,
+      stopped,
+      text: `${shortId(job)} is cancelled${stopped ? '' : ', and its program is still stopping'}${rest}`,
+    };
+  } catch (error) {
+    if (error instanceof BrokerError && ['cancel_rejected', 'not_found'].includes(error.code))
+      return refused('it has just ended');
+    throw error;
+  }
+}
+
+async function stepsWithChunks(client: BrokerClient, job: JobEntry, stateDir: string): Promise<JobEntry[]> {
+  // A running encode has removed its own chunks at the cancel, but may have left files at its gateway.
+  return job.state === 'running' || jobsWithChunks(stateDir).length > 0 ? await readSteps(client, job) : [];
+}
+
+/** @returns whether an ended job or one of its steps had any */
+async function removeKeptChunks(client: BrokerClient, job: JobEntry, stateDir: string): Promise<boolean> {
+  let hadChunks = false;
+  for (const { id } of [job, ...(await stepsWithChunks(client, job, stateDir))]) {
+    if (!(await removeChunks(stateDir, id))) continue;
+    await clearFleetOf(client, stateDir, id);
+    hadChunks = true;
+  }
+  return hadChunks;
+}
+
+async function endedByBridge(client: BrokerClient, job: JobEntry, held: BridgeJob): Promise<Cancellation> {
+  const { id } = job;
+  const reason = held.isReplayed === false ? OWNER_STOPPED_REASON : HANDED_BACK_REASON;
+  // The bridge has closed the session. Closing it again waits for its program.
+  const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job, reason);
+  if (held.isReplayed === false) {
+    const text = `${shortId(job)} is ${stopped ? 'stopped' : 'still stopping'}. ${RUN_FAILS}`;
+    return { id, stopped, failedRun: true, text };
+  }
+  if (held.isReplayed === undefined) remark(OLDER_BRIDGE);
+  const text = stopped
+    ? 'is stopped here and handed back to the gateway'
+    : 'is handed back to the gateway once its program has stopped';
+  return {
+    id,
+    stopped,
+    handedBack: true,
+    text: `${shortId(job)} ${text}. ${held.drainsAfterCancel ? DRAINS : REJECTS}`,
+  };
+}
+
+function consequenceOf({ from }: JobEntry, answer: HandBack | undefined): string {
+  if (from === 'bencher') return '; Bencher records it as failed, and its submitter must submit it again';
+  if (answer === 'unwritten') return `; ${UNWRITTEN}, so the job may fail at the gateway`;
+  return answer === 'ignored' ? '; the bridge did not confirm the cancel, so the job may fail at the gateway' : '';
+}
+
+async function closeSession(
+  client: BrokerClient,
+  { ops }: JobEntry,
+  reason?: string,
+): Promise<{ readonly stopped: boolean }> {
+  const { data } = await inspect(client, 'job', { id: ops[0]?.id });
+  return client.closeSession(String(data.session_id), { reason });
+}

@@ -1,0 +1,100 @@
+/** Cancels a gateway's job on this host: asks the bridge to end it. Only the bridge knows a job between two ops. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { type BridgeCancelFile, type BridgeJob, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
+import { type BrokerClient, sessionTaskKey } from '@reelhost/sdk';
+import type { JobEntry } from '../client/jobs/history.js';
+import { findJobs, splitIds } from '../client/jobs/job-ids.js';
+import { readBridgeStatus } from '../client/state-dir/bridge-status.js';
+
+const POLL_MS = 100;
+/** A bridge lists a job in its status file some time after it has accepted it. */
+const STATUS_LAG_MS = 500;
+/** A bridge of 0.3.0 or earlier never answers. */
+const ANSWER_WITHIN_MS = 5_000;
+const SHORTEST_ID = 4;
+
+/**
+ * A job: the bridge ends it, and had reported this of it. `unheld`: no bridge holds the job. `ending`: it was ending already. `ignored`: its bridge did not answer.
+ * `unwritten`: the request could not be written, as on a full disk.
+ */
+export type HandBack = BridgeJob | 'unheld' | 'ending' | 'ignored' | 'unwritten';
+
+export async function handBack(jobId: string, stateDir: string): Promise<HandBack> {
+  const find = async (): Promise<BridgeJob | undefined> =>
+    (await readBridgeStatus(stateDir)).jobs.find((job) => job.jobId === jobId);
+  const job = (await find()) ?? (await wait(STATUS_LAG_MS).then(find));
+  if (job === undefined) return 'unheld';
+  if (job.ending || job.op === 'close') return 'ending';
+  const { epoch } = job;
+  for (const until = Date.now() + ANSWER_WITHIN_MS; Date.now() < until; await wait(POLL_MS)) {
+    const { alive, jobs } = await readBridgeStatus(stateDir);
+    const held = jobs.filter(({ ending }) => !ending);
+    if (!held.some((each) => each.jobId === jobId && each.epoch === epoch)) return job;
+    // Repeated, because another command may have replaced the file meanwhile.
+    if (!writeRequest(stateDir, job, held)) return 'unwritten';
+    // The next bridge reads the request at its start. Without one the lease ends, to the same effect.
+    if (!alive) return job;
+  }
+  return 'ignored';
+}
+
+/** Keeps the requests for the other `held` jobs. @returns whether the file has this one */
+function writeRequest(stateDir: string, { jobId, epoch }: BridgeJob, held: readonly BridgeJob[]): boolean {
+  const requests = readRequests(stateDir).filter((request) => held.some((each) => each.jobId === request.jobId));
+  if (requests.some((request) => request.jobId === jobId && request.epoch === epoch)) return true;
+  const file: BridgeCancelFile = { schema: 'reelhost.bridge-cancel/1', jobs: [...requests, { jobId, epoch }] };
+  try {
+    writeHostFile(stateDir, 'bridgeCancel', file);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Like {@link findJobs}, but also finds a gateway's job before its first op, when the broker does not know it yet. */
+export async function findJobsOrHeld(
+  client: BrokerClient,
+  words: readonly string[],
+  stateDir: string,
+): Promise<JobEntry[]> {
+  const unopened = (await heldJobs(stateDir)).filter(({ sessionId, ending }) => sessionId === null && !ending);
+  const matches = (id: string): BridgeJob[] =>
+    unopened.filter(({ jobId }) => id.length >= SHORTEST_ID && jobId.startsWith(id));
+  const ids = splitIds(words);
+  const isHeld = (id: string): boolean => matches(id).length === 1;
+  const held = new Set(ids.filter(isHeld).flatMap(matches));
+  const others = ids.filter((id) => !isHeld(id));
+  return [...[...held].map(entryOf), ...(await findJobs(client, others))];
+}
+
+function entryOf({ jobId: id, jobType: what, name, org }: BridgeJob): JobEntry {
+  const times = { createdAt: '', startedAt: null, endedAt: null };
+  const task = sessionTaskKey(what);
+  return {
+    id,
+    from: 'gateway',
+    name,
+    org,
+    what,
+    task,
+    state: 'running',
+    ...times,
+    reason: null,
+    failedOps: 0,
+    ops: [],
+  };
+}
+
+async function heldJobs(stateDir: string): Promise<readonly BridgeJob[]> {
+  const { alive, jobs } = await readBridgeStatus(stateDir);
+  return alive ? jobs : [];
+}
+
+function readRequests(stateDir: string): BridgeCancelFile['jobs'] {
+  try {
+    const { jobs }: BridgeCancelFile = JSON.parse(readHostFile(stateDir, 'bridgeCancel'));
+    return jobs.map(({ jobId, epoch }) => ({ jobId, epoch }));
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,77 @@
+/** `reelhost priority`: changes the order of waiting jobs, and of the steps that a running job has yet to start. */
+
+import { MAX_PRIORITY } from '@reelhost/protocol';
+import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { withBroker } from '../client/connect/broker-access.js';
+import { olderHostError } from '../client/connect/older-host.js';
+import { inBatches, type JobEntry } from '../client/jobs/history.js';
+import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/jobs/job-filter.js';
+import { findJobs, shortId } from '../client/jobs/job-ids.js';
+import { stepRefusal } from '../client/steps/steps.js';
+import type { PathOptions } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { count } from '../terminal/amounts.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
+
+/** The options of `priority`. */
+export interface PriorityOptions extends PathOptions, FilterFlags {
+  readonly json?: boolean;
+}
+
+/** @param words the priority and the ids @throws CommandError usage if a named job does not wait */
+export async function changePriority(words: readonly string[], options: PriorityOptions): Promise<number> {
+  const { priority, ids } = readOperands(words);
+  const filter = actionFilter(ids, options, ['waiting']);
+  const { jobs, foreign, refusals } = await withBroker(options, async (client, { runs }) => {
+    const found = filter
+      ? await selectJobs(client, { ...filter, states: ['waiting'] }, runs)
+      : { jobs: await findJobs(client, ids), foreign: 0 };
+    // Raise the oldest first, or a later job could start before an earlier one has its new priority.
+    const jobs = filter && priority > 0 ? found.jobs.toReversed() : found.jobs;
+    return { ...found, jobs, refusals: await inBatches(jobs, (job) => change(client, job, priority)) };
+  });
+  const changed = jobs.filter((_, at) => refusals[at] === undefined);
+  for (const { id } of changed) {
+    if (options.json === true) printJson({ schema: 'reelhost.priority/1', id, priority }, true);
+    else if (filter === undefined) print(`${shortId({ id })} has priority ${priority}`);
+  }
+  if (filter === undefined) {
+    const refused = jobs.flatMap((job, at) =>
+      refusals[at] ? `${shortId(job)} keeps its priority: ${refusals[at]}` : [],
+    );
+    if (refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
+  } else if (changed.length === 0) remark('no waiting job to change');
+  else (options.json === true ? remark : print)(`set priority ${priority} for ${count(changed.length, 'job')}`);
+  remarkOnForeign(foreign);
+  return ExitCode.done;
+}
+
+/** The priority comes first. It may come last where that cannot be misread. */
+function readOperands(words: readonly string[]): { priority: number; ids: readonly string[] } {
+  const isPriority = (word = ''): boolean => /^[+-]?\d{1,7}$/.test(word) && Math.abs(Number(word)) <= MAX_PRIORITY;
+  const last = words.at(-1) ?? '';
+  if (isPriority(last) && (!isPriority(words[0]) || !/^\d{4}/.test(last)))
+    return { priority: Number(last), ids: words.slice(0, -1) };
+  if (isPriority(words[0])) return { priority: Number(words[0]), ids: words.slice(1) };
+  const range = `a whole number from -${MAX_PRIORITY} to ${MAX_PRIORITY}`;
+  throw new CommandError(ExitCode.usage, `give the priority first, ${range}: reelhost priority 10 ID`);
+}
+
+/** @returns why the job keeps its priority */
+async function change(client: BrokerClient, job: JobEntry, priority: number): Promise<string | undefined> {
+  // The priority that its sender gave it orders only the gateway's queue.
+  if (job.from === 'gateway')
+    return "it is a gateway's job; to start it sooner, lower the local jobs: reelhost priority -1 ID";
+  if (!isLocal(job)) return 'the server or program that sent it decides';
+  if (job.root !== undefined) return stepRefusal(job, `priority ${priority}`);
+  try {
+    await client.setPriority(job.id, priority);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof BrokerError)) throw error;
+    if (error.code === 'priority_rejected')
+      return error.details.reason === 'running' ? 'it is already running' : 'it has already ended';
+    if (error.code !== 'unknown_message') throw error;
+    throw olderHostError('changing a priority');
+  }
+}

@@ -1,0 +1,119 @@
+/** `reelhost remove` and `reelhost clean`: remove finished jobs with their output. The broker decides what must stay. */
+import { rmSync } from 'node:fs';
+import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/local-run';
+import { assumedSubmitter } from '@reelhost/protocol/internal';
+import { type BrokerClient, BrokerError } from '@reelhost/sdk';
+import { withBroker } from '../client/connect/broker-access.js';
+import { inspect, requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { inBatches, type JobEntry, type JobState, newestFirst } from '../client/jobs/history.js';
+import {
+  actionFilter,
+  type FilterFlags,
+  isLocal,
+  OWN_SUBMITTERS,
+  remarkOnForeign,
+  selectJobs,
+} from '../client/jobs/job-filter.js';
+import { findJobs, shortId } from '../client/jobs/job-ids.js';
+import { isAwaited } from '../client/state-dir/awaited-jobs.js';
+import { readSteps, stepRefusal } from '../client/steps/steps.js';
+import type { PathOptions } from '../config/paths.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { count } from '../terminal/amounts.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
+
+const FINISHED: readonly JobState[] = ['done', 'failed', 'cancelled'];
+/** Refusals that are shown for a filter. */
+const REFUSALS_SHOWN = 10;
+
+/** The options of `remove` and `clean`. */
+export interface RemoveOptions extends PathOptions, FilterFlags {
+  readonly json?: boolean;
+}
+
+/** @throws CommandError usage if a named job must stay */
+export async function remove(ids: readonly string[], options: RemoveOptions): Promise<number> {
+  const filter = actionFilter(ids, options, FINISHED);
+  // These outlast a repeated call of the function below.
+  const removed = new Set<string>();
+  let named: readonly JobEntry[] | undefined;
+  const { refusals, foreign, ofPrograms } = await withBroker(options, async (client, { runs }) => {
+    requireCurrentRelease(client, 'removing jobs');
+    if (filter === undefined) {
+      named ??= await findJobs(client, ids);
+      return { refusals: await removeAll(client, named, removed), foreign: 0, ofPrograms: 0 };
+    }
+    const { jobs, foreign } = await selectJobs(client, { ...filter, states: filter.states ?? FINISHED }, runs);
+    const isOwn = await inBatches(
+      jobs,
+      async (job) =>
+        filter.tasks !== undefined || (!isAwaited(requireStateDir(client), job.id) && isFromCli(client, job)),
+    );
+    const own = jobs.filter((_, at) => isOwn[at]);
+    return { refusals: await removeAll(client, own, removed), foreign, ofPrograms: jobs.length - own.length };
+  });
+  if (options.json === true) for (const id of removed) printJson({ schema: 'reelhost.remove/1', id }, true);
+  else if (removed.size > 0 || filter !== undefined) print(`removed ${count(removed.size, 'job')}`);
+  const refused = [...refusals].map(([id, why]) => `${shortId({ id })} is kept: ${why}`);
+  if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
+  for (const line of refused.slice(0, REFUSALS_SHOWN)) remark(line);
+  if (refused.length > REFUSALS_SHOWN) remark(`${refused.length - REFUSALS_SHOWN} more are kept`);
+  remarkOnForeign(foreign);
+  if (ofPrograms > 0) {
+    const why = 'which may not have fetched the result; to remove those too, name their --task';
+    remark(`left out: ${count(ofPrograms, 'job')} of a program, a watch or another user, ${why}`);
+  }
+  return ExitCode.done;
+}
+
+async function isFromCli(client: BrokerClient, { id, task }: JobEntry): Promise<boolean> {
+  const [view] = (await inspect(client, 'jobs', { id, limit: 1 })).data;
+  // A job that is gone is nobody's, and removing it again is harmless.
+  if (view === undefined) return true;
+  // A broker of 0.4.0 does not record the submitter.
+  const submitter = view.submitter ?? assumedSubmitter(id, task, view.cwd ?? null);
+  // Any other submitter may still fetch a result.
+  return OWN_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
+}
+
+/** Adds to `removed`. @returns why the others must stay */
+async function removeAll(
+  client: BrokerClient,
+  jobs: readonly JobEntry[],
+  removed: Set<string>,
+): Promise<Map<string, string>> {
+  const refusals = new Map<string, string>();
+  let needed: JobEntry[] = [];
+  const removeOne = async (job: JobEntry): Promise<void> => {
+    if (!isLocal(job))
+      return void refusals.set(job.id, 'the server or program that sent it may still ask for its result');
+    const ofStep = stepRefusal(job, 'remove');
+    if (ofStep !== undefined) return void refusals.set(job.id, ofStep);
+    try {
+      const steps = await readSteps(client, job);
+      await client.remove(job.id);
+      removed.add(job.id);
+      refusals.delete(job.id);
+      for (const { id } of [job, ...steps].filter(({ task }) => task === LOCAL_RUN_TASK)) {
+        removeLocalOrder(requireStateDir(client), id);
+        rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
+      }
+    } catch (error) {
+      if (!(error instanceof BrokerError && ['remove_rejected', 'not_found'].includes(error.code))) throw error;
+      if (error.details.reason === 'owner_only') throw new CommandError(ExitCode.usage, error.message);
+      if (error.details.reason === 'needed') needed.push(job);
+      if (error.code !== 'not_found')
+        refusals.set(job.id, error.message.replace(/\b([0-9a-f]{8})[0-9a-f]{24}\b/, '$1'));
+    }
+  };
+  // A dependent must go before its dependency. It is newer, but jobs of the same millisecond need another round.
+  let round = jobs.toSorted(newestFirst);
+  while (round.length > 0) {
+    const before = removed.size;
+    await inBatches(round, removeOne);
+    if (removed.size === before) break;
+    round = needed;
+    needed = [];
+  }
+  return refusals;
+}

@@ -1,0 +1,58 @@
+/** What the new jobs of `reelhost rerun` depend on, and in which order they are submitted. */
+import type { JobView } from '@reelhost/protocol/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { inspect } from '../client/connect/connection.js';
+import { inBatches, type JobEntry } from '../client/jobs/history.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import { usage } from '../exit-codes.js';
+
+export interface Dependencies {
+  /** Ids of old jobs. */
+  readonly after: readonly string[];
+  /** False if one is no longer kept. */
+  readonly isComplete: boolean;
+  readonly notes: readonly string[];
+}
+
+/** @param together the jobs that are rerun @throws CommandError usage if the job needs a dependency that is gone */
+export async function dependenciesOf(
+  client: BrokerClient,
+  job: JobEntry,
+  { after = [], run_if: runIf }: Pick<JobView, 'after' | 'run_if'>,
+  together: ReadonlySet<string>,
+): Promise<Dependencies> {
+  const isKept = async (id: string): Promise<boolean> =>
+    (await inspect(client, 'jobs', { id, limit: 1 })).data.length > 0;
+  const old = after.filter((id) => !together.has(id));
+  const isComplete = !(await inBatches(old, isKept)).includes(false);
+  if (isComplete) return { after, isComplete, notes: old.length === 0 ? [] : [noteOnOld(job, old)] };
+  // Dependencies are forgotten only after this job has succeeded, so it need not wait for the old ones.
+  if (job.ops[0]?.skipped === true)
+    throw usage('it was skipped because of a dependency that is no longer kept, and would now run unconditionally');
+  if (runIf === 'failure')
+    throw usage('it runs only after a failure, and a dependency is no longer kept; submit it again');
+  return { after: after.filter((id) => together.has(id)), isComplete, notes: [] };
+}
+
+function noteOnOld(job: JobEntry, old: readonly string[]): string {
+  const ids = old.map((id) => shortId({ id })).join(', ');
+  return `note: the rerun of ${shortId(job)} depends on the earlier outcome of ${ids}, which this command does not run again`;
+}
+
+/** Keeps the given order, except that each job comes after those of its dependencies that are among `jobs`. */
+export function dependenciesFirst<Job>(
+  jobs: ReadonlyMap<string, Job>,
+  afterOf: (job: Job) => readonly string[],
+): Map<string, Job> {
+  const ordered = new Map<string, Job>();
+  // A stack and no recursion, because a chain may have any length.
+  const stack = [...jobs.keys()].reverse();
+  while (stack.length > 0) {
+    const id = stack.pop() as string;
+    const job = jobs.get(id) as Job;
+    const missing = afterOf(job).filter((parent) => jobs.has(parent) && !ordered.has(parent));
+    if (missing.length === 0) ordered.set(id, job);
+    else stack.push(id, ...missing);
+  }
+  return ordered;
+}

@@ -1,0 +1,41 @@
+/** What `rerun` takes over from the job of a task. Whatever the journal and the job's order lack is an error. */
+import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
+import type { JobView } from '@reelhost/protocol/internal';
+import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connect/connection.js';
+import { OWN_SUBMITTERS } from '../client/jobs/job-filter.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { stdinFrom } from '../submit/job-stdin.js';
+import { type Order, openOrders } from '../submit/order-writer.js';
+
+export interface Repetition {
+  readonly terms: Pick<EnqueueRequest, 'args' | 'retries' | 'cwd' | 'umask'>;
+  readonly order: Order | undefined;
+  /** What differs from the first run. */
+  readonly notes: readonly string[];
+}
+
+/** @throws CommandError usage */
+export async function repeatTask(client: BrokerClient, job: JobView, hasChanges: boolean): Promise<Repetition> {
+  const stateDir = requireStateDir(client);
+  const refusal = (why: string): CommandError =>
+    new CommandError(
+      ExitCode.usage,
+      `${why}; use "reelhost retry" if it failed, or else "reelhost submit ${job.task}"`,
+    );
+  // A program may have sent secrets, which the broker does not keep.
+  if (!OWN_SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)
+    throw refusal('it comes from a program, another user or an earlier release');
+  if (hasChanges) throw refusal('--env and --stdin change only a queued command');
+  // Parsed, `1.10` would become `1.1`, and a long id would be rounded.
+  const args = await client.argsOf(job.id);
+  if (args === undefined) throw refusal('its arguments cannot be copied exactly');
+  const terms = { args, cwd: job.cwd, umask: job.umask };
+  if (!hasCommandOrder(job.id)) return { terms, order: undefined, notes: [] };
+  openOrders(stateDir);
+  const kept = readOrderedEnvironment(stateDir, job.id);
+  if (kept === null) throw refusal('variables and input are not kept after a success');
+  const { inherited, named, templates, hasStdin } = kept;
+  const stdin = hasStdin === true ? stdinFrom(orderFile(stateDir, job.id, 'stdin')) : undefined;
+  return { terms, order: { environment: { inherited, named, templates }, stdin }, notes: [] };
+}

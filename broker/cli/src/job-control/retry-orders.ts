@@ -1,0 +1,63 @@
+/** What `retry` does for jobs with an order or with `pass_env`. */
+import {
+  claimJob,
+  hasCommandOrder,
+  hasOrdersFolder,
+  openClaims,
+  orderFile,
+  readOrderedCommand,
+  readOrderedEnvironment,
+} from '@reelhost/daemon/internal';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import type { BrokerClient } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connect/connection.js';
+import type { JobEntry } from '../client/jobs/history.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
+import { namesOf, ownValues, warnOfOtherValues } from '../submit/job-variables.js';
+import { lookUpTask } from '../submit/task-host.js';
+import { remark } from '../terminal/terminal.js';
+
+/** Retries with the proof that the owner asks. The broker needs it if the job, or one after it, has an order. */
+export async function retryAsOwner(client: BrokerClient, id: string): ReturnType<BrokerClient['retry']> {
+  const stateDir = requireStateDir(client);
+  if (!hasOrdersFolder(stateDir)) return client.retry(id);
+  openClaims(stateDir);
+  const claim = claimJob(stateDir, id);
+  try {
+    return await client.retry(id);
+  } finally {
+    claim.release();
+  }
+}
+
+/** A wrong key is a usual reason to retry. So jobs that carry `pass_env` values get this shell's, and others a warning. */
+export async function renewValues(client: BrokerClient, jobs: readonly JobEntry[]): Promise<void> {
+  const stateDir = requireStateDir(client);
+  if (!readUpStatus(stateDir)?.parts.some(({ variables }) => variables !== undefined)) return;
+  const notes = new Set<string>();
+  const cases = new Map<string, readonly [task: string, brought: readonly string[]]>();
+  for (const { id, task, state } of jobs) {
+    if (state !== 'failed' && state !== 'cancelled') continue;
+    if (hasCommandOrder(id) && readOrderedCommand(stateDir, id) !== null) continue;
+    const brought = hasCommandOrder(id) ? renewOrder(stateDir, id, (note) => notes.add(note)) : [];
+    cases.set(JSON.stringify([task, brought]), [task, brought]);
+  }
+  for (const note of notes) remark(note);
+  for (const [task, brought] of cases.values()) warnOfOtherValues(await lookUpTask(client, task), brought);
+}
+
+/** @returns the names of the variables in the order */
+function renewOrder(stateDir: string, id: string, tell: (note: string) => void): string[] {
+  const order = readOrderedEnvironment(stateDir, id);
+  if (order === null) return [];
+  const names = Object.keys(order.inherited);
+  const changed = Object.entries(ownValues(names)).filter(([name, value]) => value !== order.inherited[name]);
+  for (const [name, value] of changed) {
+    if (value === null) tell(`warning: ${name} is not set here, so it keeps the value that it was submitted with`);
+    else tell(`note: ${name} now has its value in this shell`);
+  }
+  const renewed = changed.filter(([, value]) => value !== null);
+  const inherited = { ...order.inherited, ...Object.fromEntries(renewed) };
+  if (renewed.length > 0) writeWhole(orderFile(stateDir, id, 'env'), JSON.stringify({ ...order, inherited }));
+  return [...names, ...namesOf(order)];
+}

@@ -1,0 +1,169 @@
+/** `reelhost retry`: runs failed jobs again under their ids. The broker revives the jobs that failed with them. */
+
+import { isCommandTask } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
+import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
+import { interruptSignal } from '../client/caller/interrupt-signal.js';
+import { withBroker } from '../client/connect/broker-access.js';
+import { requireStateDir } from '../client/connect/connection.js';
+import {
+  hasFailedWithDependency,
+  inBatches,
+  type JobEntry,
+  type JobState,
+  newestFirst,
+} from '../client/jobs/history.js';
+import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/jobs/job-filter.js';
+import { findJobs, shortId } from '../client/jobs/job-ids.js';
+import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
+import { stepRefusal } from '../client/steps/steps.js';
+import type { PathOptions } from '../config/paths.js';
+import { fieldsOf } from '../core/json-fields.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { kindOf, type Telling, tell } from '../run/outcome.js';
+import { withTaskHost } from '../submit/task-host.js';
+import { count } from '../terminal/amounts.js';
+import { print, printJson, printJsonText, remark } from '../terminal/terminal.js';
+import { follow } from '../wait/follow.js';
+import { endOf } from '../wait/job-end.js';
+import { OutcomeSpool } from '../wait/outcome-spool.js';
+import { renewValues, retryAsOwner } from './retry-orders.js';
+
+const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
+/** Refusals that are shown for a filter. */
+const REFUSALS_SHOWN = 10;
+
+/** The options of `retry`. */
+export interface RetryOptions extends PathOptions, FilterFlags {
+  readonly wait?: boolean;
+  readonly json?: boolean;
+}
+
+/** @returns 0, or with `--wait` what `wait` returns @throws CommandError usage if a named job cannot be retried */
+export async function retry(ids: readonly string[], options: RetryOptions): Promise<number> {
+  const { wait = false, json = false } = options;
+  const filter = actionFilter(ids, options, RETRIABLE);
+  const states = filter?.states ?? RETRIABLE;
+  const { jobs, foreign } = await withBroker({ ...options, submits: true }, async (client, { runs }) => {
+    if (filter === undefined) return { jobs: await findJobs(client, ids), foreign: 0 };
+    // Since 0.2.0, `--failed --task NAME` succeeds for any name.
+    const found = await selectJobs(client, { ...filter, states, onlyWarns: options.failed }, runs);
+    return { ...found, jobs: found.jobs.toSorted(newestFirst).reverse() };
+  });
+  remarkOnForeign(foreign);
+  if (jobs.length === 0) {
+    remark(`no ${states.join(' or ')} job to retry`);
+    return ExitCode.done;
+  }
+  return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
+    await renewValues(client, jobs);
+    // Once a job runs, its finished steps include new ones.
+    const skipped = new Map(await inBatches(jobs, async ({ id }) => [id, await readSkippedSteps(client, id)] as const));
+    const { retried, refusals } = await retryAll(client, jobs);
+    releaseHost();
+    for (const [id, revived] of retried) {
+      const steps = skipped.get(id) ?? { done: [], failed: [] };
+      const more = revived.length === 0 ? '' : `, with ${count(revived.length, 'job')} after it`;
+      if (json && !wait)
+        printJson(
+          {
+            schema: 'reelhost.retry/1',
+            id,
+            /** The ids of the dependent jobs that are queued again with it. */
+            revived,
+            /** The names of the steps that are replayed in place of running. Absent if there are none. */
+            skippedSteps: steps.done.length > 0 ? [...steps.done, ...steps.failed] : undefined,
+          },
+          true,
+        );
+      else (wait ? remark : print)(`${shortId({ id })} is queued again${more}`);
+      const note = skippedStepsText(id, steps);
+      if (note !== undefined) remark(`note: ${shortId({ id })} ${note}`);
+    }
+    const refused = [...refusals].map(([id, why]) => `${shortId({ id })} cannot be retried: ${why}`);
+    if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
+    const queued = jobs.filter(({ id }) => !refusals.has(id));
+    if (filter !== undefined) {
+      const total = new Set([...queued.map(({ id }) => id), ...[...retried.values()].flat()]).size;
+      const rest = refused.length === 0 ? '' : `; ${refused.length} cannot be retried`;
+      remark([...refused.slice(0, REFUSALS_SHOWN), `queued ${count(total, 'job')} again${rest}`].join('\n'));
+    }
+    if (!wait) return ExitCode.done;
+    const spool = new OutcomeSpool(client);
+    const followed = queued.map(({ id }) => ({ handle: spool.hold(client.attach(id)) }));
+    const asRecords = json || filter !== undefined || jobs.length > 1;
+    const order = asRecords ? null : readLocalOrder(requireStateDir(client), jobs[0]?.id ?? '');
+    const code = await follow(client, followed, {
+      asRecords,
+      tell: order ? (id, outcome) => tellEncode(id, outcome, kindOf(order)) : undefined,
+      interrupt: interruptSignal(),
+    });
+    return code || (refused.length === 0 ? ExitCode.done : ExitCode.unexpected);
+  });
+}
+
+/** A terminal gets what `run` prints. A script gets the bare result, as for any job. */
+function tellEncode(id: string, outcome: JobOutcome, kind: Telling['kind']): void {
+  const isTerminal = process.stdout.isTTY === true;
+  const { result } = endOf(id, outcome);
+  if (!isTerminal && result !== undefined) printJsonText(result.text);
+  // The plan of a dry run would follow the result on standard output.
+  if (isTerminal || fieldsOf(result?.value())['plan'] === undefined)
+    tell(id, outcome, { kind, isLogShown: false, summary: isTerminal ? 'stdout' : 'stderr' });
+}
+
+/** Prints nothing. @returns the dependents that came back with each retried job, and why others were refused */
+export async function retryAll(
+  client: BrokerClient,
+  jobs: readonly JobEntry[],
+): Promise<{ retried: Map<string, readonly string[]>; refusals: Map<string, string> }> {
+  const retried = new Map<string, readonly string[]>();
+  const refusals = new Map<string, string>();
+  const revived = new Set<string>();
+  let blocked: JobEntry[] = [];
+  const retryOne = async (job: JobEntry): Promise<void> => {
+    refusals.delete(job.id);
+    if (revived.has(job.id)) return;
+    try {
+      const why = isLocal(job)
+        ? (stepRefusal(job, 'retry') ?? renewOrder(client, job))
+        : 'only the server or program that sent it can do that';
+      if (why !== undefined) return void refusals.set(job.id, why);
+      const reply = await retryAsOwner(client, job.id);
+      retried.set(job.id, reply.revived);
+      for (const id of reply.revived) revived.add(id);
+    } catch (error) {
+      if (!(error instanceof BrokerError && ['retry_rejected', 'not_found'].includes(error.code))) throw error;
+      // It came back with its dependency. A broker of 0.2.0 lists only 1,024 of those.
+      if (error.details.reason === 'not_failed' && hasFailedWithDependency(job)) return;
+      if (error.details.reason === 'dependency_failed') blocked.push(job);
+      const hint = job.state === 'done' && isCommandTask(job.task) ? `; use: reelhost rerun ${shortId(job)}` : '';
+      refusals.set(job.id, error.message + hint);
+    }
+  };
+  // A dependency is older than its dependents, and the broker takes requests in order.
+  const oldestFirst = jobs.toSorted((a, b) => newestFirst(b, a));
+  await inBatches(
+    oldestFirst.filter((job) => !hasFailedWithDependency(job)),
+    retryOne,
+  );
+  await inBatches(oldestFirst.filter(hasFailedWithDependency), retryOne);
+  // Jobs of the same millisecond may have been in the wrong order.
+  for (let before = 0; retried.size > before; ) {
+    const again = blocked;
+    [before, blocked] = [retried.size, []];
+    await inBatches(again, retryOne);
+  }
+  for (const id of revived) refusals.delete(id);
+  return { retried, refusals };
+}
+
+/** A job of `run` needs its order, which expires by age. @returns why the job cannot run again */
+function renewOrder(client: BrokerClient, { id, task }: JobEntry): string | undefined {
+  if (task !== LOCAL_RUN_TASK) return undefined;
+  const order = readLocalOrder(requireStateDir(client), id);
+  if (order === null) return 'its ffmpeg command is no longer kept; run it again';
+  if (order.pipes !== undefined) return 'it used standard input or output; run the command again';
+  renewLocalOrder(requireStateDir(client), id);
+  return undefined;
+}

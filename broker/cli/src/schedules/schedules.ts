@@ -1,0 +1,171 @@
+/** `reelhost schedules`: list, add and remove. */
+import { isCommandTask } from '@reelhost/daemon/internal';
+import { nearest } from '@reelhost/daemon/nearest';
+import { isZoneName } from '@reelhost/protocol/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { serviceStart } from '../client/caller/own-service.js';
+import { withBroker } from '../client/connect/broker-access.js';
+import { requireStateDir } from '../client/connect/connection.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import { jobOptions, nameIfSupported } from '../client/jobs/job-options.js';
+import { readSchedules, type ScheduleEntry } from '../client/jobs/schedule-list.js';
+import { type PathOptions, runningHost, startCommand } from '../config/paths.js';
+import { hostTimeZone } from '../config/time-zone.js';
+import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import type { CommandFlags } from '../submit/command-job.js';
+import { withTaskHostOnDemand } from '../submit/task-host.js';
+import { formatDuration, formatMoment } from '../terminal/amounts.js';
+import { cut, table } from '../terminal/table.js';
+import { print, printJson, remark } from '../terminal/terminal.js';
+import { numericCron } from './cron-text.js';
+import { readScheduledWork, withCommand } from './scheduled-work.js';
+
+const ARGS_SHOWN = 60;
+
+/** The options of `schedules` and its subcommands. */
+export interface ScheduleOptions extends PathOptions, CommandFlags {
+  readonly cron?: string;
+  /** Milliseconds. */
+  readonly every?: number;
+  readonly timezone?: string;
+  readonly name?: string;
+  readonly overlap?: 'skip' | 'queue' | 'allow';
+  readonly catchUp?: 'latest' | 'all';
+  readonly env?: readonly string[];
+  readonly json?: boolean;
+}
+
+/** Also those that programs declared through an SDK. */
+export async function listSchedules(options: ScheduleOptions): Promise<number> {
+  const { schedules, runs } = await withBroker(options, async (client, { runs, stateDir }) => ({
+    schedules: (await readSchedules(client)).map((each) => withCommand(each, stateDir)),
+    runs,
+  })).catch((error: unknown) => {
+    const isNew =
+      error instanceof CommandError && error.code === ExitCode.notRunning && runningHost(options).hint === null;
+    if (isNew) return { schedules: [], runs: false };
+    throw error;
+  });
+  if (options.json === true) printJson({ schema: 'reelhost.schedules/1', schedules });
+  else if (schedules.length === 0) print("no schedules; add one: reelhost schedules add TASK --cron '0 3 * * *'");
+  else {
+    const rows = schedules.map((each) => [
+      ...[each.id, isCommandTask(each.task) ? 'command' : each.task, whenText(each), nextText(each)],
+      shortId({ id: each.lastJobId ?? '' }),
+      cut(each.command ?? JSON.stringify(each.args), process.stdout.isTTY ? ARGS_SHOWN : Number.POSITIVE_INFINITY),
+    ]);
+    const lines = table(['name', 'task', 'when', 'next', 'last job', 'arguments'], rows, Number.POSITIVE_INFINITY);
+    for (const line of lines) print(line.trimEnd());
+    if (!runs)
+      print(
+        '',
+        `No host is running, so no schedule fires. Start it: ${serviceStart(options) ?? startCommand(options)}`,
+      );
+  }
+  return ExitCode.done;
+}
+
+/** Only `--name` replaces a schedule. */
+export async function addSchedule(
+  words: readonly string[],
+  isAfterSeparator: boolean,
+  options: ScheduleOptions,
+): Promise<number> {
+  const { every: everyMs, overlap, catchUp } = options;
+  const cron = options.cron && numericCron(options.cron);
+  if (cron === undefined && everyMs === undefined)
+    throw new CommandError(ExitCode.usage, "say when: --cron '0 3 * * *' or --every 15m");
+  const timezone = cron && (options.timezone ?? requireHostZone());
+  return withTaskHostOnDemand(options, async (openHost) => {
+    const work = await readScheduledWork(words, isAfterSeparator, options, openHost);
+    const client = await openHost();
+    const name = options.name ?? work.name;
+    const find = async (): Promise<ScheduleEntry | undefined> =>
+      (await readSchedules(client)).find(({ id }) => id === name);
+    const before = await find();
+    if (before !== undefined && options.name === undefined) {
+      const advice = `--name ${name} replaces it, another --name adds a second one`;
+      throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
+    }
+    const declaration = {
+      ...(await jobOptions(client, { ...options, name: nameIfSupported(client, options.name) })),
+      declarationId: name,
+      cron,
+      everyMs,
+      timezone,
+      overlap,
+      catchUp,
+    };
+    await work.declare(declaration, before);
+    if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
+    const added = await find();
+    if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
+    if (added !== undefined) await remarkOnEarlierJob(client, added);
+    if (options.json === true)
+      printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, requireStateDir(client))) });
+    else {
+      print(name);
+      if (added) remark(`${before ? 'saved' : 'added'}: ${whenText(added)}; next: ${nextText(added)} (local time)`);
+    }
+    return ExitCode.done;
+  });
+}
+
+/** The name makes it the same schedule, also after a removal, so `--overlap` counts the job from before. */
+async function remarkOnEarlierJob(
+  client: BrokerClient,
+  { id, lastAt, lastJobId, overlap }: ScheduleEntry,
+): Promise<void> {
+  if (lastAt !== null || lastJobId === null || overlap === 'allow') return;
+  const job = await client.status(lastJobId).catch(() => undefined);
+  if (job?.completedAt !== null) return;
+  const effect = overlap === 'skip' ? 'skips its times' : 'waits';
+  remark(`note: ${id} ${effect} until its earlier job ${shortId({ id: lastJobId })} has ended (see --overlap)`);
+}
+
+function requireHostZone(): string {
+  const zone = hostTimeZone();
+  if (zone !== undefined) return zone;
+  const advice = 'name it, as in --timezone Asia/Tokyo, or give an offset, as in --timezone +09:00';
+  throw new CommandError(ExitCode.usage, `the time zone of this host (TZ, /etc/localtime) has no IANA name; ${advice}`);
+}
+
+/** An abbreviation such as EST or PST stands for one place, whose clocks may not do what the user expects. */
+async function remarkOnZone(zone: string): Promise<void> {
+  const place = new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
+  if (!zone.includes('/') && place.includes('/')) remark(`note: ${zone} means ${place}`);
+  const fault = await zoneRulesFault(zone);
+  if (fault !== undefined) remark(`warning: ${fault}; ${ZONE_RULES_FIX}`);
+}
+
+/** An unknown name removes nothing. */
+export async function removeSchedules(names: readonly string[], options: ScheduleOptions): Promise<number> {
+  let known: string[] | undefined;
+  await withBroker(options, async (client) => {
+    known ??= (await readSchedules(client)).map(({ id }) => id);
+    const unknown = names.find((name) => !known?.includes(name));
+    if (unknown !== undefined) {
+      const meant = nearest(unknown, known);
+      const advice = meant === undefined ? 'see: reelhost schedules' : `did you mean ${meant}?`;
+      throw new CommandError(ExitCode.usage, `there is no schedule "${unknown}"; ${advice}`);
+    }
+    for (const name of names) await client.cancelSchedule(name);
+  });
+  if (options.json === true)
+    printJson({
+      schema: 'reelhost.schedules-removed/1',
+      /** The ids of the schedules. */
+      removed: names,
+    });
+  else print(...names.map((name) => `${name} is removed`));
+  return ExitCode.done;
+}
+
+function whenText({ cron, everyMs, timezone }: ScheduleEntry): string {
+  return cron === null ? `every ${formatDuration(everyMs ?? 0).replace(/ 0 \w+$/, '')}` : `${cron} ${timezone}`;
+}
+
+function nextText({ nextAt }: ScheduleEntry): string {
+  return nextAt === null ? 'never' : formatMoment(new Date(nextAt));
+}

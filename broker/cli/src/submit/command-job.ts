@@ -1,0 +1,126 @@
+/** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
+
+import { existsSync, readFileSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
+import { COMMAND_TASKS, type OrderedCommand, programProblem } from '@reelhost/daemon/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { outsideJob } from '../client/caller/outside-job.js';
+import { isEarlierRelease, requireStateDir } from '../client/connect/connection.js';
+import { olderHostError } from '../client/connect/older-host.js';
+import { askUpPatiently } from '../client/host/requests.js';
+import type { JobFlags } from '../client/jobs/job-options.js';
+import { commandLine } from '../client/jobs/queued-command.js';
+import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
+import { stepOf } from '../client/steps/step-request.js';
+import { COMMAND_PARTS, defined } from '../config/part.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { refuseDescriptors } from './descriptor-paths.js';
+import { type EnvFlags, undecodedVariables } from './job-variables.js';
+import { type Order, openOrders } from './order-writer.js';
+
+/** Where a program is looked for without PATH. */
+const DEFAULT_PATH = '/usr/bin:/bin';
+export const SHELL_TEXT = /[\s|&;<>$*]|^(?:cd|export|source|\.|for|while|if)$/;
+
+/** The flags that only a command takes. */
+export interface CommandFlags extends JobFlags {
+  readonly outputs?: readonly string[];
+  readonly noOutputs?: boolean;
+  readonly mergeOutput?: boolean;
+  readonly step?: string;
+}
+
+/** @throws CommandError usage if the command could only fail */
+export function commandOrder(argv: readonly string[], env: EnvFlags, flags: CommandFlags): Omit<Order, 'stdin'> {
+  return { command: commandOf(argv, env, flags, remark), environment: commandEnvironment(env) };
+}
+
+/** This shell's variables, and those of `--env`. */
+export function commandEnvironment(env: EnvFlags, warn = remark): Order['environment'] {
+  for (const name of undecodedVariables()) warn(`warning: ${name} is not UTF-8, so the job gets it changed`);
+  return { ...env, inherited: outsideJob(defined(process.env)) };
+}
+
+/** @throws CommandError usage if the command could only fail */
+export function commandOf(
+  argv: readonly string[],
+  env: EnvFlags,
+  flags: CommandFlags,
+  warn: (warning: string) => void,
+): OrderedCommand {
+  const [program = ''] = argv;
+  const cwd = process.cwd();
+  if (/^\w+=/.test(program) && !existsSync(program))
+    throw new CommandError(ExitCode.usage, 'set variables before "reelhost", or with --env NAME=VALUE');
+  if (!existsSync(cwd)) throw new CommandError(ExitCode.usage, 'the name of the current folder is not UTF-8');
+  const problem = whyNoProgram(program, env);
+  // A dependency may build it, and a replayed step no longer needs it.
+  const mayBeAbsent = (flags.after ?? flags.step) !== undefined && !/[|&;<>]|^[^/]*\s/.test(program);
+  if (problem !== null && !mayBeAbsent) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
+  if (problem !== null && flags.after !== undefined) warn(`warning: for now, ${problem}`);
+  refuseDescriptors([...argv, ...Object.values(env.templates)]);
+  for (const name of jobPlaceholdersOf(argv))
+    warn(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
+  const outputs = outputsOf(flags, cwd);
+  const inherited = { cwd, umask: process.umask(), oomScore: ownOomScore() };
+  return {
+    schema: 'reelhost.command/1',
+    argv,
+    ...inherited,
+    outputs,
+    mergeOutput: flags.mergeOutput,
+    retries: flags.retries,
+  };
+}
+
+/** The paths are not normalized, because `link/..` is not the folder of `link`. */
+function outputsOf({ outputs, noOutputs }: CommandFlags, cwd: string): string[] | undefined {
+  if (outputs?.includes('')) throw new CommandError(ExitCode.usage, '--outputs needs a path; for none: --no-outputs');
+  return noOutputs ? [] : outputs?.map((path) => (isAbsolute(path) ? path : `${cwd}/${path}`));
+}
+
+/** @throws CommandError usage if the job of a task is given outputs */
+export function refuseOutputs({ outputs, noOutputs }: CommandFlags): void {
+  if (outputs === undefined && !noOutputs) return;
+  const flag = noOutputs ? '--no-outputs is' : '--outputs takes one file each time, and is';
+  throw new CommandError(ExitCode.usage, `${flag} for a command, after "--"; a [[task]] has the key "outputs"`);
+}
+
+function ownOomScore(): number | undefined {
+  const file = '/proc/self/oom_score_adj';
+  return existsSync(file) ? Number(readFileSync(file, 'utf8')) : undefined;
+}
+
+/** A host serves commands from the first one on. @returns the job's task @throws CommandError */
+export async function serveCommands(client: BrokerClient, flags: CommandFlags): Promise<string> {
+  const stateDir = requireStateDir(client);
+  if (isEarlierRelease(client)) throw olderHostError('queued commands');
+  openOrders(stateDir);
+  const isPlanned = (): boolean =>
+    readUpStatus(stateDir)?.parts.some(({ name }) => name === COMMAND_PARTS.plain) === true;
+  const up = readUpStatus(stateDir);
+  if (up === null || !isUpAlive(up)) {
+    remark('warning: this broker runs without a host; the command waits for: reelhost up');
+  } else if (!isPlanned() && !isUpStopping(up)) {
+    await askUpPatiently(stateDir, up, { type: 'replan' });
+    if (!isPlanned()) throw new CommandError(ExitCode.badConfig, 'this host has [commands] enabled = false');
+  }
+  // A step must not wait for the slot that its script holds.
+  const isUnlimited = Object.keys(flags.uses ?? {}).length > 0 || stepOf(flags)?.parent !== undefined;
+  return isUnlimited ? COMMAND_TASKS.withUses : COMMAND_TASKS.plain;
+}
+
+export function whyNoProgram(file: string, { named, templates }: EnvFlags): string | null {
+  const env = { PATH: DEFAULT_PATH, ...defined(process.env), ...named, ...templates };
+  return file === '' ? 'the name of the program is empty' : programProblem(file, env.PATH);
+}
+
+function adviceFor(program: string): string {
+  if (SHELL_TEXT.test(program))
+    return `; there is no shell, so write: reelhost submit -- sh -c ${program.includes(' ') ? commandLine([program]) : "'…'"}`;
+  return program.includes('/')
+    ? '; if an earlier job makes it, add --after ID'
+    : `; for a task, leave out "--"${existsSync(program) ? `; for the file here, write ./${program}` : ''}`;
+}

@@ -1,0 +1,60 @@
+/** Refuses a job that could never fill the `{uses.…}` and `{after.…}` of its task or its `--env`. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { demandsOf, dependencyCountFault, type JobDemands } from '@reelhost/daemon/internal';
+import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
+import { inspect, requireStateDir } from '../client/connect/connection.js';
+import { fieldsOf, listOf, numberOf, textOf } from '../core/json-fields.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+
+/** Reads the attribute of a command task. */
+export function readDemands(attribute: unknown): JobDemands {
+  const { units, after, single } = fieldsOf(attribute);
+  return { units: listOf(units).map(String), after: numberOf(after) ?? 0, single: textOf(single) };
+}
+
+/** @param variables the values of `--env` @throws CommandError usage */
+export async function requireDemands(
+  client: BrokerClient,
+  { task, after = [], uses = {} }: Pick<EnqueueRequest, 'task' | 'after' | 'uses'>,
+  ofTask: JobDemands | undefined,
+  variables: Readonly<Record<string, string>> = {},
+): Promise<void> {
+  const ofFlags = demandsOf(jobPlaceholdersOf(Object.values(variables)));
+  for (const [who, demands] of [
+    [task, ofTask],
+    ['--env', ofFlags],
+  ] as const) {
+    if (demands === undefined) continue;
+    let fault = dependencyCountFault(demands, after.length);
+    for (const name of demands.units) fault ??= await unitFault(client, task, name, Object.hasOwn(uses, name));
+    if (fault !== undefined) throw new CommandError(ExitCode.usage, `${who}: ${fault}`);
+  }
+}
+
+async function unitFault(
+  client: BrokerClient,
+  task: string,
+  name: string,
+  isAsked: boolean,
+): Promise<string | undefined> {
+  const resource = (await inspect(client, 'resources')).data.resources.find((each) => each.name === name);
+  if (resource?.units === undefined) {
+    const what = resource === undefined ? `there is no resource ${name}` : `${name} has no named units`;
+    return `{uses.${name}}: ${what}; name its units in [resources], as in ${name} = ["0", "1"], then: reelhost reload`;
+  }
+  if (isAsked || mayTaskUse(requireStateDir(client), task, name)) return undefined;
+  return `{uses.${name}}: the job would not hold ${name}; add --uses ${name}`;
+}
+
+/** True also if the policy cannot be read. The executor then decides. */
+function mayTaskUse(stateDir: string, task: string, name: string): boolean {
+  try {
+    const { tasks } = JSON.parse(readFileSync(join(stateDir, HOST_FILES.brokerPolicy), 'utf8'));
+    return Object.hasOwn(fieldsOf(fieldsOf(fieldsOf(tasks)[task])['uses']), name);
+  } catch {
+    return true;
+  }
+}

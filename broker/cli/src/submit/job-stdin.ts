@@ -1,0 +1,61 @@
+/** `submit --stdin`: the bytes that are copied for the job. */
+import { accessSync, constants, createReadStream, existsSync, fstatSync, statSync } from 'node:fs';
+import type { Step } from '../client/steps/step-request.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { formatBytes } from '../terminal/amounts.js';
+import { remark } from '../terminal/terminal.js';
+import { unreadable } from './arguments.js';
+
+export const MAX_STDIN_BYTES = 4 * 2 ** 30;
+const CHUNK_BYTES = 1_048_576;
+
+/** Checks a file at once, and reads it on demand. `-` is standard input. @throws CommandError usage */
+export function stdinFrom(file: string): AsyncIterable<Buffer> {
+  if (file === '-') return chunksOf(file);
+  let size: number;
+  try {
+    accessSync(file, constants.R_OK);
+    const seen = statSync(file);
+    if (seen.isDirectory()) throw new Error('it is a folder');
+    size = seen.size;
+  } catch (cause) {
+    throw unreadable(file, cause);
+  }
+  if (size > MAX_STDIN_BYTES) throw stdinTooLarge();
+  return chunksOf(file);
+}
+
+/** The same for a step, whose user may expect a replay to need no input. */
+export function stepStdinFrom(file: string, { name, parent }: Step): AsyncIterable<Buffer> {
+  try {
+    return stdinFrom(file);
+  } catch (cause) {
+    if (parent === undefined || existsSync(file)) throw cause;
+    const why = `step "${name}" needs its --stdin for a replay too, because the content counts as an argument`;
+    throw new CommandError(ExitCode.usage, `${(cause as Error).message}; ${why}`, { cause });
+  }
+}
+
+/** For a step without `--stdin`. It reads nothing, because the input may be that of a `while read` loop around it. */
+export function warnOfDroppedInput({ name, parent }: Step): void {
+  const input = fstatSync(0);
+  // The pipes of ksh are sockets. Outside a job, so is the idle input that sshd or Node gives a program.
+  if (input.isFIFO() || (input.isFile() && input.size > 0) || (input.isSocket() && parent !== undefined))
+    remark(`warning: step "${name}" does not get this standard input; pass it with --stdin -, or add </dev/null`);
+}
+
+export function stdinTooLarge(): CommandError {
+  const advice = "let the program read the file itself, as in: sh -c 'PROGRAM < FILE'";
+  return new CommandError(ExitCode.usage, `--stdin takes at most ${formatBytes(MAX_STDIN_BYTES)}; ${advice}`);
+}
+
+async function* chunksOf(file: string): AsyncGenerator<Buffer> {
+  // By name it cannot be opened if it is a socket.
+  const isOwn = file === '-' || file === '/dev/stdin';
+  if (isOwn && process.stdin.isTTY) remark("type the job's input, and end it with Ctrl-D");
+  try {
+    yield* isOwn ? process.stdin : createReadStream(file, { highWaterMark: CHUNK_BYTES });
+  } catch (cause) {
+    throw unreadable(file, cause);
+  }
+}

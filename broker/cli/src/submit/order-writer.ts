@@ -1,0 +1,230 @@
+/**
+ * Writes the orders of one `submit`. The content is written once, under an id that is never enqueued, and each job gets
+ * hard links. An id is claimed before its first file exists, so the broker removes what a killed `submit` leaves.
+ */
+import { randomBytes } from 'node:crypto';
+import { copyFileSync, existsSync, linkSync, rmSync, statSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import {
+  type Claim,
+  claimJob,
+  diskSpaceSync,
+  ORDER_FILES,
+  type OrderedCommand,
+  type OrderedEnvironment,
+  type OrderFile,
+  openClaims,
+  orderFile,
+  ordersFolder,
+  SourceCacheFolder,
+  settleDisk,
+} from '@reelhost/daemon/internal';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+import { withOrderMark } from '@reelhost/protocol/internal';
+import { type BrokerClient, BrokerError, type RawJson } from '@reelhost/sdk';
+import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { UNKNOWN_OUTCOME_CODES } from '../client/jobs/unconfirmed-job.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { formatBytes } from '../terminal/amounts.js';
+import { MAX_STDIN_BYTES, stdinTooLarge } from './job-stdin.js';
+
+export interface Order {
+  readonly command?: OrderedCommand | undefined;
+  readonly environment: Omit<OrderedEnvironment, 'schema' | 'hasStdin'>;
+  readonly stdin: AsyncIterable<Buffer> | undefined;
+}
+
+/** What one job of a batch has in place of the shared files. */
+type OwnOrder = Required<Pick<Order, 'command'>> & Partial<Pick<Order, 'environment'>>;
+
+/** One job of a `submit`. */
+export interface Input {
+  readonly args: RawJson;
+  readonly line?: number;
+  /** That line, for a task with `--batch`. */
+  readonly lineText?: string;
+  readonly own?: OwnOrder;
+}
+
+/** A value such as `{uses.gpu}`, which cannot hold a secret. */
+const PLACEHOLDER_ONLY = /^\{(?:uses|after)\.[\w.-]+\}$/;
+
+/** Root is not the owner of another user's host, which could not read its files. */
+export function ownsHost(stateDir: string): boolean {
+  return existsSync(stateDir) && statSync(stateDir).uid === process.geteuid?.();
+}
+
+/** Creates the folder of the orders. @throws CommandError usage unless this user owns the host */
+export function openOrders(stateDir: string): void {
+  if (!ownsHost(stateDir)) {
+    const message = `only the host's owner can use "submit -- COMMAND", --env and --stdin; ${stateDir} is not yours`;
+    throw new CommandError(ExitCode.usage, message);
+  }
+  openClaims(stateDir);
+}
+
+/** Calls `discardOrder` if the broker has answered with another job. */
+type Enqueue<T> = (id?: string, discardOrder?: () => void) => Promise<T>;
+
+/** Enqueues one job, under the id that it is given if the job has an order. A schedule brings its own `orderId`. */
+type Submit = <T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
+
+/** Writes the order, if there is one, for all jobs that `use` submits. @throws CommandError */
+export async function withOrder<T>(
+  client: BrokerClient,
+  order: Order | undefined,
+  use: (submit: Submit) => Promise<T>,
+): Promise<T> {
+  if (order === undefined) return use((enqueue) => enqueue());
+  if (order.command?.mergeOutput === true) requireCurrentRelease(client, '--merge-output');
+  const writer = new OrderWriter(requireStateDir(client), client.terms.hostReserveBytes, order);
+  try {
+    await writer.write();
+    return await use((enqueue, orderId, own) => writer.submit(enqueue, orderId, own));
+  } finally {
+    writer.close();
+  }
+}
+
+type Chunks = Iterable<Buffer> | AsyncIterable<Buffer>;
+
+class OrderWriter {
+  readonly #kinds: OrderFile[] = [];
+  readonly #source: Claim;
+  #flushing: Promise<void> | undefined;
+  #turn: Promise<void> | undefined;
+
+  /** `reserveBytes` stay free on the disk: below them the broker takes no work. */
+  constructor(
+    private readonly stateDir: string,
+    private readonly reserveBytes: number,
+    private readonly order: Order,
+  ) {
+    openOrders(stateDir);
+    this.#source = this.#claim();
+  }
+
+  /** @throws CommandError */
+  async write(): Promise<void> {
+    const { stdin } = this.order;
+    const files = new Map<OrderFile, Chunks>(stdin === undefined ? [] : [['stdin', this.#bounded(stdin)]]);
+    for (const [kind, chunks] of [...files, ...this.#texts(this.order)]) {
+      await this.#store(this.#source.jobId, kind, chunks);
+      this.#kinds.push(kind);
+    }
+  }
+
+  /** Calls `enqueue` with a new id, once the order of that id is on the disk. */
+  async submit<T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder): Promise<T> {
+    const claim = this.#claim(orderId);
+    let isSent = false;
+    try {
+      const written = this.#writeJob(claim.jobId, own);
+      // Concurrent writes end in any order, so a job also waits for the turn of the one before it.
+      this.#turn = Promise.allSettled([this.#turn, written]).then(() => written);
+      await this.#turn;
+      isSent = true;
+      const job = await enqueue(claim.jobId, () => this.#drop(claim));
+      claim.release();
+      return job;
+    } catch (error) {
+      // In doubt the claim stays, and the broker decides when this process has ended.
+      if (!isSent || (error instanceof BrokerError && !UNKNOWN_OUTCOME_CODES.test(error.code))) this.#drop(claim);
+      throw error;
+    }
+  }
+
+  close(): void {
+    this.#drop(this.#source);
+  }
+
+  async #writeJob(jobId: string, own: OwnOrder | undefined): Promise<void> {
+    const texts = this.#texts(own ?? {});
+    for (const [kind, chunks] of texts) await this.#store(jobId, kind, chunks);
+    await Promise.all(this.#kinds.filter((kind) => !texts.has(kind)).map((kind) => this.#share(kind, jobId)));
+    await this.#flushNames();
+  }
+
+  #claim(id = withOrderMark(randomBytes(16).toString('hex'))): Claim {
+    return claimJob(this.stateDir, id);
+  }
+
+  #drop(claim: Claim): void {
+    for (const kind of ORDER_FILES) rmSync(orderFile(this.stateDir, claim.jobId, kind), { force: true });
+    claim.release();
+  }
+
+  #texts({ command, environment }: Partial<Order>): Map<OrderFile, Chunks> {
+    const hasStdin = this.order.stdin !== undefined;
+    const texts = new Map<OrderFile, Chunks>();
+    const add = (kind: OrderFile, content: OrderedCommand | OrderedEnvironment): unknown =>
+      texts.set(kind, [Buffer.from(JSON.stringify(content))]);
+    if (command !== undefined) {
+      const { inherited, named, templates } = environment ?? this.order.environment;
+      const kept = Object.entries(templates).map(([name, value]) => [
+        name,
+        PLACEHOLDER_ONLY.test(value) ? value : null,
+      ]);
+      add('command', {
+        ...command,
+        given: {
+          inherited: Object.keys(inherited),
+          named: Object.keys(named),
+          templates: Object.fromEntries(kept),
+          hasStdin,
+        },
+      });
+    }
+    if (environment !== undefined) add('env', { schema: 'reelhost.environment/1', ...environment, hasStdin });
+    return texts;
+  }
+
+  async #store(id: string, kind: OrderFile, chunks: Chunks): Promise<void> {
+    const file = await open(orderFile(this.stateDir, id, kind), 'wx', 0o400);
+    try {
+      for await (const chunk of chunks) await file.writeFile(chunk);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+  }
+
+  async *#bounded(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    const cache = new SourceCacheFolder(this.stateDir);
+    const roomNow = (): number =>
+      Math.max(0, cache.bytesOnStateDisk() + diskSpaceSync(this.stateDir).freeBytes - this.reserveBytes);
+    let room = roomNow();
+    let size = 0;
+    for await (const chunk of chunks) {
+      size += chunk.length;
+      if (size > MAX_STDIN_BYTES) throw stdinTooLarge();
+      if (size > room && (await settleDisk(this.stateDir))) room = size - chunk.length + roomNow();
+      if (size > room) {
+        const message = `--stdin is copied to ${this.stateDir}, which has room for only ${formatBytes(room)}`;
+        throw new CommandError(ExitCode.unhealthy, message, { cause: { code: 'ENOSPC' } });
+      }
+      await cache.makeRoom(this.reserveBytes, chunk.length);
+      yield chunk;
+    }
+  }
+
+  async #share(kind: OrderFile, jobId: string): Promise<void> {
+    const [from, to] = [orderFile(this.stateDir, this.#source.jobId, kind), orderFile(this.stateDir, jobId, kind)];
+    try {
+      linkSync(from, to);
+    } catch {
+      // This file system has no hard links, or the file has as many as it allows.
+      copyFileSync(from, to);
+      await flushFile(to);
+    }
+  }
+
+  /** The jobs of a batch share one flush, which begins after all their names exist. */
+  #flushNames(): Promise<void> {
+    this.#flushing ??= new Promise(setImmediate).then(() => {
+      this.#flushing = undefined;
+      return flushFolder(ordersFolder(this.stateDir));
+    });
+    return this.#flushing;
+  }
+}

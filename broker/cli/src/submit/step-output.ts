@@ -1,0 +1,272 @@
+/**
+ * Passes the output of a command step on, byte for byte. Standard output is a value to the script: it is that of one run
+ * and whole, or the step is an error. So it is live only for a new job with one attempt, and otherwise follows the
+ * job's end. If a live run is interrupted, the next one continues it only if it has begun with the same bytes. Standard
+ * error is a log, which shows all runs.
+ */
+import { createHash } from 'node:crypto';
+import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
+import {
+  freeUnreplayable,
+  isUnreplayable,
+  type OutputPart,
+  OutputReader,
+  type OutputStream,
+  outputDirOf,
+  readOutput,
+  writeReadPosition,
+} from '@reelhost/daemon/internal';
+import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
+import { requireStateDir } from '../client/connect/connection.js';
+import { reportUndelivered, type Step, startAfresh } from '../client/steps/step-request.js';
+import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { gapText } from '../logs/job-output.js';
+import { remark } from '../terminal/terminal.js';
+
+const POLL_MS = 50;
+const USE_A_FILE = 'let it write large output to a file';
+const LINE_FEED = 10;
+/** The writer removes no smaller piece for lack of room, so less output needs no note of the position. */
+const NOTED_FROM_BYTES = 65_536;
+/** After such a gap the position is unknown, so it is put beyond any output, and the writer never waits for it. */
+const UNKNOWN_GAP_BYTES = 2 ** 48;
+
+/** What a job's outcome says about its standard output. */
+interface Stdout {
+  readonly bytes: number;
+  /** Set if the outcome holds all of it. */
+  readonly whole: Buffer | undefined;
+  readonly hasStderr: boolean;
+  /** Why the files lack something, if the executor has said so. */
+  readonly loss: string | undefined;
+}
+
+export class StepOutput {
+  readonly #folder: string;
+  /** The runs whose standard output is passed on as it is read. */
+  #passed: number | 'all' | undefined;
+  #run = 0;
+  /** Of both streams in that run. Missing bytes count if their number is known. */
+  #readBytes = 0;
+  #printedBytes = 0;
+  readonly #printed = createHash('sha256');
+  /** Another run has begun after something was printed. */
+  #isMixed = false;
+  #isInLine = false;
+  /** A gap has ended the passing on of standard output. */
+  #isCutOff = false;
+
+  constructor(
+    private readonly client: BrokerClient,
+    private readonly step: Step,
+    private readonly handle: JobHandle,
+    private readonly isRecorded: boolean,
+  ) {
+    this.#folder = outputDirOf(requireStateDir(client));
+    // A failed step may have no recorded output, so its replay passes on the files, as its run has done.
+    const hasValue = isRecorded && handle.job?.state === 'completed';
+    if (!hasValue && handle.job?.maxAttempts === 1) this.#passed = 'all';
+    // A reader that leaves early, such as `head`, must not end the wait. `#write` sees every error.
+    process.stdout.removeAllListeners('error').on('error', () => undefined);
+  }
+
+  /** Resolves after the job's end. @throws CommandError if the job has succeeded or is replayed, but its output cannot be given */
+  async copy(): Promise<void> {
+    if (this.handle.job?.state === 'completed') await this.#prepareReplay();
+    await this.#copyFiles();
+    try {
+      await this.#finish(await this.handle.outcome);
+    } finally {
+      this.#free();
+    }
+  }
+
+  /** Output that cannot be replayed has had its only reader, and the script's next step may need the room at once. */
+  #free(): void {
+    try {
+      freeUnreplayable(this.#folder, this.handle.jobId);
+    } catch {
+      // The broker frees it when the script has ended.
+    }
+  }
+
+  async #finish(outcome: JobOutcome): Promise<void> {
+    const stdout = stdoutOf(outcome);
+    const isFailureReplayed = this.isRecorded && outcome.state !== 'completed';
+    if (stdout === undefined) {
+      if (isFailureReplayed && this.#isCutOff) throw await this.#failureNotWhole();
+      // Only the executor gives this type. A program that meets a full disk has an exit code.
+      if (outcome.state !== 'completed' && outcome.error.type === 'disk_full')
+        await reportUndelivered(this.client, this.step, this.handle.jobId);
+      return;
+    }
+    if (this.#run === 0 && stdout.hasStderr) this.#note(`the standard error of step "${this.step.name}" is not kept`);
+    const delivery = await this.#printRest(stdout);
+    if (isFailureReplayed && delivery !== 'whole') throw await this.#failureNotWhole();
+    if (outcome.state !== 'completed') {
+      if (delivery !== 'lost' || stdout.loss === undefined) return;
+      this.#note(`a part of the output of step "${this.step.name}" is lost: ${stdout.loss}`);
+      return await reportUndelivered(this.client, this.step, this.handle.jobId);
+    }
+    if (delivery === 'differs')
+      throw await this.#undelivered(
+        'ran again with other output after a part was passed on; for its last output, retry the script',
+      );
+    if (delivery === 'lost') throw await this.#notWhole(stdout);
+    const { loss, whole, bytes } = stdout;
+    if (this.step.parent === undefined || loss === undefined || whole !== undefined) return;
+    if (this.#wholeRun(bytes) === undefined)
+      this.#note(`step "${this.step.name}" cannot be replayed, as its output is not kept: ${loss}; ${USE_A_FILE}`);
+  }
+
+  /** Lets a message begin on a line of its own. */
+  endLine(): void {
+    if (this.#isInLine) process.stderr.write('\n');
+    this.#isInLine = false;
+  }
+
+  /** The files are preferred, because they keep the order of the two streams. */
+  async #prepareReplay(): Promise<void> {
+    const stdout = stdoutOf(await this.handle.outcome);
+    this.#passed = this.#wholeRun(stdout?.bytes);
+    if (this.#passed === undefined && stdout?.whole === undefined) throw await this.#notWhole(stdout);
+  }
+
+  async #copyFiles(): Promise<void> {
+    const ending = new AbortController();
+    const end = (): void => ending.abort();
+    this.handle.outcome.then(end, end);
+    const reader = new OutputReader(this.#folder, this.handle.jobId);
+    try {
+      for (;;) {
+        const isLast = ending.signal.aborted;
+        for (const part of reader.read()) await this.#show(part);
+        if (isLast) return;
+        await wait(POLL_MS, undefined, { signal: ending.signal }).catch(() => undefined);
+      }
+    } finally {
+      reader.close();
+    }
+  }
+
+  async #show(part: OutputPart): Promise<void> {
+    if (part.kind === 'run') this.#readBytes = 0;
+    else this.#readBytes += part.kind === 'bytes' ? part.bytes.length : (part.bytes ?? UNKNOWN_GAP_BYTES);
+    // These bytes are safe in memory, and the write may block for long.
+    if (this.#readBytes >= NOTED_FROM_BYTES)
+      writeReadPosition(this.#folder, this.handle.jobId, this.#run, this.#readBytes);
+    await this.#pass(part);
+  }
+
+  async #pass(part: OutputPart): Promise<void> {
+    if (part.kind === 'run') {
+      this.#run = part.run;
+      this.#isMixed ||= this.#printedBytes > 0;
+    } else if (part.kind === 'gap') {
+      this.#note(gapText(part, this.step.parent !== undefined));
+      if (this.#passed !== 'all' || (this.isRecorded && this.#isInStderrOnly(part))) return;
+      this.#passed = undefined;
+      this.#isCutOff = true;
+    } else if (part.stream === 'stderr' || (!this.#isMixed && [this.#run, 'all'].includes(this.#passed ?? ''))) {
+      await this.#write(part.stream, part.bytes);
+    }
+  }
+
+  /** For a job that has ended. Where standard output is lost, the job is marked, or the gap has no size. */
+  #isInStderrOnly({ bytes }: { readonly bytes?: number }): boolean {
+    return bytes !== undefined && !isUnreplayable(this.#folder, this.handle.jobId);
+  }
+
+  /** Prints nothing unless the last run's output is kept whole, and begins with what was printed. */
+  async #printRest({ bytes, whole }: Stdout): Promise<'whole' | 'differs' | 'lost'> {
+    if (this.#printedBytes > bytes) return 'differs';
+    if (whole === undefined) {
+      if (!this.#isMixed && this.#printedBytes === bytes) return 'whole';
+      if (this.#wholeRun(bytes) === undefined) return 'lost';
+    }
+    const head = createHash('sha256');
+    let unchecked = this.#printedBytes;
+    for (const chunk of whole === undefined ? this.#keptStdout() : [whole]) {
+      const repeated = chunk.subarray(0, unchecked);
+      unchecked -= repeated.length;
+      if (repeated.length > 0) {
+        head.update(repeated);
+        if (unchecked === 0 && !head.digest().equals(this.#printed.copy().digest())) return 'differs';
+      }
+      await this.#write('stdout', chunk.subarray(repeated.length));
+    }
+    return unchecked === 0 && this.#printedBytes === bytes ? 'whole' : 'lost';
+  }
+
+  *#keptStdout(): Generator<Buffer> {
+    for (const part of readOutput(this.#folder, this.handle.jobId))
+      if (part.kind === 'bytes' && part.stream === 'stdout') yield part.bytes;
+  }
+
+  /** The last run, if its files have this much standard output. A gap may be in standard error only. */
+  #wholeRun(bytes: number | undefined): number | undefined {
+    let run: number | undefined;
+    let kept = 0;
+    for (const part of readOutput(this.#folder, this.handle.jobId)) {
+      if (part.kind === 'run') run = part.run;
+      if (part.kind === 'bytes' && part.stream === 'stdout') kept += part.bytes.length;
+    }
+    return kept === bytes ? run : undefined;
+  }
+
+  async #write(stream: OutputStream, bytes: Buffer): Promise<void> {
+    if (bytes.length === 0) return;
+    if (stream === 'stdout') {
+      this.#printedBytes += bytes.length;
+      this.#printed.update(bytes);
+    }
+    if (stream === 'stderr' || process.stdout.isTTY) this.#isInLine = bytes.at(-1) !== LINE_FEED;
+    const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) => {
+      process[stream].write(bytes, resolve);
+    });
+    if (error && stream === 'stdout' && error.code !== 'EPIPE')
+      throw await this.#undelivered(`cannot write to standard output: ${error.message}`);
+    // Writes to a file never wait, and would keep the connection from its turn.
+    await nextRound();
+  }
+
+  #note(text: string): void {
+    this.endLine();
+    remark(`reelhost: ${text}`);
+  }
+
+  async #notWhole(stdout: Stdout | undefined): Promise<CommandError> {
+    const why = stdout?.loss === undefined ? '' : `: ${stdout.loss}`;
+    const more =
+      this.step.parent === undefined
+        ? 'outside a job, only max_output_bytes are kept'
+        : await startAfresh(this.client, this.step.parent);
+    return await this.#undelivered(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
+  }
+
+  /** A program such as `diff` exits with 1 although its output is what the script needs. */
+  #failureNotWhole(): Promise<CommandError> {
+    return this.#undelivered('has failed before, and its output is no longer whole; a retry runs it again');
+  }
+
+  async #undelivered(what: string): Promise<CommandError> {
+    await reportUndelivered(this.client, this.step, this.handle.jobId);
+    this.endLine();
+    return new CommandError(ExitCode.unexpected, `step "${this.step.name}" ${what}`);
+  }
+}
+
+/** Undefined if the command did not end by itself. */
+function stdoutOf(outcome: JobOutcome): Stdout | undefined {
+  const fields = fieldsOf(outcome.state === 'completed' ? outcome.result : outcome.error.details);
+  const text = fields['stdout'];
+  if (typeof text !== 'string') return undefined;
+  const isWhole = fields['stdoutTruncated'] !== true && fields['stdoutNotUtf8'] !== true;
+  return {
+    bytes: numberOf(fields['stdoutBytes']) ?? Buffer.byteLength(text),
+    whole: isWhole ? Buffer.from(text) : undefined,
+    hasStderr: Boolean(textOf(fields['stderr'])),
+    loss: textOf(fields['outputNotKept']) ?? undefined,
+  };
+}

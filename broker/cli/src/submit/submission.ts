@@ -1,0 +1,172 @@
+/** Turns the words and flags of `submit` into jobs. What is wrong without a host is refused before one starts. */
+import { TWO_INPUTS } from '@reelhost/daemon/internal';
+import { type BrokerClient, raw } from '@reelhost/sdk';
+import { inspect, requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { stepOf } from '../client/steps/step-request.js';
+import { usage } from '../exit-codes.js';
+import { hasUndecodedArgument } from '../run/environment.js';
+import { remark } from '../terminal/terminal.js';
+import { countJobs, parseArgumentLines, readInput } from './arguments.js';
+import { commandBatch } from './command-batch.js';
+import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
+import { mapLines } from './command-list.js';
+import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
+import { stdinFrom, stepStdinFrom, warnOfDroppedInput } from './job-stdin.js';
+import {
+  carriedValues,
+  type EnvFlags,
+  namesOf,
+  readEnvFlags,
+  requireAllowed,
+  warnOfOtherValues,
+} from './job-variables.js';
+import { ownLogWarnings } from './log-in-inputs.js';
+import { readBatchOperands, readOperands } from './operands.js';
+import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
+import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
+import { meansTask, withCommandHint } from './task-or-command.js';
+import { warnOfUnappliedEdits } from './unapplied-edits.js';
+
+export interface SubmissionFlags extends CommandFlags {
+  readonly jsonl?: string;
+  readonly batch?: string;
+  readonly env?: readonly string[];
+  readonly stdin?: string;
+}
+
+export interface Submission {
+  readonly task: string;
+  readonly inputs: readonly Input[];
+  /** What each job gets outside the journal. */
+  readonly order: Order | undefined;
+  readonly demands?: TaskFacts['demands'];
+  readonly isSent?: TaskFacts['isSent'];
+  /** Set if no executor serves the task now. */
+  readonly warning?: string | undefined;
+}
+
+type OpenHost = () => Promise<BrokerClient>;
+
+/** The default of the broker's `max_live_jobs`. Only for more lines is the host asked before they are parsed. */
+const USUAL_LIVE_JOBS = 200_000;
+
+/** Undefined for a batch without lines. @throws CommandError */
+export async function readSubmission(
+  words: readonly string[],
+  isAfterSeparator: boolean,
+  flags: SubmissionFlags,
+  openHost: OpenHost,
+): Promise<Submission | undefined> {
+  if (hasUndecodedArgument()) throw usage('an argument is not UTF-8, which all arguments of a job must be');
+  const env = readEnvFlags(flags.env);
+  const step = stepOf(flags);
+  const stdin =
+    flags.stdin === undefined ? undefined : step ? stepStdinFrom(flags.stdin, step) : stdinFrom(flags.stdin);
+  if (flags.batch === '-' && flags.stdin === '-') throw usage('standard input can hold --batch or --stdin, not both');
+  if (flags.batch !== undefined && (words.length === 0 || isAfterSeparator)) {
+    const { inputs, environment } = commandBatch(await readBatch(flags.batch, openHost), words, env, flags);
+    if (inputs.length === 0) return undefined;
+    if (flags.mergeOutput === true) requireCurrentRelease(await openHost(), '--merge-output');
+    return { task: await serveCommands(await openHost(), flags), inputs, order: { environment, stdin } };
+  }
+  const isBatch = flags.jsonl !== undefined;
+  const isStep = flags.step !== undefined;
+  // A step must mean the same in each attempt, whichever programs and tasks exist by then.
+  if (isAfterSeparator && (isStep || !(await meansTask(words, env, flags, openHost)))) {
+    if (isBatch)
+      throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; for commands, use --batch');
+    const order = { ...commandOrder(words, env, flags), stdin };
+    const input = stdin === undefined && words.find((word) => /^\/dev\/(?:stdin|fd\/0)$/.test(word));
+    if (input) remark(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
+    else if (step && stdin === undefined) warnOfDroppedInput(step);
+    return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
+  }
+  refuseOutputs(flags);
+  if (flags.mergeOutput === true) throw usage('--merge-output is only for a command, which goes after "--"');
+  const [task = '', ...operands] = words;
+  if (/^\{|^$/.test(task)) throw usage('name the task first: reelhost submit TASK [JSON]');
+  if (flags.stdin === '-' && (flags.jsonl ?? operands[0]) === '-')
+    throw usage('standard input can hold the arguments or --stdin, not both');
+  if (isBatch && operands.length > 0) throw usage('give the arguments after the task or with --jsonl, not both');
+  const batch = flags.jsonl === undefined ? undefined : parseArgumentLines(await readBatch(flags.jsonl, openHost));
+  if (batch?.length === 0) return undefined;
+  const jobsFor = await readJobs(task, operands, flags.batch, openHost);
+  if (jobsFor === undefined) return undefined;
+  const client = await openHost();
+  const found = await lookUpTask(client, task, !isStep);
+  // This comes first, because an unapplied edit may be why the arguments do not fit.
+  await warnOfUnappliedEdits(found);
+  const facts = found.isNamed
+    ? found
+    : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
+  const inputs: readonly Input[] = batch ?? jobsFor(facts);
+  for (const { args, line } of inputs) requireArguments(task, facts, args, line ? `line ${line}: ` : '');
+  for (const { args } of inputs) refuseDescriptorsIn(args.text);
+  refuseDescriptors(Object.values(env.templates));
+  if (facts.sentPaths !== undefined) for (const warning of ownLogWarnings(facts.sentPaths, inputs)) remark(warning);
+  const takesInput = facts.takesOrders && facts.hasStdin !== true && operands[0] !== '-';
+  if (step && stdin === undefined && takesInput) warnOfDroppedInput(step);
+  return {
+    task,
+    inputs,
+    order: taskOrder(requireStateDir(client), task, facts, env, stdin),
+    warning: isStep && !facts.isUnknown ? undefined : facts.warning,
+    demands: facts.demands,
+    isSent: facts.isSent,
+  };
+}
+
+/** The jobs of a task's words: one, or one for each line of `batch`. Undefined if that has no lines. */
+async function readJobs(
+  task: string,
+  operands: readonly string[],
+  batch: string | undefined,
+  openHost: OpenHost,
+): Promise<((facts: TaskFacts) => Input[]) | undefined> {
+  if (batch === undefined) {
+    const argsFor = await readOperands(task, operands);
+    return (facts) => [{ args: argsFor(facts) }];
+  }
+  const fillerFor = readBatchOperands(task, operands);
+  const lines = await readBatch(batch, openHost);
+  if (countJobs(lines) === 0) return undefined;
+  return (facts) => {
+    const fill = fillerFor(facts);
+    return mapLines(lines, (lineText, line) => ({ args: fill(lineText), line, lineText }));
+  };
+}
+
+async function readBatch(file: string, openHost: OpenHost): Promise<string> {
+  const text = await readInput(file);
+  const jobs = countJobs(text);
+  if (jobs > USUAL_LIVE_JOBS) {
+    const limit = Number((await inspect(await openHost(), 'stats')).data.limits['max_live_jobs']);
+    if (jobs > limit)
+      throw usage(`the input has ${jobs} lines, but at most ${limit} jobs can wait; split it. No job was submitted.`);
+  }
+  return text;
+}
+
+/** Undefined if the task's jobs bring nothing along. */
+function taskOrder(
+  stateDir: string,
+  task: string,
+  facts: TaskFacts,
+  env: EnvFlags,
+  stdin: Order['stdin'],
+): Order | undefined {
+  const given = namesOf(env);
+  if (stdin !== undefined && facts.hasStdin === true) throw usage(`${task}: ${TWO_INPUTS}`);
+  if (given.length > 0 || stdin !== undefined) {
+    if (facts.isSent) throw usage(`${task} runs on other hosts, which take no --env or --stdin`);
+    if (!facts.takesOrders)
+      throw usage(facts.warning ?? `--env and --stdin need a [[task]] on a host of 0.3.0 or later; ${task} is not one`);
+    openOrders(stateDir);
+    requireAllowed(task, given, facts);
+  }
+  const passed = facts.takesOrders && ownsHost(stateDir) ? carriedValues(facts) : {};
+  const inherited = Object.fromEntries(Object.entries(passed).filter(([name]) => !given.includes(name)));
+  const brought = [...given, ...Object.keys(inherited)];
+  warnOfOtherValues(facts, brought);
+  return brought.length === 0 && stdin === undefined ? undefined : { environment: { ...env, inherited }, stdin };
+}

@@ -1,0 +1,109 @@
+/** `reelhost submit --step`: submits one job, or gets the recorded one, and ends as that job does. */
+import { createHash, type Hash } from 'node:crypto';
+import { constants } from 'node:os';
+import { isCommandTask } from '@reelhost/daemon/internal';
+import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@reelhost/sdk';
+import { interruptSignal } from '../client/caller/interrupt-signal.js';
+import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
+import { INTERRUPTED } from '../client/progress/job-progress.js';
+import { awaitJobs } from '../client/progress/job-wait.js';
+import {
+  asStepError,
+  deliverResult,
+  endingWithSignal,
+  type Step,
+  stepFailure,
+  stepTerms,
+  stoppedStepCode,
+  warnIfStale,
+} from '../client/steps/step-request.js';
+import { executorWarnings } from '../client/steps/step-warnings.js';
+import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
+import { ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { endOf, printResult } from '../wait/job-end.js';
+import { namesOf } from './job-variables.js';
+import { type Input, type Order, withOrder } from './order-writer.js';
+import { StepOutput } from './step-output.js';
+
+export interface EnqueuedStep {
+  readonly handle: JobHandle;
+  /** The job is that of an earlier attempt of the parent. */
+  readonly isRecorded: boolean;
+}
+
+/** @throws CommandError, BrokerError */
+export async function enqueueStep(
+  client: BrokerClient,
+  step: Step,
+  request: EnqueueRequest & Pick<Input, 'args'>,
+  order: Order | undefined,
+): Promise<EnqueuedStep> {
+  const input = createHash('sha256');
+  const hashed = order?.stdin === undefined ? order : { ...order, stdin: hashing(order.stdin, input) };
+  const enqueue = async (id?: string, discardOrder?: () => void): Promise<EnqueuedStep> => {
+    const { argv, mergeOutput } = order?.command ?? {};
+    const { named = {}, templates = {} } = order?.environment ?? {};
+    const variables = Object.entries({ ...named, ...templates }).sort(([a], [b]) => (a < b ? -1 : 1));
+    const work = [argv, mergeOutput, process.cwd(), variables, input.digest('hex')];
+    const handle = await enqueueJob(client, { ...request, ...stepTerms(step, work), ...(id !== undefined && { id }) });
+    // Without an order the id is not known here. A recorded job has ended already.
+    const isRecorded = id === undefined ? typeof handle.job?.completedAt === 'number' : handle.jobId !== id;
+    if (isRecorded) discardOrder?.();
+    return { handle, isRecorded };
+  };
+  try {
+    return await withOrder(client, hashed, (submit) => submit(enqueue));
+  } catch (error) {
+    const given = { variables: order ? namesOf(order.environment) : [], hasStdin: order?.stdin !== undefined };
+    const work = { ...order?.command, ...given, task: request.task, args: request.args.value(), cwd: process.cwd() };
+    throw await asStepError(client, step, work, error);
+  }
+}
+
+async function* hashing(chunks: AsyncIterable<Buffer>, hash: Hash): AsyncGenerator<Buffer> {
+  for await (const chunk of chunks) {
+    hash.update(chunk);
+    yield chunk;
+  }
+}
+
+/** @returns the exit code of a command, else 0 or 1; outside a job 130 after Ctrl-C @throws CommandError */
+export async function awaitStep(
+  client: BrokerClient,
+  step: Step,
+  { handle, isRecorded }: EnqueuedStep,
+  { task, json }: { readonly task: string; readonly json: boolean },
+): Promise<number> {
+  const isCommand = isCommandTask(task);
+  if (isRecorded) await warnIfStale(client, handle.jobId);
+  const output = isCommand && !json ? new StepOutput(client, step, handle, isRecorded) : undefined;
+  const ended = Promise.all([handle.outcome, output?.copy()]);
+  if (step.parent === undefined) {
+    const interrupt = interruptSignal({ until: ended });
+    await awaitJobs(client, {
+      jobs: [handle],
+      ended,
+      interrupt,
+      cancels: true,
+      line: undefined,
+      show: () => undefined,
+    });
+    if (interrupt.aborted) return INTERRUPTED;
+  } else await endingWithSignal(client, handle.jobId, ended);
+  const [outcome] = await ended;
+  const end = endOf(handle.jobId, outcome);
+  if (output === undefined) await deliverResult(client, step, handle.jobId, () => printResult(end, json));
+  for (const warning of executorWarnings(client, new Map([[handle.jobId, `step "${step.name}"`]]))) remark(warning);
+  if (end.error === undefined) return ExitCode.done;
+  output?.endLine();
+  remark(stepFailure(step, end.error));
+  return (isRecorded && stoppedStepCode(end.error)) || (isCommand && exitCodeOf(end.error)) || ExitCode.unexpected;
+}
+
+/** As a shell reports it. */
+function exitCodeOf({ details }: OutcomeError): number | null {
+  const { exitCode, signal } = fieldsOf(details);
+  const number: number | undefined = constants.signals[textOf(signal) as NodeJS.Signals];
+  return number === undefined ? numberOf(exitCode) : 128 + number;
+}

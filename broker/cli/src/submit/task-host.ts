@@ -1,0 +1,208 @@
+/** Connects to a host for jobs of any task, and finds out whether it serves a task. */
+import { existsSync, realpathSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { JobDemands } from '@reelhost/daemon/internal';
+import { nearest } from '@reelhost/daemon/nearest';
+import type { BrokerClient, RawJson } from '@reelhost/sdk';
+import { asCommandError } from '../client/connect/broker-access.js';
+import { inspect, isEarlierRelease, requireStateDir } from '../client/connect/connection.js';
+import { INTERNAL, mayServe } from '../client/health/part-tasks.js';
+import { type HostChoice, keepHost, openHost } from '../client/host/local-host.js';
+import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/state-dir/status-file.js';
+import { openJobHost, reportIfUnstored, stepOf } from '../client/steps/step-request.js';
+import { hasChanged } from '../config/config-source.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import { configPath, hostPaths } from '../config/paths.js';
+import { fieldsOf, listOf } from '../core/json-fields.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { readDemands } from './job-demands.js';
+
+/** How long a new executor gets to register, before a task is called unserved. */
+const REGISTER_WITHIN_MS = 10_000;
+/** The most that waiting for the broker's replies adds to that. */
+const MAX_LATE_REPLIES_MS = 30_000;
+const LOOK_EVERY_MS = 100;
+const MAX_NAMES_SHOWN = 10;
+const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
+
+/** What the host knows of a task. */
+export interface TaskFacts {
+  /** Set if no executor serves it now. */
+  readonly warning?: string;
+  /** No executor that the host starts is still to come. */
+  readonly isUnknown: boolean;
+  /** The placeholders of a command task that have no default. */
+  readonly required: readonly string[];
+  /** What its `{uses.…}` and `{after.…}` need. */
+  readonly demands?: JobDemands | undefined;
+  /** Its jobs read their dependencies on standard input. */
+  readonly hasStdin?: boolean;
+  /** With the names of its inputs. Undefined unless it is a command task that is served now. */
+  readonly placeholders?: readonly string[];
+  /** It is served, or declared in the configuration in force. */
+  readonly isNamed: boolean;
+  /** An executor on a shared socket serves it. */
+  readonly isForeign?: boolean;
+  /** It is a `[[task]]` with `gateway`. */
+  readonly isSent?: boolean;
+  /** The arguments of such a task that name inputs, each with its default or null. */
+  readonly sentPaths?: Readonly<Record<string, unknown>>;
+  /** Its jobs can bring variables and standard input. */
+  readonly takesOrders: boolean;
+  /** Null if this user cannot read the host's state. */
+  readonly up: UpStatus | null;
+  /** Those that serve it, or may do so once they have connected. */
+  readonly parts: readonly UpPartStatus[];
+}
+
+/** Connects to the host that runs, or starts one. @throws CommandError */
+export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
+  const client = await openHost({ ...options, needsFfmpeg: false }, remark);
+  if (options.attached !== true) warnOfOtherConfig(requireStateDir(client), configPath(options.config));
+  return client;
+}
+
+/** A host keeps the file that it started with, in which the task may be missing or another program. */
+function warnOfOtherConfig(stateDir: string, wanted: string): void {
+  const up = readUpStatus(stateDir);
+  if (up?.source === undefined || !isUpAlive(up)) return;
+  // After `up --config FILE`, nobody expects the default file.
+  const isExpected = Boolean(process.env['REELHOST_CONFIG']) || (up.config === LOCAL_HOST && existsSync(wanted));
+  const real = (file: string): string => (existsSync(file) ? realpathSync(file) : file);
+  if (!isExpected || real(up.source.file) === real(wanted)) return;
+  const used = up.source.digest === null ? 'no configuration' : up.source.file;
+  remark(`warning: the running host uses ${used}, not ${wanted}; to switch, stop it first: reelhost stop --wait`);
+}
+
+/** The same for the time of `use`. */
+export function withTaskHost<T>(
+  options: HostChoice,
+  use: (client: BrokerClient, releaseHost: () => void) => Promise<T>,
+): Promise<T> {
+  return withTaskHostOnDemand(options, async (open, releaseHost) => use(await open(), releaseHost));
+}
+
+/**
+ * Connects at the first call of `open`, so that a mistake found before starts no host. A host that ends is started
+ * again until `releaseHost` is called. Call that before waiting for jobs, or the wait would undo `reelhost stop`.
+ */
+export async function withTaskHostOnDemand<T>(
+  options: HostChoice & { readonly step?: string },
+  use: (open: () => Promise<BrokerClient>, releaseHost: () => void) => Promise<T>,
+): Promise<T> {
+  let client: BrokerClient | undefined;
+  let release: (() => void) | undefined;
+  const open = async (): Promise<BrokerClient> => {
+    if (stepOf(options)?.parent !== undefined) {
+      client ??= await openJobHost(options);
+      return client;
+    }
+    client ??= await openTaskHost(options);
+    release ??= keepHost(client, { ...options, needsFfmpeg: false }, remark);
+    return client;
+  };
+  try {
+    return await use(open, () => release?.());
+  } catch (error) {
+    if (client !== undefined) await reportIfUnstored(client, stepOf(options), error);
+    throw asCommandError(error);
+  } finally {
+    release?.();
+    await client?.close();
+  }
+}
+
+/** Waits a little for executors that have just started. Without `awaitsAny`, only for that of a `[[task]]`. */
+export async function lookUpTask(client: BrokerClient, task: string, awaitsAny = true): Promise<TaskFacts> {
+  // On a slow disk, a broker listens long after its executors have started, and its replies to them are late too.
+  let listensSince: number | undefined;
+  let repliesMs = 0;
+  for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
+    const sentAt = Date.now();
+    const { data: runtimes } = await inspect(client, 'runtimes');
+    const up = readUpStatus(requireStateDir(client));
+    const all = up?.parts ?? [];
+    const own = all.filter(({ name }) => name === `task ${task}`);
+    const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
+    if (servers.length > 0) {
+      const { required, placeholders, inputs, demands, hasStdin, sentTo, sentPaths } =
+        servers.at(-1)?.tasks[task]?.attributes ?? {};
+      const facts = {
+        ...{ up, isUnknown: false, isNamed: true, isForeign: servers.some(({ foreign }) => foreign) },
+        parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),
+        takesOrders: servers.every(({ software }) => READS_ORDERS.test(software ?? '')),
+      };
+      if (sentTo !== undefined)
+        return { ...facts, isSent: true, sentPaths: fieldsOf(sentPaths), required: listOf(required).map(String) };
+      if (placeholders === undefined) return { ...facts, required: [] };
+      return {
+        ...facts,
+        demands: readDemands(demands),
+        hasStdin: hasStdin === true,
+        required: listOf(required).map(String),
+        placeholders: [...listOf(placeholders), ...listOf(inputs)].map(String),
+      };
+    }
+    const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);
+    const absent = all.filter((part) => part.executor && !ready.includes(part.executor) && mayServe(part, task));
+    const isLoading = absent.length > 0;
+    if (isLoading) listensSince ??= await inspect(client, 'stats').then(({ data }) => Date.now() - data.uptime_ms);
+    repliesMs = Math.min(repliesMs + Date.now() - sentAt, MAX_LATE_REPLIES_MS);
+    const isNew = ({ since, restarts }: UpPartStatus): boolean =>
+      restarts === 0 &&
+      Date.now() - repliesMs < Math.min(Math.max(since, listensSince ?? 0), askedAt) + REGISTER_WITHIN_MS;
+    if (absent.some(isNew) && (awaitsAny || own.length > 0)) continue;
+    const declared = all.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
+    const served = runtimes.flatMap(({ tasks }) => Object.keys(tasks));
+    const names = [...new Set([...served, ...declared])].filter((name) => !INTERNAL.test(name)).sort();
+    const isNamed = own.length > 0;
+    const guess = isLoading && (isNamed || names.length === 0) ? [] : [adviceFor(task, names)];
+    const unloaded = isNamed ? undefined : await adviceToReload(task, up);
+    const advice = unloaded ?? [...(isLoading ? [describeAbsent(absent)] : []), ...guess].join('; ');
+    return {
+      ...{ up, isNamed, isUnknown: !isLoading, required: [] },
+      warning: `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`,
+      parts: isNamed ? own : absent.filter(({ name }) => name.startsWith('executor ')),
+      takesOrders: isNamed && !isEarlierRelease(client),
+    };
+  }
+}
+
+/** Only the log has what an executor printed before it ended, such as a traceback. */
+function describeAbsent(parts: readonly UpPartStatus[]): string {
+  const names = parts.map(({ name, lastExit }) =>
+    lastExit ? `${name}, which last ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}` : name,
+  );
+  const command = parts.some(({ lastExit }) => lastExit) ? 'logs' : 'status';
+  return `not connected: ${names.join(', ')} (see: reelhost ${command})`;
+}
+
+/** Undefined unless the host's file has an edit that may bring the task. */
+async function adviceToReload(task: string, up: UpStatus | null): Promise<string | undefined> {
+  if (up?.source === undefined || !hasChanged(up.source)) return undefined;
+  const { file } = up.source;
+  const { readConfig } = await import('../config/config.js');
+  const config = await readConfig(hostPaths({ config: file })).catch(() => undefined);
+  if (config?.task.some(({ name }) => name === task)) return `it is in ${file}, but not applied yet: reelhost reload`;
+  const mayBringIt = config === undefined || config.executor.some(({ command }) => command !== undefined);
+  return mayBringIt ? `${file} has changed since the host read it; to apply it: reelhost reload` : undefined;
+}
+
+/** The nearest name, also for `stt` in place of `acme.stt.v1`; else what there is. */
+export function adviceFor(task: string, names: readonly string[]): string {
+  const typed = task.toLowerCase();
+  const meant = nearest(typed, names) ?? names.find((name) => typed.length > 2 && name.toLowerCase().includes(typed));
+  if (meant !== undefined) return `did you mean ${meant}?`;
+  if (names.length === 0) return 'add a [[task]] or an [[executor]] to the configuration, then: reelhost reload';
+  return `this host has: ${names.slice(0, MAX_NAMES_SHOWN).join(', ')}${names.length > MAX_NAMES_SHOWN ? ', …' : ''}`;
+}
+
+/** `where` begins the message. @throws CommandError usage if the job could only fail */
+export function requireArguments(task: string, { required, isSent }: TaskFacts, args: RawJson, where = ''): void {
+  const given = required.length === 0 ? [] : Object.keys(fieldsOf(args.value()));
+  const missing = required.filter((name) => !given.includes(name)).map((name) => `"${name}"`);
+  if (missing.length === 0) return;
+  const advice = isSent === true ? '; for jobs without a file, add inputs = [] to its [[task]]' : '';
+  throw new CommandError(ExitCode.usage, `${where}${task} needs ${missing.join(', ')} in its arguments${advice}`);
+}

@@ -1,0 +1,111 @@
+/**
+ * Decides whether the words after `submit --` name a task or a command. Up to 0.2.0 they were always `TASK [JSON]`, and
+ * the job waited for an executor that connected later. `TASK JSON` keeps that meaning. A name alone keeps it if the host
+ * or its journal knows the task, and is a command otherwise.
+ */
+import type { BrokerClient } from '@reelhost/sdk';
+import { codeOf, inspect } from '../client/connect/connection.js';
+import { readHistory } from '../client/jobs/history.js';
+import { commandLine } from '../client/jobs/queued-command.js';
+import { readSchedules } from '../client/jobs/schedule-list.js';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { isJsonObject } from './arguments.js';
+import { type CommandFlags, SHELL_TEXT, whyNoProgram } from './command-job.js';
+import { type EnvFlags, namesOf } from './job-variables.js';
+import { lookUpTask, type TaskFacts } from './task-host.js';
+
+/** Flags that came with commands, so no older script has them. */
+const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
+/** As in `acme.transcribe.v1`. */
+const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
+/** The newest jobs of a name that the broker has not recorded as a task. */
+const JOBS_READ = 100;
+
+type TaskFlags = CommandFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
+
+/** `hasOperands`: words such as `key=value` follow the name, and may fill its placeholders. */
+export async function meansTask(
+  words: readonly string[],
+  env: EnvFlags,
+  flags: TaskFlags,
+  openHost: () => Promise<BrokerClient>,
+  hasOperands = false,
+): Promise<boolean> {
+  const [name = '', json] = words;
+  const { jsonl, stdin } = flags;
+  if (name === '' || words.length > 2 || (json !== undefined && !/^\s*\{|^-$/.test(json))) return false;
+  const hasArguments = (json ?? jsonl) !== undefined;
+  const isNewForm = namesOf(env).length > 0 || NEW_FLAGS.some((flag) => flags[flag] !== undefined);
+  if (whyNoProgram(name, env) !== null) {
+    if (hasArguments ? !/^[.~]{0,2}\//.test(name) : !isNewForm && VERSIONED_KEY.test(name)) return true;
+    const client = await openHost();
+    const facts = await lookUpTask(client, name);
+    if (facts.isNamed || (!isNewForm && mayBeLoading(name, facts))) return true;
+    return (await journalUse(client, name)) !== 'none';
+  }
+  if (jsonl === undefined && (stdin !== undefined || namesOf(env).length > 0)) return false;
+  const hasTaskArguments = json === undefined ? hasArguments : json === '-' || isJsonObject(json);
+  if (isNewForm || !hasTaskArguments || name.includes('/')) {
+    const client = await openHost();
+    const { isNamed, isForeign, required } = await lookUpTask(client, name);
+    if (!hasArguments && !hasOperands && required.length > 0) return false;
+    const use = isForeign ? 'foreign' : isNamed ? 'served' : await journalUse(client, name);
+    if (use === 'none') return false;
+    if (use !== 'served') {
+      const task = use === 'foreign' ? 'of another user of the socket' : 'that waits for an executor';
+      const advice = `for the task, leave out "--"; for the program, write: -- env ${commandLine(words)}`;
+      throw new CommandError(ExitCode.usage, `${name} is a program, and also a task ${task}; ${advice}`);
+    }
+  }
+  remark(
+    `note: this submits the task ${name}; for the program, write: -- env ${name}${json === undefined ? '' : ' …'}`,
+  );
+  return true;
+}
+
+/** An executor that is still at its first start has not told its tasks yet. */
+function mayBeLoading(name: string, { parts }: TaskFacts): boolean {
+  const isStarting = parts.some(({ restarts, phase }) => restarts === 0 && phase === 'running');
+  return isStarting && !SHELL_TEXT.test(name) && !/[/=]/.test(name);
+}
+
+/**
+ * `awaited`: jobs or schedules name the task, but none has run, so a missing `--` may have made them.
+ * `foreign`: another user had a part in each that has run, and must not turn the owner's command into a task.
+ */
+async function journalUse(client: BrokerClient, task: string): Promise<'served' | 'foreign' | 'awaited' | 'none'> {
+  if (await isRecordedTask(client, task)) return 'served';
+  const { jobs } = await readHistory(client, { limit: JOBS_READ, tasks: [task] });
+  if (jobs.some(({ startedAt }) => startedAt !== null)) {
+    const { data } = await inspect(client, 'jobs', { limit: JOBS_READ, tasks: [task] });
+    const started = data.filter(({ started_at }) => started_at);
+    return started.length > 0 && started.every(({ foreign }) => foreign) ? 'foreign' : 'served';
+  }
+  if (jobs.some(({ state }) => state === 'waiting')) return 'awaited';
+  return (await readSchedules(client)).some((schedule) => schedule.task === task) ? 'awaited' : 'none';
+}
+
+async function isRecordedTask(client: BrokerClient, task: string): Promise<boolean> {
+  try {
+    return (await inspect(client, 'tasks', { tasks: [task] })).data.includes(task);
+  } catch (error) {
+    // Brokers before 0.5.0 record no names.
+    if (codeOf(error) === 'invalid_inspect') return false;
+    throw error;
+  }
+}
+
+/** Completes the warning of an unknown task: after `--` it may be a misspelt program, and otherwise `--` may be missing. */
+export function withCommandHint(
+  warning: string,
+  words: readonly string[],
+  isAfterSeparator: boolean,
+  env: EnvFlags,
+): string {
+  const problem = whyNoProgram(words[0] ?? '', env);
+  if (isAfterSeparator) return problem === null ? warning : `${problem}, so it is submitted as a task\nBut ${warning}`;
+  return problem === null
+    ? `${warning}\nTo run the program: reelhost submit -- ${words.length === 1 ? 'env ' : ''}${commandLine(words)}`
+    : warning;
+}

@@ -1,0 +1,26 @@
+/** Warns at `submit` if the job will run with an older configuration or script than the one on the disk. */
+import { answersSoon } from '@reelhost/daemon/internal';
+import { enclosingJob } from '../client/caller/enclosing-job.js';
+import { editedScriptWarnings } from '../client/health/edited-scripts.js';
+import { configChanged } from '../client/health/part-troubles.js';
+import { printSetupWarnings } from '../client/health/setup-warnings.js';
+import type { Trouble } from '../client/health/trouble.js';
+import { isUpAlive, type UpStatus } from '../client/state-dir/status-file.js';
+import { hasOtherText } from '../config/config-source.js';
+import { LOCAL_HOST } from '../config/local-host-config.js';
+import type { TaskFacts } from './task-host.js';
+
+export async function warnOfUnappliedEdits({ up, parts, isNamed }: TaskFacts): Promise<void> {
+  // An unknown task has its own advice to reload. The jobs of a stopping host wait for a start that reads both files.
+  if (!isNamed || up === null || up.stopping === true || !isUpAlive(up)) return;
+  // A job gets no warning, so it must not wait for these files either.
+  if (enclosingJob() !== undefined) return;
+  const warnings = await Promise.all([editedConfigWarnings(up), editedScriptWarnings(up, parts)]);
+  printSetupWarnings(warnings.flat());
+}
+
+async function editedConfigWarnings({ config, source }: UpStatus): Promise<Trouble[]> {
+  // `submit` has just reloaded a host on demand.
+  if (config === LOCAL_HOST || source === undefined) return [];
+  return (await answersSoon(source.file)) && hasOtherText(source) === true ? [configChanged(source)] : [];
+}

@@ -1,0 +1,36 @@
+/** Records the script with which each executor's process has started, so that a command can tell that it was edited. */
+import { fingerprintOf } from '../../client/health/edited-scripts.js';
+import type { LoadedScript } from '../../client/state-dir/status-file.js';
+import type { PartView } from '../../config/part.js';
+import { scriptPaths } from '../plan/script-paths.js';
+
+export class LoadedScripts {
+  /** By process id. The value is null while the script is being read, and if there is none. */
+  #scripts = new Map<number, LoadedScript | null>();
+
+  /** @param onRead is called when {@link update} has another script to return */
+  constructor(private readonly onRead: () => void) {}
+
+  /** Returns the known scripts of the running processes. New ones are read in the background, because a disk may hang. */
+  update(parts: readonly PartView[]): LoadedScript[] {
+    const known = this.#scripts;
+    this.#scripts = new Map();
+    for (const part of parts) {
+      if (part.isOurs || part.kind !== 'executor' || part.state.phase !== 'running') continue;
+      const { pid } = part.state;
+      this.#scripts.set(pid, known.get(pid) ?? null);
+      // A relative path cannot be resolved if the host's working directory was removed. That costs only the warning.
+      if (!known.has(pid)) this.#read(part, pid).catch(() => undefined);
+    }
+    return [...this.#scripts.values()].filter((script) => script !== null);
+  }
+
+  async #read(part: PartView, pid: number): Promise<void> {
+    for (const file of scriptPaths(part)) {
+      const fingerprint = await fingerprintOf(file);
+      if (fingerprint === undefined) continue;
+      this.#scripts.set(pid, { pid, file, fingerprint });
+      return this.onRead();
+    }
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * The output of `up`: everything that it and its parts say passes through here. The host's log keeps all lines. On a
+ * terminal a person reads sentences. Elsewhere standard error gets the lines as they are.
+ */
+import type { Readable } from 'node:stream';
+import { createLog, stderrOutput } from '@reelhost/daemon';
+import { HostLog, type UpLog } from '../../client/state-dir/host-log.js';
+import { eventLines, LEVELS, readLine } from '../../client/state-dir/log-line.js';
+import { textOf } from '../../core/json-fields.js';
+import type { LoggedEvent } from '../../core/narration.js';
+import { colorsFor, fitted } from '../../terminal/terminal.js';
+
+/** The log of `up`, and the reader of its parts. */
+export interface UpOutput {
+  readonly log: UpLog;
+  readonly follow: (part: string, output: Readable, onEvent?: (event: LoggedEvent) => void) => void;
+  /** Why a part failed last, in its own words. */
+  readonly lastErrorOf: (part: string) => string | null;
+}
+
+/** Stands for the process that serves all tasks. Its lines name their own part, if they concern one. */
+export const SHARED_PART = 'tasks';
+
+const DETAILED: Readonly<Record<string, number>> = { trace: 10, debug: 20 };
+/** A longer line of a part is taken in pieces of this length. */
+const MAX_LINE_CHARS = 65_536;
+
+type Show = (event: LoggedEvent, line: string) => void;
+
+/**
+ * @param stream standard error, or null when the host's log is enough
+ * @param logLevel debug and trace show every event on a terminal
+ */
+export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, logLevel: string): UpOutput {
+  const hostLog = new HostLog(stateDir);
+  const show = showOn(stream, logLevel);
+  const lastErrors = new Map<string, string>();
+  const take = (line: string, from?: string, onEvent?: (event: LoggedEvent) => void): void => {
+    const part = from === SHARED_PART ? (textOf(readLine(line)['part']) ?? from) : from;
+    const event = readLine(line, part);
+    hostLog.write(JSON.stringify(event));
+    const reason = ownErrorOf(event);
+    // No earlier error explains a SIGKILL.
+    const isKilled = event.event === 'up.part_died' && event['signal'] === 'SIGKILL';
+    if (event.event === 'up.part_stopped' || isKilled) lastErrors.delete(String(event['part']));
+    if (part !== undefined && reason !== null) lastErrors.set(part, reason);
+    onEvent?.(event);
+    show(event, line);
+  };
+  const logger = createLog('up', 'info', { write: (line) => take(line.trimEnd()) });
+  return {
+    log: (level, event, fields = {}) => logger[level]({ event, ...fields }),
+    follow: (part, from, onEvent) => followLines(from, (line) => take(line, part, onEvent)),
+    lastErrorOf: (part) => lastErrors.get(part) ?? null,
+  };
+}
+
+/** The text of an error that a part has logged. A job's error is not its executor's. */
+export function ownErrorOf(event: LoggedEvent): string | null {
+  return event.level >= LEVELS.error && event.event !== 'job.log' ? textOf(event['reason'] ?? event['msg']) : null;
+}
+
+function showOn(stream: NodeJS.WriteStream | null, logLevel: string): Show {
+  if (stream === null) return () => undefined;
+  const output = stderrOutput();
+  if (stream.isTTY !== true) return (event, line) => output.write(`${line}\n`, event.level >= LEVELS.warn);
+  const colors = colorsFor(stream, undefined);
+  return (event) => {
+    for (const text of eventLines(event, DETAILED[logLevel] ?? LEVELS.warn, colors))
+      output.write(`${fitted(text, stream)}\n`, true);
+  };
+}
+
+function followLines(from: Readable, onLine: (line: string) => void): void {
+  let rest = '';
+  from.setEncoding('utf8').on('data', (text: string) => {
+    const lines = (rest + text).split('\n');
+    rest = lines.pop() ?? '';
+    if (rest.length > MAX_LINE_CHARS) {
+      lines.push(rest);
+      rest = '';
+    }
+    for (const line of lines) if (line !== '') onLine(line);
+  });
+  from.on('end', () => rest !== '' && onLine(rest));
+  from.on('error', () => undefined);
+}

@@ -1,0 +1,92 @@
+/**
+ * The one process that serves all tasks. To the supervisor and the broker each task is a part of its own, which starts
+ * and stops by a message. The process starts with its first task and ends with its last.
+ *
+ * It has the highest CPU priority of its tasks, which their programs inherit without a `nice` each. No process can raise
+ * its priority again, so a task that a reload brings with a higher one starts a second process.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { niced, SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/internal';
+import { NICENESS } from '@reelhost/daemon/platform';
+import { COMMAND_FILE } from '../../command-file.js';
+import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
+import type { PartPlan } from '../../config/part.js';
+import type { PartExit } from '../../core/supervisor/supervision.js';
+import { ownNode } from '../os/own-node.js';
+import { isForExecutors } from '../plan/executor-plan.js';
+
+/** What the arguments of every shared part begin with. */
+const COMMAND = [COMMAND_FILE, 'executor', 'command'];
+/** Each job forks the process, in a time that grows with its memory. */
+const NODE_FLAGS = ['--max-semi-space-size=1'];
+
+/** Called when one task ends while the process goes on. */
+type OnTaskEnd = (name: string, exit: Omit<PartExit, 'at'>) => void;
+
+export class SharedProcess {
+  readonly child: ChildProcess;
+  /** The names of the parts that end when the process does. */
+  readonly members = new Set<string>();
+  /** That of the last task, if it has ended before the process. */
+  exitCode: number | undefined;
+  /** It ends because of a stop signal that did not come from `up`. */
+  isSignalled = false;
+  readonly #niceness: number;
+  #isClosing = false;
+
+  constructor(plans: readonly PartPlan[], onTaskEnd: OnTaskEnd) {
+    const [highest] = plans.filter(({ isShared }) => isShared).sort((a, b) => nicenessOf(a) - nicenessOf(b));
+    const { cpuPriority = 'normal' } = highest ?? {};
+    const args = [...NODE_FLAGS, ...COMMAND, SHARED_FLAG];
+    const [file, argv] = cpuPriority === 'normal' ? [ownNode(), args] : niced(ownNode(), args, cpuPriority);
+    this.#niceness = nicenessOf({ cpuPriority });
+    // No variable of a task: those travel in its message.
+    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => isForExecutors(name)));
+    this.child = spawn(file, argv, {
+      cwd: '/',
+      detached: true,
+      env: { ...env, [PARENT_PIPE_VARIABLE]: '1' },
+      stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
+    });
+    this.child.on('message', (news: TaskNews) => {
+      if (news.type === 'closing') {
+        this.isSignalled ||= !this.#isClosing;
+        this.#isClosing = true;
+      } else if (this.members.size === 1) this.#close(news.exitCode);
+      else if (this.members.delete(news.part)) onTaskEnd(news.part, { code: news.exitCode, signal: null });
+    });
+  }
+
+  takes(plan: PartPlan): boolean {
+    const { pid, exitCode, signalCode } = this.child;
+    return (
+      !this.#isClosing && pid !== undefined && (exitCode ?? signalCode) === null && nicenessOf(plan) >= this.#niceness
+    );
+  }
+
+  start({ name, args, env, workingDir }: PartPlan): void {
+    this.members.add(name);
+    this.#send({ type: 'start', part: name, argv: args.slice(COMMAND.length), env, cwd: workingDir });
+  }
+
+  /** Acts as SIGTERM does on a process of its own. */
+  stop(name: string): void {
+    this.#send({ type: 'stop', part: name });
+  }
+
+  /** The last task stays a member, so it counts as stopped only when no process is left. */
+  #close(exitCode: number): void {
+    this.exitCode = exitCode;
+    this.#isClosing = true;
+    this.child.stdin?.end();
+  }
+
+  #send(order: TaskOrder): void {
+    // If it fails, the process is gone, and its exit follows.
+    if (this.child.connected) this.child.send(order, () => undefined);
+  }
+}
+
+function nicenessOf({ cpuPriority = 'normal' }: Pick<PartPlan, 'cpuPriority'>): number {
+  return cpuPriority === 'normal' ? 0 : NICENESS[cpuPriority];
+}

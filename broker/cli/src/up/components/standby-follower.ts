@@ -1,0 +1,33 @@
+/** Carries out what the broker has decided about standby and about the holds of resident executors. */
+import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/executor-fault';
+import { offersOf } from '../plan/executor-plan.js';
+import type { HostPlan } from '../plan/host-plan.js';
+import type { StandbyWatch } from './standby-watch.js';
+import type { Supervisor } from './supervisor.js';
+
+/** Notes which executors have connected, and stops idle ones. Returns our own executors that should run. */
+export function followStandby(standby: StandbyWatch, plan: HostPlan, supervisor: Supervisor): string[] {
+  const offers = offersOf(plan.config);
+  const mayLoad = !supervisor.stopUnheld(standby.loads) && !hasUnheldModel(plan, supervisor);
+  for (const load of standby.loads) if (load.state !== 'loading' || mayLoad) supervisor.followLoad(load);
+  const needed: string[] = [];
+  for (const part of supervisor.parts) {
+    const { name, executor, isOurs, state } = part;
+    if (executor === undefined) continue;
+    if (state.phase === 'running' && state.hasCrashed && standby.isConnected(executor, state.pid))
+      supervisor.noteConnected(name);
+    if (!isOurs) continue;
+    const wish = standby.wishFor(part, offers);
+    if (wish === 'run') needed.push(name);
+    if (wish !== 'stop') continue;
+    // A sandbox that breaks meanwhile must be a fault, as it is for a running executor.
+    const strength = standby.sandboxStrengthOf(executor);
+    supervisor.standBy(name, strength > 0 ? { [MIN_SANDBOX_VARIABLE]: String(strength) } : {});
+  }
+  return needed;
+}
+
+/** Whether a reload has made an executor resident whose old process still runs, without a hold. */
+function hasUnheldModel({ parts }: HostPlan, supervisor: Supervisor): boolean {
+  return parts.some((part) => part.resident && !(supervisor.part(part.name) ?? part).resident);
+}

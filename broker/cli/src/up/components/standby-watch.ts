@@ -1,0 +1,132 @@
+/**
+ * Stops the executors that the broker finds idle, and starts those that it asks for. The broker pushes its registry.
+ * Each update has the whole state, so a lost one, or a restart of the broker, leaves no executor stopped for good.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import { sandboxStrength } from '@reelhost/daemon/executor-fault';
+import { OFFERS_TASK, type Offer, offerStates } from '@reelhost/daemon/internal';
+import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
+import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
+import { connect, inspect } from '../../client/connect/connection.js';
+import { OFFER_PARTS, type PartView } from '../../config/part.js';
+import type { LoadView } from '../os/resident-process.js';
+
+/** The first job may already wait, so this is shorter than the backoff of the SDK. It doubles. */
+const FIRST_RETRY_MS = 50;
+const MAX_RETRY_MS = 1_000;
+
+/** What an executor should do, by the broker's last update. */
+type Wish = 'stop' | 'stay' | 'run';
+
+/** What the watch needs from the host. */
+interface WatchSurroundings {
+  readonly onUpdate: () => void;
+  readonly hasResidents: () => boolean;
+  readonly parts: () => readonly PartView[];
+}
+
+export class StandbyWatch {
+  #client: BrokerClient | undefined;
+  #runtimes: readonly RuntimeInfo[] | undefined;
+  /** The starts of our executors that the broker has confirmed as idle, see {@link startOf}. */
+  #idleStarts: readonly string[] = [];
+  #hasEnded = false;
+  /** The holds of resident executors, by the broker's last update. */
+  loads: readonly LoadView[] = [];
+
+  constructor(socket: string, around: WatchSurroundings) {
+    void this.#follow(socket, around);
+  }
+
+  wishFor(part: PartView, offers: readonly Offer[]): Wish {
+    const { executor } = part;
+    if (executor === undefined || this.#runtimes === undefined) return 'stay';
+    const standby = placeholderOf(executor, this.#runtimes)?.standby;
+    if (standby === 'stopping') return this.#idleStarts.includes(startOf(part)) ? 'stop' : 'stay';
+    return standby === 'stopped' && !isNeededForOffers(executor, offers, this.#runtimes) ? 'stay' : 'run';
+  }
+
+  /** An executor that has chosen the main socket and its own runtime id is known only by its pid. */
+  isConnected(executor: string, pid: number): boolean {
+    const isIt = (each: RuntimeInfo): boolean => (each.name ? each.name === executor : each.pid === pid);
+    return this.#runtimes?.some((each) => each.standby === undefined && isIt(each)) === true;
+  }
+
+  /** Of the sandbox that the executor has declared. */
+  sandboxStrengthOf(executor: string): number {
+    const tasks = Object.values(this.#runtimes?.find(({ name }) => name === executor)?.tasks ?? {});
+    const strengths = tasks.map(({ attributes: { sandbox: name = 'none', sandboxNetwork: network } }) =>
+      sandboxStrength({ name, network }),
+    );
+    return Math.max(0, ...strengths);
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    void this.#client?.close();
+  }
+
+  async #follow(socket: string, { onUpdate, hasResidents, parts }: WatchSurroundings): Promise<void> {
+    for (let retryMs = FIRST_RETRY_MS; !this.#hasEnded; retryMs = Math.min(retryMs * 2, MAX_RETRY_MS)) {
+      let client: BrokerClient | undefined;
+      try {
+        client = await connect(socket, 'up', { runtimeId: SUPERVISOR_RUNTIME_ID, reconnect: false });
+        if (this.#hasEnded) return;
+        this.#client = client;
+        for await (const runtimes of client.watchRegistry()) {
+          retryMs = FIRST_RETRY_MS;
+          const idleStarts = await confirmIdle(client, parts(), runtimes);
+          this.loads = hasResidents() ? ((await inspect(client, 'resources')).data.loads ?? []) : [];
+          this.#runtimes = runtimes;
+          this.#idleStarts = idleStarts;
+          onUpdate();
+        }
+      } catch {
+        // The supervisor restarts the broker, and reports it if that fails.
+      } finally {
+        this.#client = undefined;
+        this.#runtimes = undefined;
+        void client?.close();
+      }
+      await wait(retryMs, undefined, { ref: false });
+    }
+  }
+}
+
+/**
+ * An update names only the executor, and may be so old that a successor has taken a job since. So the broker is asked
+ * again, and its answer counts only for the starts that preceded the question. A later start gets an update of its own.
+ */
+async function confirmIdle(
+  client: BrokerClient,
+  parts: readonly PartView[],
+  update: readonly RuntimeInfo[],
+): Promise<string[]> {
+  const isIdleIn = (runtimes: readonly (RuntimeInfo | RuntimeView)[], part: PartView): boolean =>
+    runtimes.some(({ name, standby }) => name === part.executor && standby === 'stopping');
+  const asked = parts.filter((part) => part.isOurs && part.state.phase === 'running' && isIdleIn(update, part));
+  if (asked.length === 0) return [];
+  const { data } = await inspect(client, 'runtimes');
+  return asked.filter((part) => isIdleIn(data, part)).map(startOf);
+}
+
+/** Tells a running part from its successors. A pid would not, because tasks share a process. */
+function startOf({ name, state }: PartView): string {
+  return `${name} ${state.since}`;
+}
+
+function placeholderOf(executor: string, runtimes: readonly RuntimeInfo[]): RuntimeInfo | undefined {
+  return runtimes.find(({ name, standby }) => name === executor && standby !== undefined);
+}
+
+/**
+ * The broker does not know how `offers` and the offered tasks belong together. They start at the same time, and `offers`
+ * also starts when what it has declared no longer holds, for example because an offered executor has died.
+ */
+function isNeededForOffers(executor: string, offers: readonly Offer[], runtimes: readonly RuntimeInfo[]): boolean {
+  const server = placeholderOf(OFFER_PARTS.offers, runtimes);
+  if (executor !== OFFER_PARTS.offers)
+    return server?.standby === 'starting' && offers.some(({ executors }) => executors.includes(executor));
+  const declared = server?.tasks[OFFERS_TASK]?.attributes['offers'];
+  return JSON.stringify(declared) !== JSON.stringify(offerStates(offers, runtimes));
+}

@@ -1,0 +1,483 @@
+/**
+ * Carries out the decisions of core/supervisor/supervision.ts. Starts each part in a process group of its own, ends the
+ * processes that a dead part left in its group, and wakes up for restarts. Tasks share one process, see shared-process.ts.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
+import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/internal';
+import type { PartPlan, PartView } from '../../config/part.js';
+import { isFolder } from '../../config/paths.js';
+import {
+  beginPart,
+  isRenewal,
+  type PartEffect,
+  type PartExit,
+  type PartInput,
+  type PartState,
+  policyForExecutors,
+  type RestartPolicy,
+  startsWhenNeeded,
+  stepPart,
+  type WorkAtExit,
+} from '../../core/supervisor/supervision.js';
+import { ExecutorContainer } from '../os/executor-container.js';
+import { chooseSocket } from '../os/executor-sockets.js';
+import { ownNode } from '../os/own-node.js';
+import { type LoadView, overdueText, ResidentProcess } from '../os/resident-process.js';
+import { endGroup, signal } from '../os/signals.js';
+import { commandOf, lowerPriority } from './cpu-priority.js';
+import { SHARED_PART, type UpOutput } from './log.js';
+import { SharedProcess } from './shared-process.js';
+import { type LastOutput, StderrTail, untilRead } from './stderr-tail.js';
+
+/** What the supervisor needs from outside. */
+export interface SupervisorSurroundings extends UpOutput {
+  readonly stateDir: string;
+  readonly clock: () => number;
+  readonly policy: () => RestartPolicy;
+  /** The parts of the configuration in force. */
+  readonly plans: () => readonly PartPlan[];
+  /** Called when an executor has exited, unless it was idle. Never rejects. */
+  readonly onExecutorExit: (executor: string, exit: Exit, stderr?: string) => Promise<WorkAtExit>;
+  /** Called when an idle part has exited. It may be needed again already. */
+  readonly onStandby: () => void;
+  /** Called after every change. */
+  readonly onChange: () => void;
+  /** Called when a part is given up. */
+  readonly onGivenUp: (part: PartView) => void;
+}
+
+type Exit = Omit<PartExit, 'at'>;
+type OnExit = (exit: Exit, output: Promise<LastOutput | null>) => void;
+
+interface Part {
+  plan: PartPlan;
+  state: PartState;
+  timer: NodeJS.Timeout | undefined;
+  resident?: ResidentProcess;
+  container?: ExecutorContainer | undefined;
+  /** What the broker has decided while its start waited for an earlier container. */
+  pendingLoad?: LoadView | undefined;
+  socket?: string | undefined;
+  isHurried?: boolean;
+  /** The process that serves it now, if it is a task. */
+  shared?: SharedProcess | undefined;
+  /** The standard input of its latest process, unless it is a task. */
+  input?: Writable | null;
+  /** What its last process printed before it crashed. */
+  lastLine?: string | undefined;
+  /** Its time to stop is over. */
+  isOverdue?: boolean;
+  readonly stopped: Promise<void>;
+  readonly resolveStopped: () => void;
+}
+
+/** Longest stop of a part after a second signal, in milliseconds. */
+const HURRY_MS = 3_000;
+/** Two signals that come together would merge into one. */
+const SECOND_SIGNAL_MS = 250;
+/** A task without grace ends within 4 s. If it does not, its process is stuck for all tasks. */
+const OVERDUE_TASK_MS = 10_000;
+
+/** Keeps parts running until it is stopped. */
+export class Supervisor {
+  readonly #parts = new Map<string, Part>();
+  readonly #around: SupervisorSurroundings;
+  #shared: SharedProcess | undefined;
+  #isHostStopping = false;
+
+  constructor(around: SupervisorSurroundings) {
+    this.#around = around;
+  }
+
+  /** Starts a part, with no history. An earlier one of that name must have stopped. */
+  start(plan: PartPlan, onStandby = false): void {
+    const first = beginPart(this.#around.clock(), this.#policyFor(plan), onStandby);
+    let resolveStopped = (): void => {};
+    const stopped = new Promise<void>((resolve) => {
+      resolveStopped = resolve;
+    });
+    const part: Part = { plan, state: first.state, timer: undefined, stopped, resolveStopped };
+    if (plan.resident !== undefined) part.resident = new ResidentProcess(this.#around.stateDir);
+    this.#parts.set(plan.name, part);
+    this.#carryOut(part, first.effects);
+    this.#changed();
+  }
+
+  /** All parts and their states. */
+  get parts(): PartView[] {
+    return [...this.#parts.values()].map(viewOf);
+  }
+
+  /** One of {@link parts}. */
+  part(name: string): PartView | undefined {
+    const found = this.#parts.get(name);
+    return found && viewOf(found);
+  }
+
+  /** Why a part failed last. Our programs log that, and others only print it. */
+  lastErrorOf(name: string): string | null {
+    const overdueMs = this.#parts.get(name)?.resident?.lastOverdueMs;
+    if (overdueMs !== undefined) return overdueText(overdueMs);
+    const logged = this.#around.lastErrorOf(name);
+    const { plan, state, lastLine } = this.#parts.get(name) ?? {};
+    if (lastLine === undefined || !state?.lastExit || lastLine === logged || (plan?.isOurs && logged)) return logged;
+    return `it ended with ${state.lastExit.signal ?? `exit code ${state.lastExit.code}`} after printing: ${lastLine}`;
+  }
+
+  /** An executor that the broker lists has recovered from its last crash. */
+  noteConnected(name: string): void {
+    const part = this.#parts.get(name);
+    if (part !== undefined) this.#input(part, { type: 'connected' });
+  }
+
+  /** Stops a part. Resolves when its process is gone. */
+  async stop(name: string): Promise<void> {
+    const part = this.#parts.get(name);
+    if (part === undefined) return;
+    this.#input(part, { type: 'stopRequested' });
+    if (this.#isHostStopping) detachIfLeaving(part);
+    await part.stopped;
+  }
+
+  /** A host that stops keeps its time limits, so a part that leaves no longer waits for its container. */
+  noteHostStop(): void {
+    this.#isHostStopping = true;
+    for (const part of this.#parts.values()) detachIfLeaving(part);
+  }
+
+  /** Stops a running part until {@link wake} is called. `env`: further variables for its later processes. */
+  standBy(name: string, env: PartPlan['env']): void {
+    const part = this.#parts.get(name);
+    if (part?.state.phase !== 'running') return;
+    this.#around.log('info', 'up.part_idle', { part: name });
+    part.plan = { ...part.plan, env: { ...part.plan.env, ...env } };
+    this.#input(part, { type: 'idle' });
+  }
+
+  /** Starts a part that is on standby, unless it needs a hold for that. */
+  wake(name: string): void {
+    const part = this.#parts.get(name);
+    if (part !== undefined && part.resident === undefined) this.#wake(part);
+  }
+
+  #wake(part: Part): void {
+    if (!startsWhenNeeded(part.state)) return;
+    part.isOverdue = false;
+    this.#input(part, { type: 'needed' });
+  }
+
+  /** Stops the resident executors whose holds were lost with a damaged journal. Returns whether one of them still runs. */
+  stopUnheld(loads: readonly LoadView[]): boolean {
+    const unheld = [...this.#parts.values()].filter(
+      ({ resident, state }) => 'pid' in state && resident?.isHeldBy(loads) === false,
+    );
+    for (const { plan } of unheld) this.standBy(plan.name, {});
+    return unheld.length > 0;
+  }
+
+  /** Starts or ends the process of a resident executor, as the broker has decided. */
+  followLoad(load: LoadView): void {
+    const { start_id: startId, state, units, limit_ms: limitMs } = load;
+    const part = [...this.#parts.values()].find(({ resident }) => resident?.startId === startId);
+    if (part?.resident === undefined) return;
+    const { resident, plan } = part;
+    if (state === 'loading') {
+      resident.units = units;
+      return this.#wake(part);
+    }
+    if (startsWhenNeeded(part.state)) {
+      // The hold was never used.
+      resident.giveUpHold();
+      this.#changed();
+    } else if (part.state.phase === 'starting') {
+      part.pendingLoad = load;
+    } else if (state === 'overdue') {
+      resident.overdueMs = limitMs;
+      this.#input(part, { type: 'fellSilent' });
+    } else {
+      resident.lastOverdueMs = undefined;
+      if (part.state.hasCrashed) this.noteConnected(plan.name);
+      if (state === 'unloading') this.standBy(plan.name, {});
+    }
+  }
+
+  /** Has a built-in executor retry its fault now, if it has one. */
+  retryFault(name: string): void {
+    const part = this.#parts.get(name);
+    if (part?.state.phase === 'running' && RETRY_FAULTS_VARIABLE in part.plan.env) part.input?.write('\n');
+  }
+
+  /** Drops a part that has stopped. */
+  forget(name: string): void {
+    this.#parts.delete(name);
+    this.#changed();
+  }
+
+  /** Starts a part again that runs but does not answer. */
+  restartSilent(name: string, silentMs: number): void {
+    const part = this.#parts.get(name);
+    if (part?.state.phase !== 'running') return;
+    this.#around.log('warn', 'up.part_silent', { part: name, silentMs });
+    this.#input(part, { type: 'fellSilent' });
+  }
+
+  /** Shortens the stop of a part: asks it again if it is stopping, and kills it soon after. */
+  hurry(name: string): void {
+    const part = this.#parts.get(name);
+    if (part === undefined || part.isHurried === true || part.isOverdue === true) return;
+    part.isHurried = true;
+    if (part.state.phase !== 'stopping' || part.state.pid === null || part.container?.hasClientExited) return;
+    terminate(part, part.state.pid);
+    this.#endLater(part, part.state.pid, HURRY_MS);
+  }
+
+  #policyFor(plan: PartPlan): RestartPolicy {
+    const policy = { ...this.#around.policy(), awaitsTurn: plan.resident !== undefined };
+    return plan.kind === 'executor' || plan.kind === 'watch' ? policyForExecutors(policy) : policy;
+  }
+
+  #input(part: Part, input: PartInput): void {
+    const step = stepPart(part.state, input, this.#around.clock(), this.#policyFor(part.plan));
+    part.state = step.state;
+    this.#carryOut(part, step.effects);
+    this.#changed();
+  }
+
+  #carryOut(part: Part, effects: readonly PartEffect[]): void {
+    for (const effect of effects) {
+      if ('pid' in effect && part.container?.hasClientExited) continue;
+      switch (effect.type) {
+        case 'spawn':
+          this.#spawn(part);
+          break;
+        case 'wakeAt':
+          clearTimeout(part.timer);
+          part.timer = setTimeout(() => this.#input(part, { type: 'timeElapsed' }), effect.at - this.#around.clock());
+          break;
+        case 'terminate':
+          terminate(part, effect.pid);
+          if (part.isHurried === true && (part.plan.executor !== undefined || part.plan.kind === 'bridge'))
+            this.#endGrace(part, effect.pid);
+          else this.#endLater(part, effect.pid, part.isHurried === true ? HURRY_MS : part.plan.stopWithinMs);
+          break;
+        case 'kill':
+          endGroup(effect.pid);
+          break;
+        case 'reapGroup':
+          clearTimeout(part.timer);
+          if (part.plan.isShared !== true) signal(-effect.pid, 'SIGKILL');
+          break;
+        case 'settled':
+          clearTimeout(part.timer);
+          this.#settled(part, effect.outcome);
+          break;
+      }
+    }
+  }
+
+  #spawn(part: Part): void {
+    const plan = part.resident?.fill(part.plan) ?? part.plan;
+    const isLeftAlone = part.container?.isLeftAlone === true;
+    const container = ExecutorContainer.of(plan, this.#around.stateDir, this.#around.log);
+    part.container = container;
+    part.pendingLoad = undefined;
+    if (container === undefined) return this.#launch(part, plan);
+    const labelled = { ...plan, args: container.run.argv };
+    if (isLeftAlone) return this.#launch(part, labelled);
+    void container.stopEarlier().then(() => {
+      if (part.state.phase === 'starting') this.#launch(part, labelled);
+      else this.#input(part, { type: 'spawnFailed', message: 'it was stopped before its start' });
+    });
+  }
+
+  #launch(part: Part, plan: PartPlan): void {
+    const child = plan.isShared === true ? this.#share(part) : this.#spawnOwn(part, plan);
+    const { pid } = child;
+    if (pid === undefined) {
+      child.once('error', ({ message }) => this.#input(part, { type: 'spawnFailed', message }));
+      return;
+    }
+    this.#around.log('info', 'up.part_started', { part: plan.name, pid });
+    // Its state is complete only after this turn.
+    queueMicrotask(() => {
+      this.#input(part, { type: 'started', pid });
+      if (part.pendingLoad !== undefined) this.followLoad(part.pendingLoad);
+    });
+  }
+
+  #spawnOwn(part: Part, plan: PartPlan): ChildProcess {
+    // A built-in executor has absolute paths, and works in any folder.
+    const isFolderGone = RETRY_FAULTS_VARIABLE in plan.env && !isFolder(plan.workingDir ?? '.');
+    part.socket = chooseSocket(plan);
+    const child = spawn(...commandOf(plan.isOurs ? { ...plan, file: ownNode() } : plan), {
+      cwd: isFolderGone ? '/' : plan.workingDir,
+      detached: true,
+      env: { ...plan.env, ...(part.socket && { TAY_SOCKET_PATH: part.socket }) },
+      // The end of standard input means that `up` is gone, see parent-pipe.ts. Both outputs go to the log.
+      stdio: 'pipe',
+    });
+    part.input = child.stdin;
+    lowerPriority(child, plan.cpuPriority);
+    this.#attend(child, plan.name, plan.executor !== undefined, (exit, output) => {
+      const report = (): void => this.#ended([part], child.pid, exit, output);
+      if (part.container === undefined) return report();
+      clearTimeout(part.timer);
+      // The report frees the executor's resources.
+      void part.container.clientExited(exit.code, part.state.phase === 'stopping').then(report);
+    });
+    return child;
+  }
+
+  #share(part: Part): ChildProcess {
+    if (this.#shared?.takes(part.plan) !== true) {
+      const end = (names: Iterable<string>, exit: Exit, output?: Promise<LastOutput | null>): void => {
+        const parts = [...names].flatMap((name) => this.#parts.get(name) ?? []);
+        this.#ended(parts, shared.child.pid, exit, output);
+      };
+      const shared = new SharedProcess([part.plan, ...this.#around.plans()], (name, exit) => end([name], exit));
+      this.#attend(shared.child, SHARED_PART, true, (exit, output) => {
+        const names = [...shared.members];
+        shared.members.clear();
+        end(names, shared.exitCode === undefined ? exit : { code: shared.exitCode, signal: null }, output);
+      });
+      this.#shared = shared;
+    }
+    part.shared = this.#shared;
+    part.shared.start(part.plan);
+    return part.shared.child;
+  }
+
+  #attend(child: ChildProcess, name: string, isExecutor: boolean, onExit: OnExit): void {
+    const tail = isExecutor ? new StderrTail() : undefined;
+    if (child.stdout) this.#around.follow(name, child.stdout);
+    if (child.stderr) this.#around.follow(name, child.stderr, (event) => tail?.add(event));
+    // A process that has left the group may keep a pipe open. That must not keep `up` alive.
+    for (const pipe of child.stdio) if (pipe instanceof Socket) pipe.unref();
+    child.on('error', () => {});
+    child.stdin?.on('error', () => {});
+    child.once('exit', (code, signalName) => {
+      // Its children must be gone before the broker hands its resources on.
+      if (isExecutor && child.pid !== undefined) signal(-child.pid, 'SIGKILL');
+      onExit(
+        { code, signal: signalName },
+        tail ? untilRead(child.stderr).then(() => tail.read(signalName)) : Promise.resolve(null),
+      );
+    });
+  }
+
+  /** Parts that end together share the excuse of a job: one task's jobs must not get the idle tasks given up. */
+  #ended(parts: readonly Part[], pid: number | undefined, exit: Exit, output?: Promise<LastOutput | null>): void {
+    const isIdle = (state: PartState): boolean => state.phase === 'stopping' && state.isIdle === true;
+    const reports = parts.map(
+      async ({ plan, state }): Promise<WorkAtExit> =>
+        plan.executor === undefined || isIdle(state)
+          ? {}
+          : this.#around.onExecutorExit(plan.executor, exit, (await output)?.text),
+    );
+    const shared = parts[0]?.shared;
+    const facts = Promise.all(reports).then(async (all) => ({
+      inJob: all.some(({ inJob }) => inJob),
+      hasWorked: all.some(({ hasWorked }) => hasWorked),
+      isSignalled: shared?.isSignalled === true,
+      lastLine: (await output)?.headline,
+    }));
+    for (const part of parts) void this.#exited(part, pid, exit, facts);
+  }
+
+  async #exited(
+    part: Part,
+    pid: number | undefined,
+    exit: Exit,
+    facts: Promise<WorkAtExit & Pick<Part, 'lastLine'>>,
+  ): Promise<void> {
+    const { name } = part.plan;
+    const { log, clock } = this.#around;
+    const wasAsked = part.state.phase === 'stopping';
+    clearTimeout(part.timer);
+    part.shared = undefined;
+    const { lastLine, ...work } = await facts;
+    if (part.resident !== undefined) {
+      await part.resident.endPrograms(part.container?.hasClientExited ? undefined : pid);
+      part.resident.noteExit();
+    }
+    const isCrash = !wasAsked && !isRenewal(exit, work);
+    part.lastLine = isCrash ? lastLine : undefined;
+    if (isCrash) log('warn', 'up.part_died', { part: name, pid, ...exit, inJob: work.inJob });
+    else if (!wasAsked) log('info', 'up.part_renews', { part: name, pid });
+    this.#input(part, { type: 'exited', ...exit, ...work });
+    // By then its last words have been read.
+    setImmediate(() => this.#changed());
+    if (part.state.phase === 'standby') this.#around.onStandby();
+    if (part.state.phase === 'waiting') {
+      const pauseMs = part.state.until - clock();
+      log('info', 'up.part_restarts', { part: name, pauseMs, restarts: part.state.restarts + 1 });
+    }
+  }
+
+  #settled(part: Part, outcome: 'failed' | 'stopped'): void {
+    if (outcome === 'stopped') {
+      this.#around.log('info', 'up.part_stopped', { part: part.plan.name });
+    } else if (part.state.phase === 'failed') {
+      const { reason, retry, since } = part.state;
+      this.#around.log('error', 'up.part_given_up', {
+        part: part.plan.name,
+        reason,
+        retryMs: retry && retry.at - since,
+      });
+      const view = { ...part.plan, state: part.state };
+      queueMicrotask(() => this.#around.onGivenUp(view));
+      return; // A stop turns it into "stopped".
+    }
+    part.resolveStopped();
+  }
+
+  /**
+   * Only a second request makes a bridge hand its jobs back, and an executor cancel its jobs, whose programs must get
+   * SIGTERM before it is killed.
+   */
+  #endGrace(part: Part, pid: number): void {
+    clearTimeout(part.timer);
+    part.timer = setTimeout(() => {
+      terminate(part, pid);
+      this.#endLater(part, pid, HURRY_MS);
+    }, SECOND_SIGNAL_MS);
+  }
+
+  #endLater(part: Part, pid: number, afterMs: number): void {
+    clearTimeout(part.timer);
+    part.timer = setTimeout(() => {
+      const { plan, shared, isOverdue } = part;
+      // A task that has just ended has no process any more.
+      if (plan.isShared === true && shared === undefined) return;
+      part.isOverdue = true;
+      const hasBystanders = [...(shared?.members ?? [])].some((name) => this.#parts.get(name)?.isOverdue !== true);
+      if (hasBystanders && isOverdue !== true) {
+        terminate(part, pid);
+        return this.#endLater(part, pid, OVERDUE_TASK_MS);
+      }
+      this.#around.log('warn', 'up.part_ended_by_force', { part: plan.name, pid, afterMs });
+      endGroup(pid);
+    }, afterMs);
+  }
+
+  #changed(): void {
+    this.#around.onChange();
+  }
+}
+
+function viewOf({ plan, state, socket, resident }: Part): PartView {
+  return { ...plan, state, socket, ...(resident && { ids: resident.idsIn(state) }) };
+}
+
+/** An unload still waits, because the jobs that a stop awaits may need its resources. */
+function detachIfLeaving({ state, container }: Part): void {
+  if (state.phase === 'stopping' && state.isIdle !== true) container?.detach();
+}
+
+function terminate({ plan, shared }: Part, pid: number): void {
+  if (plan.isShared === true) shared?.stop(plan.name);
+  else signal(pid, 'SIGTERM');
+}

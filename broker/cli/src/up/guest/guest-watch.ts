@@ -1,0 +1,123 @@
+/**
+ * Applies the `[guest]` rules of `reelhost up`: asks the computer every few seconds, and tells all others in
+ * `guest.status.json`. Broker, bridges and executors read it through @reelhost/daemon/work-gate.
+ */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { type GuestRules, type GuestStatusFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
+import { readBrokerStatus } from '../../client/health/broker-status.js';
+import { isLeased, readBridgeStatus, readLiveBridges } from '../../client/state-dir/bridge-status.js';
+import type { UpLog } from '../../client/state-dir/host-log.js';
+import type { UpConfig } from '../../config/config.js';
+import { hostTimeZone } from '../../config/time-zone.js';
+import { keepsAwake, NO_GUEST, whyClosed } from '../../core/guest.js';
+import { isOnBattery, WakeHold } from './power.js';
+import { Presence } from './presence.js';
+
+const LOOK_EVERY_MS = 5_000;
+
+/** A running watch. */
+export interface GuestWatch {
+  /** Resolves when the rules are in force. The gate does not open in between. */
+  readonly setRules: (rules: GuestRules) => Promise<void>;
+  readonly end: () => void;
+}
+
+/** Resolves after the first look. */
+export async function watchGuest(config: UpConfig, log: UpLog): Promise<GuestWatch> {
+  const file = join(config.stateDir, HOST_FILES.guestStatus);
+  let current: GuestRules | undefined;
+  let endLooks = (): void => {};
+  let hasEnded = false;
+  const hasWork = workProbe(config);
+  const end = (): void => {
+    hasEnded = true;
+    endLooks();
+    rmSync(file, { force: true });
+  };
+  const setRules = async (rules: GuestRules): Promise<void> => {
+    if (isDeepStrictEqual(rules, current)) return;
+    current = rules;
+    endLooks();
+    if (isDeepStrictEqual(rules, NO_GUEST)) rmSync(file, { force: true });
+    else endLooks = await keepLooking(rules, config.stateDir, hasWork, log);
+    if (hasEnded) end();
+  };
+  await setRules(config.guest);
+  return { setRules, end };
+}
+
+async function keepLooking(
+  rules: GuestRules,
+  stateDir: string,
+  hasWork: () => Promise<boolean>,
+  log: UpLog,
+): Promise<() => void> {
+  const presence = new Presence();
+  const wake = new WakeHold();
+  let written = '';
+  let code: string | null = null;
+  let refusal: string | null = null;
+  let hasEnded = false;
+  let timer: NodeJS.Timeout | undefined;
+
+  const look = async (): Promise<void> => {
+    const [idleMs, onBattery, isBusy, isLeaseHeld] = await Promise.all([
+      rules.away_min > 0 ? presence.idleMs() : Number.POSITIVE_INFINITY,
+      isOnBattery(),
+      rules.stay_awake ? hasWork() : false,
+      rules.stay_awake ? holdsLease(stateDir) : false,
+    ]);
+    if (hasEnded) return;
+    // Without a name, Intl still follows a rule in TZ.
+    const timeZone = hostTimeZone() ?? Intl.DateTimeFormat().resolvedOptions().timeZone;
+    const closed = whyClosed(rules, { wallMs: Date.now(), timeZone, idleMs, onBattery });
+    const status: GuestStatusFile = {
+      schema: 'reelhost.guest-status/1',
+      pid: process.pid,
+      closed,
+      rules,
+      keepsAwake: wake.set(keepsAwake(rules, { onBattery }, closed !== null, isBusy, isLeaseHeld)),
+      awakeRefusal: wake.refusal,
+    };
+    if (wake.refusal !== null && wake.refusal !== refusal) log('warn', 'guest.awake_refused', { reason: wake.refusal });
+    refusal = wake.refusal;
+    const text = JSON.stringify(status);
+    if (text !== written) {
+      // A full disk must not end the host. The next look tries again.
+      try {
+        writeHostFile(stateDir, 'guestStatus', status);
+        written = text;
+      } catch {}
+    }
+    if ((closed?.code ?? null) !== code) {
+      code = closed?.code ?? null;
+      if (closed === null) log('info', 'guest.works');
+      else log('info', 'guest.pauses', { code, reason: closed.reason, until: closed.until });
+    }
+    timer = setTimeout(() => void look(), LOOK_EVERY_MS);
+  };
+  await look();
+  return () => {
+    hasEnded = true;
+    clearTimeout(timer);
+    presence.close();
+    wake.set(false);
+  };
+}
+
+async function holdsLease(stateDir: string): Promise<boolean> {
+  const bridge = await readBridgeStatus(stateDir);
+  return bridge.jobs.some((job) => isLeased(bridge, job));
+}
+
+/** Jobs go on while the broker is away, so its last answer holds until the next. */
+function workProbe({ socket, stateDir }: UpConfig): () => Promise<boolean> {
+  let hasJobs = false;
+  return async () => {
+    const [{ stats }, bridges] = await Promise.all([readBrokerStatus(socket), readLiveBridges(stateDir)]);
+    if (stats !== null) hasJobs = stats.in_flight + (stats.held_slots?.length ?? 0) > 0;
+    return hasJobs || bridges.some(({ jobs, model }) => jobs.length + (model?.active ?? 0) > 0);
+  };
+}

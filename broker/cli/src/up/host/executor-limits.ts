@@ -1,0 +1,128 @@
+/**
+ * Enforces `timeout_sec` and `max_memory_gib` of `[[executor]]`. An executor whose work the broker calls overdue finishes
+ * its other jobs, and is replaced. One above its memory is killed at once, and the supervisor sees a crash.
+ */
+import { describeExcess } from '@reelhost/daemon/internal';
+import { inspect } from '../../client/connect/connection.js';
+import { askBroker, readBrokerStatus } from '../../client/health/broker-status.js';
+import { awaitedJobs, jobName } from '../../client/host/patience.js';
+import type { UpLog } from '../../client/state-dir/host-log.js';
+import type { PartView } from '../../config/part.js';
+import type { Supervisor } from '../components/supervisor.js';
+import { ExecutorMemory, MEASURED_VARIABLE } from '../os/executor-memory.js';
+import type { HostParts } from './host-parts.js';
+
+const MEMORY_LOOK_MS = 250;
+const TIME_LOOK_MS = 1_000;
+const ANSWER_WITHIN_MS = 5_000;
+/** Enough for a broker to start, and for an executor to reconnect. */
+const DELIVERS_WITHIN_MS = 15_000;
+
+export class ExecutorLimits {
+  /** By executor: its latest process, and why that was killed. */
+  readonly #memories = new Map<string, { readonly memory: ExecutorMemory; cause?: string }>();
+  /** By executor: the limit that has caused its last exit. */
+  readonly #lastCauses = new Map<string, string | undefined>();
+  /** By overdue execution: the process that is replaced for it. Work that survives must not cost the successor too. */
+  #blamed = new Map<string, number | null>();
+  #timers: NodeJS.Timeout[] = [];
+  #isAsking = false;
+  #lastBrokerPid: number | null = null;
+  #sparedUntil = 0;
+
+  constructor(
+    private readonly host: HostParts,
+    private readonly supervisor: Supervisor,
+    private readonly log: UpLog,
+  ) {}
+
+  /** Call it for each new plan. It watches from the first limit on, because running work keeps a limit that was removed. */
+  review(): void {
+    const hasLimits = this.host.plan.parts.some(({ maxMemoryGib, rules }) => maxMemoryGib ?? rules?.timeout_ms);
+    if (!hasLimits || this.#timers.length > 0) return;
+    this.#timers = [
+      setInterval(() => this.#checkMemory(), MEMORY_LOOK_MS).unref(),
+      setInterval(() => void this.#checkTime(), TIME_LOOK_MS).unref(),
+    ];
+  }
+
+  end(): void {
+    for (const timer of this.#timers) clearInterval(timer);
+  }
+
+  /** Call it when an executor has exited. Returns the limit that has ended it, in words that continue its name. */
+  noteExit(executor: string): string | undefined {
+    this.#lastCauses.set(executor, this.#memories.get(executor)?.cause);
+    this.#memories.delete(executor);
+    return this.#lastCauses.get(executor);
+  }
+
+  lastErrorOf({ executor = '', state }: PartView): string | undefined {
+    const cause = state.lastExit === null ? undefined : this.#lastCauses.get(executor);
+    return cause && `it ${cause}`;
+  }
+
+  #checkMemory(): void {
+    // Until the next broker has them, the results of finished jobs exist only in their executors.
+    const brokerPid = pidOf(this.supervisor.part('broker'));
+    if (this.#lastBrokerPid !== null && brokerPid !== this.#lastBrokerPid)
+      this.#sparedUntil = performance.now() + DELIVERS_WITHIN_MS;
+    this.#lastBrokerPid = brokerPid ?? this.#lastBrokerPid;
+    if (performance.now() < this.#sparedUntil) return;
+    for (const part of this.supervisor.parts) {
+      const { name, executor, maxMemoryGib, env } = part;
+      const pid = pidOf(part);
+      if (executor === undefined || maxMemoryGib === undefined || pid === null) continue;
+      let watched = this.#memories.get(executor);
+      if (watched?.memory.pid !== pid) watched = { memory: new ExecutorMemory(pid, env[MEASURED_VARIABLE]) };
+      this.#memories.set(executor, watched);
+      const limitBytes = maxMemoryGib * 1024 ** 3;
+      const bytes = watched.cause === undefined ? watched.memory.above(limitBytes) : undefined;
+      if (bytes === undefined) continue;
+      watched.cause = `needed ${describeExcess(bytes, limitBytes)}; raise its max_memory_gib`;
+      this.log('warn', 'up.part_too_large', { part: name, pid, reason: watched.cause });
+      watched.memory.kill();
+    }
+  }
+
+  async #checkTime(): Promise<void> {
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    const { socket } = this.host.plan.config;
+    // The supervisor restarts a broker that does not answer, and the journal keeps the time that the work has used.
+    const stats = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'stats')).catch(() => null);
+    if (stats?.data.stuck_work?.some(({ overdue }) => overdue)) await this.#replaceOverdue();
+    this.#isAsking = false;
+  }
+
+  async #replaceOverdue(): Promise<void> {
+    const { host, supervisor } = this;
+    const { parts } = supervisor;
+    const status = await readBrokerStatus(host.plan.config.socket, ANSWER_WITHIN_MS);
+    if (status.stats === null) return;
+    const overdue = status.stats.stuck_work?.filter((work) => work.overdue) ?? [];
+    const before = this.#blamed;
+    this.#blamed = new Map();
+    for (const { execution_id: id, job_id: jobId, task, executor } of overdue) {
+      const part = parts.find((each) => each.executor === executor);
+      const pid = before.has(id) ? (before.get(id) ?? null) : pidOf(part);
+      this.#blamed.set(id, pid);
+      if (part === undefined || pid === null || pid !== pidOf(supervisor.part(part.name))) continue;
+      if (!before.has(id)) {
+        this.log('warn', 'up.part_overdue', { part: part.name, pid, job: jobName({ jobId, task }) });
+        if (!host.isStopping && host.leavesAfter(part.name) === null) host.replace(part.name, 'all');
+        continue;
+      }
+      // A job that still waits for its overdue work does not count. Its next attempt does.
+      const jobs = awaitedJobs(status, [executor], 'all');
+      if (!jobs?.every(({ jobId }) => overdue.some((work) => work.job_id === jobId && !work.detached))) continue;
+      // The overdue work has had its `stop_sec` already.
+      supervisor.hurry(part.name);
+      if (!host.isStopping) host.replace(part.name, 'none');
+    }
+  }
+}
+
+function pidOf(part: PartView | undefined): number | null {
+  return part?.state.phase === 'running' || part?.state.phase === 'stopping' ? part.state.pid : null;
+}

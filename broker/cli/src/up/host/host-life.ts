@@ -1,0 +1,99 @@
+/** A host from its first process to its last. It connects the supervisor, the host's core, its watches and its requests. */
+
+import { serveRequests } from '../../client/host/requests.js';
+import { removeUpStatus } from '../../client/state-dir/status-file.js';
+import type { UpConfig } from '../../config/config.js';
+import { shellScriptWarnings } from '../../config/shell-scripts.js';
+import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../../core/supervisor/supervision.js';
+import { ExitCode } from '../../exit-codes.js';
+import { version } from '../../version.js';
+import type { UpOutput } from '../components/log.js';
+import { Supervisor } from '../components/supervisor.js';
+import { watchGuest } from '../guest/guest-watch.js';
+import type { HostPlan } from '../plan/host-plan.js';
+import { BrokerLink } from './broker-link.js';
+import { ExecutorLimits } from './executor-limits.js';
+import { HostParts } from './host-parts.js';
+import { answerRequest } from './host-requests.js';
+import { HostStatus } from './host-status.js';
+import { HostStop } from './host-stop.js';
+import { HostWatches } from './host-watches.js';
+
+/**
+ * Runs until stopped.
+ * @param reread reads the configuration again
+ * @param isLazy the ffmpeg executor starts with its first job
+ * @returns the exit code
+ */
+export async function runHost(
+  first: HostPlan,
+  output: UpOutput,
+  planOf: (config: UpConfig) => HostPlan,
+  reread?: () => Promise<UpConfig>,
+  isLazy = false,
+): Promise<number> {
+  const { log } = output;
+  const { file, stateDir, socket, loginSocket } = first.config;
+  // Before the signals are caught, and before a part could begin to work.
+  const guest = await watchGuest(first.config, log);
+  const broker = new BrokerLink(first.config);
+  const supervisor: Supervisor = new Supervisor({
+    ...output,
+    stateDir,
+    clock: Date.now,
+    policy: () => restartPolicyOf(host.plan.config),
+    plans: () => host.plan.parts,
+    onChange: () => {
+      void status.publishSoon();
+      void watches.reportResidentsSoon();
+    },
+    onExecutorExit: (executor, exit, stderr) => broker.reportExit(executor, exit, stderr, limits.noteExit(executor)),
+    onStandby: () => watches.followBroker(),
+    onGivenUp: (part) => (part.vital ? stop.beginAfterFailure(part) : host.updatePolicy()),
+  });
+  const replan = (): HostPlan => planOf(host.plan.config);
+  const host: HostParts = new HostParts(first, {
+    supervisor,
+    broker,
+    log,
+    replan,
+    onChange: () => status.publishSoon(),
+  });
+  const limits: ExecutorLimits = new ExecutorLimits(host, supervisor, log);
+  const pieces = { host, supervisor, limits, log };
+  const status: HostStatus = new HostStatus(pieces);
+  const stop: HostStop = new HostStop(pieces);
+  const watches: HostWatches = new HostWatches(pieces, guest);
+  const requested = { ...pieces, status, stop, watches, planOf, reread };
+  try {
+    // A command reads the status as soon as it has its reply.
+    serveRequests(stateDir, log, (request) => answerRequest(request, requested).finally(() => status.publish()));
+    log('info', 'up.starts', { version, config: file, stateDir, socket: loginSocket ?? socket });
+    for (const { message, fix } of shellScriptWarnings(first.config.task))
+      log('warn', 'up.unsafe_script', { reason: `${message}; ${fix}` });
+    watches.start();
+    host.start(isLazy);
+    status.publish();
+    // A command that was queued before this status has found no supervisor to ask for its executor.
+    const plan = replan();
+    if (plan.parts.length > first.parts.length) await host.change(plan).catch(() => undefined);
+    await stop.finished;
+  } finally {
+    status.end();
+    await watches.end();
+    stop.end();
+    removeUpStatus(stateDir);
+  }
+  log(stop.exitCode === ExitCode.done ? 'info' : 'error', 'up.stopped', { exitCode: stop.exitCode });
+  return stop.exitCode;
+}
+
+function restartPolicyOf({ restart }: UpConfig): RestartPolicy {
+  return {
+    ...DEFAULT_RESTART_POLICY,
+    firstPauseMs: restart.first_pause_ms,
+    maxPauseMs: restart.max_pause_ms,
+    maxDeaths: restart.max_deaths,
+    windowMs: restart.window_sec * 1_000,
+  };
+}

@@ -1,0 +1,54 @@
+/** The policy that `up` gives its broker. It is a function of the host's state, so no change of that can forget it. */
+import { isDeepStrictEqual } from 'node:util';
+import type { ExecutorPolicy, HostPolicy } from '@reelhost/protocol';
+import type { UpConfig } from '../../config/config.js';
+import type { PartPlan, PartView } from '../../config/part.js';
+import { resourcePolicy } from '../../config/resource-table.js';
+import { type HostState, isDraining } from '../../core/supervisor/host-state.js';
+import { isGivenUp } from '../../core/supervisor/supervision.js';
+import type { HostPlan } from '../plan/host-plan.js';
+import { standbyRules } from '../plan/standby-rules.js';
+
+/** `present`: the parts that the supervisor has now. */
+export function policyOf(host: HostState, { config, parts }: HostPlan, present: readonly PartView[]): HostPolicy {
+  const planned = new Set(parts.map(({ name }) => name));
+  const byName = new Map(present.map((part) => [part.name, part]));
+  const removed = present.filter(({ name }) => !planned.has(name)).map((part) => withLastRules(host, part));
+  const executors = [...parts, ...removed].flatMap((part) =>
+    part.executor === undefined ? [] : [[part.executor, rulesOf(host, config, part, byName.get(part.name))] as const],
+  );
+  const { phase } = host;
+  return {
+    ...resourcePolicy(config.resources),
+    tasks: Object.fromEntries(
+      config.task.map(({ name, uses, exclusive, ignore_pause, cpu_priority, retries }) => [
+        name,
+        { uses, exclusive, ignore_pause, cpu_priority, retries },
+      ]),
+    ),
+    executors: Object.fromEntries(executors),
+    draining: phase.name !== 'running',
+    ...(phase.name !== 'running' && phase.patience === 'all' && { starts_own_jobs: true }),
+  };
+}
+
+/** A removed executor keeps its socket until it exits. Its rules may name resources that are gone. */
+function withLastRules({ departures }: HostState, part: PartView): PartPlan {
+  const { socket, private_socket, max_silence_ms } = part.rules ?? {};
+  const draining = departures.get(part.name)?.phase !== 'serving';
+  return { ...part, rules: { socket, private_socket, max_silence_ms, draining } };
+}
+
+function rulesOf(host: HostState, config: UpConfig, part: PartPlan, present: PartView | undefined): ExecutorPolicy {
+  // Its old command must not start with the new resources.
+  const isOutdated = present?.resident !== undefined && !isDeepStrictEqual(present.resident, part.resident);
+  const keepsOps = !part.isOurs && (present === undefined || !isGivenUp(present.state));
+  return {
+    draining: isOutdated || isDraining(host, part.name),
+    ...standbyRules(config, { ...part, resident: present?.resident }),
+    ...present?.ids,
+    standby_tasks: host.unstarted.has(part.name) ? part.knownTasks : undefined,
+    ...part.rules,
+    ...(keepsOps && { keeps_ops: true }),
+  };
+}

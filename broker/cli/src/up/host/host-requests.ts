@@ -1,0 +1,67 @@
+/** Answers the requests that other commands send to `up`. */
+import { NO_CHANGES, type UpChanges, type UpRequest } from '../../client/host/requests.js';
+import type { UpConfig } from '../../config/config.js';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { checkReload, partsNamed } from '../plan/changes.js';
+import type { HostPlan } from '../plan/host-plan.js';
+import type { HostPieces } from './host-pieces.js';
+import type { HostStatus } from './host-status.js';
+import type { HostStop } from './host-stop.js';
+import type { HostWatches } from './host-watches.js';
+
+/** What a request may act on. */
+export interface RequestSurroundings extends HostPieces {
+  readonly status: HostStatus;
+  readonly stop: HostStop;
+  readonly watches: HostWatches;
+  readonly planOf: (config: UpConfig) => HostPlan;
+  /** Reads the configuration again. */
+  readonly reread: (() => Promise<UpConfig>) | undefined;
+}
+
+/** Resolves with what the request has set in motion. @throws CommandError */
+export async function answerRequest(request: UpRequest, around: RequestSurroundings): Promise<UpChanges> {
+  const { host, supervisor, stop, log, planOf } = around;
+  const isForStep = request.type === 'wake' || request.type === 'replan';
+  if (host.isStopping && !isForStep) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
+  switch (request.type) {
+    case 'stop':
+      stop.begin(`"${request.by}" asked for it`, 'unrepeatable');
+      return NO_CHANGES;
+    case 'drain':
+      stop.begin('"reelhost stop --drain" asked for it', 'all');
+      return NO_CHANGES;
+    case 'restart': {
+      const restarted = partsNamed(request.name, supervisor.parts);
+      log('info', 'up.restart_requested', { parts: restarted });
+      for (const name of restarted) {
+        if (request.patience === 'none') supervisor.hurry(name);
+        host.replace(name, request.patience);
+      }
+      return { ...NO_CHANGES, restarted };
+    }
+    case 'wake':
+      supervisor.retryFault(request.name);
+      host.wake([request.name]);
+      return NO_CHANGES;
+    case 'replan':
+      await host.change(planOf(host.plan.config));
+      return NO_CHANGES;
+    case 'reload':
+      return reload(around);
+  }
+}
+
+async function reload({ host, status, watches, log, planOf, reread }: RequestSurroundings): Promise<UpChanges> {
+  const { file, source } = host.plan.config;
+  if (reread === undefined || source === undefined)
+    throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
+  const next = planOf(await reread());
+  const changes = await checkReload(host.plan, next, (reason) => log('warn', 'up.part_unchecked', { reason }));
+  if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
+  await host.change(next);
+  await watches.follow(next.config, changes.applied);
+  status.publish();
+  log('info', 'up.reloaded', changes);
+  return changes;
+}

@@ -1,0 +1,55 @@
+/** Keeps the status file of `up` current. */
+import { describePart, writeUpStatus } from '../../client/state-dir/status-file.js';
+import { LoadedScripts } from '../components/loaded-scripts.js';
+import type { HostPieces } from './host-pieces.js';
+import { oncePerTurn } from './once-per-turn.js';
+
+export class HostStatus {
+  /** The status lists every part, so writing it for each change of each part would take quadratic time. */
+  readonly publishSoon: () => Promise<void> = oncePerTurn(() => this.publish());
+  readonly #pieces: HostPieces;
+  readonly #file: string;
+  readonly #startedAt = Date.now();
+  readonly #scripts = new LoadedScripts(() => void this.publishSoon());
+  #hasEnded = false;
+
+  constructor(pieces: HostPieces) {
+    this.#pieces = pieces;
+    this.#file = pieces.host.plan.config.file;
+  }
+
+  publish(): void {
+    if (this.#hasEnded) return;
+    const { host, supervisor, limits, log } = this.#pieces;
+    const { stateDir, source, bencher, broker } = host.plan.config;
+    const parts = supervisor.parts.map((part) => ({
+      ...describePart(part),
+      ...(part.resident && { resident: true }),
+      ...(part.isOurs && part.executor !== undefined && { builtIn: true }),
+      lastError: limits.lastErrorOf(part) ?? supervisor.lastErrorOf(part.name),
+      ...(broker.enabled && { crashed: part.executor !== undefined && part.state.hasCrashed }),
+      leavesAfter: host.leavesAfter(part.name),
+    }));
+    const stopping = host.isStopping;
+    const scripts = this.#scripts.update(supervisor.parts);
+    try {
+      writeUpStatus(stateDir, {
+        config: this.#file,
+        source,
+        bencher,
+        startedAt: this.#startedAt,
+        stopping,
+        parts,
+        scripts,
+      });
+    } catch (error) {
+      // A full disk must not end the host.
+      log('warn', 'up.status_unwritten', { reason: (error as Error).message });
+    }
+  }
+
+  /** It writes nothing after this. */
+  end(): void {
+    this.#hasEnded = true;
+  }
+}

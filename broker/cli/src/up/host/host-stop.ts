@@ -1,0 +1,110 @@
+/**
+ * What makes a host stop, and what it logs meanwhile. SIGINT waits for jobs that cannot run again. SIGTERM and SIGHUP do
+ * not, because their sender has a deadline. A second signal waits for nothing. If the broker or a bridge is given up, the
+ * host ends with that part's exit code.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import { readClaims } from '@reelhost/daemon/internal';
+import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { readBrokerStatus } from '../../client/health/broker-status.js';
+import { awaitedJobs, mayEndWithScript, type Patience } from '../../client/host/patience.js';
+import { readRemoteJobs } from '../../client/state-dir/bridge-status.js';
+import type { UpLog } from '../../client/state-dir/host-log.js';
+import { LOCAL_HOST } from '../../config/local-host-config.js';
+import type { PartView } from '../../config/part.js';
+import { ExitCode } from '../../exit-codes.js';
+import { watchExecutorSockets } from '../os/executor-sockets.js';
+import { watchNpm } from '../os/npm-watch.js';
+import type { HostPlan } from '../plan/host-plan.js';
+import { watchIdle } from './host-idle.js';
+import type { HostPieces } from './host-pieces.js';
+
+/** Interval between two lines about the remote jobs that a stop waits for. */
+const TELL_EVERY_MS = 15_000;
+const ANSWER_WITHIN_MS = 200;
+
+export class HostStop {
+  exitCode: number = ExitCode.done;
+  #finish = (): void => {};
+  /** Resolves when the last process is gone. */
+  readonly finished: Promise<void> = new Promise((resolve) => {
+    this.#finish = resolve;
+  });
+  readonly #pieces: HostPieces;
+  readonly #endSignals: () => void;
+  /** They end the watches that would restart a part or ask for a second stop. */
+  readonly #endWatches: readonly (() => void)[];
+
+  /** Catches the signals until {@link end}. */
+  constructor(pieces: HostPieces) {
+    const { host, supervisor, log } = pieces;
+    const { file, stateDir, socket, loginSocket } = host.plan.config;
+    const restart = (name: string): void => host.replace(name, 'none');
+    const stopIdle = (): void => {
+      // A `submit --stdin -` may still be reading from a slow pipe.
+      if (!readClaims(stateDir).some((claim) => claim.isAlive())) this.begin('nothing to do', 'all');
+    };
+    this.#pieces = pieces;
+    this.#endSignals = onStopSignal((signal) => this.begin(signal, signal === 'SIGINT' ? 'unrepeatable' : 'none'));
+    this.#endWatches = [
+      ...(loginSocket ? [watchExecutorSockets(socket, () => supervisor.parts, restart, log)] : []),
+      watchNpm(() => this.begin('its parent npm process has exited', 'none')),
+      ...(file === LOCAL_HOST ? [watchIdle(socket, stopIdle)] : []),
+    ];
+  }
+
+  /** A second call hurries the stop. */
+  begin(why: string, patience: Patience): void {
+    const { host, supervisor, log } = this.#pieces;
+    if (host.isStopping) {
+      log('warn', 'up.hurries', { why });
+      for (const { name } of supervisor.parts) supervisor.hurry(name);
+      void host.stop('none');
+      return;
+    }
+    for (const end of this.#endWatches) end();
+    supervisor.noteHostStop();
+    // It returns once all have stopped, so "stopping" is never logged after "stopped".
+    void tellWaits(host.plan, { why, patience }, log, host.stop(patience)).then(this.#finish);
+  }
+
+  /** For a vital part that was given up. */
+  beginAfterFailure({ name, state }: PartView): void {
+    this.exitCode = state.lastExit?.code ?? ExitCode.unexpected;
+    this.begin(`${name} failed and was not restarted`, 'none');
+  }
+
+  end(): void {
+    for (const end of [this.#endSignals, ...this.#endWatches]) end();
+  }
+}
+
+/** Logs the local jobs that a stop may interrupt, and the remote ones that it waits for. */
+async function tellWaits(
+  { config, parts }: HostPlan,
+  { why, patience }: { readonly why: string; readonly patience: Patience },
+  log: UpLog,
+  end: Promise<void>,
+): Promise<void> {
+  const limitMs = Math.max(config.bridge?.drain_limit_sec ?? 0, config.bencher?.drain_limit_sec ?? 0) * 1_000;
+  const until = Date.now() + limitMs;
+  const heldJobs = async (): Promise<string[]> =>
+    (await readRemoteJobs(config.stateDir)).map((job) => `${job.name ?? job.jobType} ${job.jobId.slice(0, 8)}`);
+  const [jobs, broker] = await Promise.all([heldJobs(), readBrokerStatus(config.socket, ANSWER_WITHIN_MS)]);
+  const awaited =
+    awaitedJobs(
+      broker,
+      parts.map(({ executor }) => executor),
+      patience,
+    ) ?? [];
+  const cutOff = (broker.activity?.running ?? [])
+    .filter(({ id, from }) => from === 'local' && !awaited.some(({ jobId }) => jobId === id))
+    .filter(({ id }) => !mayEndWithScript(broker, id, awaited))
+    .map(({ what }) => what);
+  log('info', 'up.stops', { why, jobs, limitMs, cutOff });
+  for (;;) {
+    if (await Promise.race([end.then(() => true), wait(TELL_EVERY_MS, false, { ref: false })])) return;
+    const jobs = await heldJobs();
+    if (jobs.length > 0) log('info', 'up.waits', { jobs, leftMs: Math.max(0, until - Date.now()) });
+  }
+}

@@ -1,0 +1,79 @@
+/** The watches that last as long as the host, also through its stop, and that a reload configures anew. */
+import { rereadGate } from '../../client/health/broker-status.js';
+import type { UpConfig } from '../../config/config.js';
+import { watchSilence } from '../components/silence-watch.js';
+import { followStandby } from '../components/standby-follower.js';
+import { StandbyWatch } from '../components/standby-watch.js';
+import type { GuestWatch } from '../guest/guest-watch.js';
+import { Notifier } from '../notify/notifier.js';
+import type { HostPieces } from './host-pieces.js';
+import { oncePerTurn } from './once-per-turn.js';
+
+export class HostWatches {
+  /** Call it when a part has changed. If that was the exit of a resident executor, the broker can end its hold. */
+  readonly reportResidentsSoon: () => Promise<void> = oncePerTurn(() => this.#reportResidents());
+  readonly #pieces: HostPieces;
+  readonly #guest: GuestWatch;
+  readonly #notifier: Notifier;
+  readonly #standby: StandbyWatch | undefined;
+  #endSilenceWatch = (): void => {};
+  #hasEnded = false;
+
+  constructor(pieces: HostPieces, guest: GuestWatch) {
+    const { host, supervisor, log } = pieces;
+    const { socket, stateDir, broker } = host.plan.config;
+    const around = {
+      onUpdate: () => this.followBroker(),
+      hasResidents: () => host.hasResidents,
+      parts: () => supervisor.parts,
+    };
+    this.#pieces = pieces;
+    this.#guest = guest;
+    this.#notifier = new Notifier(socket, stateDir, log);
+    this.#standby = broker.enabled ? new StandbyWatch(socket, around) : undefined;
+  }
+
+  start(): void {
+    const { host, limits } = this.#pieces;
+    this.#watchSilence(host.plan.config);
+    this.#notifier.configure(host.plan.config.notify);
+    limits.review();
+  }
+
+  /** Call it after a reload. `applied`: the settings that have changed. */
+  async follow(config: UpConfig, applied: readonly string[]): Promise<void> {
+    this.#pieces.limits.review();
+    await this.#guest.setRules(config.guest);
+    this.#notifier.configure(config.notify);
+    if (applied.includes('guest')) await rereadGate(config.socket);
+    if (applied.includes('restart') && !this.#hasEnded) this.#watchSilence(config);
+  }
+
+  /** Stops and starts executors, as the broker's last update asks. */
+  followBroker(): void {
+    const { host, supervisor } = this.#pieces;
+    if (this.#standby !== undefined) host.wake(followStandby(this.#standby, host.plan, supervisor));
+  }
+
+  async end(): Promise<void> {
+    this.#hasEnded = true;
+    this.#pieces.limits.end();
+    await this.#notifier.end();
+    this.#endSilenceWatch();
+    this.#guest.end();
+    this.#standby?.end();
+  }
+
+  #reportResidents(): void {
+    const { host } = this.#pieces;
+    if (this.#hasEnded || !host.hasResidents) return;
+    host.updatePolicy();
+    this.followBroker();
+  }
+
+  /** A stop must not wait for ever for the job of a frozen executor. */
+  #watchSilence({ socket, restart }: UpConfig): void {
+    this.#endSilenceWatch();
+    this.#endSilenceWatch = watchSilence(socket, restart.silent_sec * 1_000, this.#pieces.supervisor);
+  }
+}

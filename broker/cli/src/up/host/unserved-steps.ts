@@ -1,0 +1,65 @@
+/**
+ * Keeps a stop from waiting for ever for a job whose work has no executor. A step is cancelled, and the job sees that. Any
+ * other awaited job is independent and stays queued, so the stop gives up on the job that waits, and interrupts it.
+ * It does the same if the awaited job has a later start time, or if the stop itself keeps it queued.
+ */
+
+import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
+import { inspect } from '../../client/connect/connection.js';
+import { askBroker, type BrokerStatus, type HeldJob } from '../../client/health/broker-status.js';
+import type { UpLog } from '../../client/state-dir/host-log.js';
+import type { PartView } from '../../config/part.js';
+import { isGivenUp } from '../../core/supervisor/supervision.js';
+
+const ANSWER_WITHIN_MS = 5_000;
+/** For an executor that was started by hand, and reconnects. */
+const RECONNECT_WITHIN_MS = 10_000;
+/** A script may give up its wait for a queued job by itself. */
+const BRIEF_WAIT_MS = 10_000;
+
+export class UnservedSteps {
+  readonly #socket: string;
+  readonly #log: UpLog;
+  readonly #abandon: (jobId: string) => void;
+  /** By job id, in monotonic ms: since when each has had no executor. */
+  #since = new Map<string, number>();
+
+  constructor(socket: string, log: UpLog, abandon: (jobId: string) => void) {
+    this.#socket = socket;
+    this.#log = log;
+    this.#abandon = abandon;
+  }
+
+  /** Cancels those steps of `jobs` that have waited too long. Resolves with whether any work has no executor. */
+  async check(jobs: readonly HeldJob[], parts: readonly PartView[], { executors }: BrokerStatus): Promise<boolean> {
+    const mayBeServed = parts.some(
+      ({ executor, state }) =>
+        !isGivenUp(state) && state.phase !== 'stopped' && !executors.some(({ name }) => name === executor),
+    );
+    const before = this.#since;
+    this.#since = new Map();
+    const limitMs = mayBeServed ? LOAD_WITHIN_MS : RECONNECT_WITHIN_MS;
+    const isOverdue = (id: string, ms: number = limitMs): boolean =>
+      performance.now() - (this.#since.get(id) ?? 0) >= ms;
+    const track = (id: string): void => void this.#since.set(id, before.get(id) ?? performance.now());
+    for (const { jobId, task, stalled, awaitsQueue } of jobs) {
+      if (stalled !== true && awaitsQueue !== true) continue;
+      track(jobId);
+      if (!isOverdue(jobId, awaitsQueue === true ? BRIEF_WAIT_MS : limitMs)) continue;
+      this.#abandon(jobId);
+      this.#log('warn', 'up.wait_abandoned', { jobId, task });
+    }
+    // If the broker is away, the waits begin anew.
+    await askBroker(this.#socket, ANSWER_WITHIN_MS, async (client) => {
+      const answers = await Promise.all(jobs.map(({ jobId }) => inspect(client, 'job', { id: jobId })));
+      for (const { id, step_path: path, waiting } of answers.flatMap(({ data }) => data.steps ?? [])) {
+        if (waiting?.reason !== 'executor' || this.#since.has(id)) continue;
+        track(id);
+        if (!isOverdue(id)) continue;
+        await client.cancel(id);
+        this.#log('warn', 'up.step_cancelled', { jobId: id, step: path.join('/'), waitsFor: waiting.message });
+      }
+    }).catch(() => undefined);
+    return this.#since.size > 0;
+  }
+}

@@ -1,0 +1,32 @@
+/** Stores which ends of jobs have been announced, so that the next start announces the others, and none twice. */
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import { fieldsOf, listOf, numberOf } from '../../core/json-fields.js';
+
+const FILE = 'notify.json';
+
+export interface AnnouncedEnds {
+  /** UTC ms. All ends up to then are announced, or came before `[notify]`. */
+  readonly through: number;
+  /** The keys of later ends that are announced too. */
+  readonly later: readonly string[];
+}
+
+/** Undefined if the file is missing or damaged. */
+export function readAnnounced(stateDir: string): AnnouncedEnds | undefined {
+  try {
+    const stored = fieldsOf(JSON.parse(readFileSync(join(stateDir, FILE), 'utf8')));
+    const through = numberOf(stored['through']);
+    if (through === null || !Number.isSafeInteger(through)) return undefined;
+    return { through, later: listOf(stored['later']).map(String) };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Undefined removes the file. @throws the error of the file system */
+export function storeAnnounced(stateDir: string, announced: AnnouncedEnds | undefined): void {
+  if (announced === undefined) rmSync(join(stateDir, FILE), { force: true });
+  else writeWhole(join(stateDir, FILE), JSON.stringify(announced));
+}

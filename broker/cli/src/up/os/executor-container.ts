@@ -1,0 +1,58 @@
+/**
+ * The container of one process of an executor whose command is `docker run` or `podman run`.
+ * Order of events: stop an earlier container → the client runs → it exits → stop its container → the exit is reported.
+ */
+import { type ContainerRun, containerRunOf, stopContainer } from '@reelhost/daemon/internal';
+import type { UpLog } from '../../client/state-dir/host-log.js';
+import type { PartPlan } from '../../config/part.js';
+import { MARK_VARIABLE } from './resident-process.js';
+
+/** Time for a stop to reach the engine, because a service manager kills the client once the host has exited. */
+const HANDOVER_MS = 600;
+
+export class ExecutorContainer {
+  /** Its pid must then get no more signals: a container can take so long to stop that the pid is reused. */
+  hasClientExited = false;
+  /** The client has ended by itself, as with `-d`. The executor's next start does not stop this container either. */
+  isLeftAlone = false;
+  readonly #detach = new AbortController();
+
+  private constructor(
+    readonly run: ContainerRun,
+    private readonly part: string,
+    private readonly log: UpLog,
+  ) {}
+
+  /** Undefined for any other command. */
+  static of(plan: PartPlan, stateDir: string, log: UpLog): ExecutorContainer | undefined {
+    // With the mark, the client that stops the container would be killed as a leftover of the executor.
+    const { [MARK_VARIABLE]: _mark, ...env } = plan.env;
+    const command = { program: plan.file, argv: plan.args, cwd: plan.workingDir, env };
+    const run = containerRunOf(command, { stateDir, kind: 'executor', id: plan.name });
+    return run && new ExecutorContainer(run, plan.name, log);
+  }
+
+  /** Stops the container of an earlier process. If the engine is missing, the command itself will report that. */
+  async stopEarlier(): Promise<void> {
+    await this.#stop();
+  }
+
+  /** Stops the container, unless its client has ended by itself. `exitCode` is null if the client was killed. */
+  async clientExited(exitCode: number | null, wasAsked: boolean): Promise<void> {
+    this.hasClientExited = true;
+    this.isLeftAlone = !wasAsked && exitCode !== null;
+    if (this.isLeftAlone) return;
+    const reason = await this.#stop();
+    if (reason !== undefined) this.log('warn', 'up.container_may_run', { part: this.part, reason });
+  }
+
+  /** From now on, a stop is only requested and not awaited. */
+  detach(): void {
+    this.#detach.abort();
+  }
+
+  #stop(): Promise<string | undefined> {
+    const onWait = (): void => this.log('info', 'up.awaits_container', { part: this.part });
+    return stopContainer(this.run, { detach: this.#detach.signal, handoverMs: HANDOVER_MS, onWait });
+  }
+}

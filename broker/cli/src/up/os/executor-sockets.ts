@@ -1,0 +1,67 @@
+/**
+ * The `TAY_SOCKET_PATH` of an executor that is not ours. Its wrapper may hide `/tmp`, so it gets its socket in the runtime
+ * directory whenever that exists, and the lasting one otherwise. docs/adr/0028-a-lasting-socket.md
+ */
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { readBrokerStatus } from '../../client/health/broker-status.js';
+import { isConnected, LOADS_WITHIN_MS } from '../../client/health/part-troubles.js';
+import type { UpLog } from '../../client/state-dir/host-log.js';
+import type { PartPlan, PartView } from '../../config/part.js';
+
+const LOOK_EVERY_MS = 5_000;
+
+/** The path for a process that starts now. Undefined for a part that has only one. */
+export function chooseSocket({ loginSocket, rules }: PartPlan): string | undefined {
+  if (loginSocket === undefined) return undefined;
+  try {
+    // A wrapper may mount the folder before the broker listens.
+    makePrivateFolder(dirname(loginSocket), { flush: false });
+    return loginSocket;
+  } catch {
+    return rules?.socket;
+  }
+}
+
+/** Restarts the executors that a logout or login has left without a connection. Returns a function that ends the watch. */
+export function watchExecutorSockets(
+  brokerSocket: string,
+  parts: () => readonly PartView[],
+  restart: (name: string) => void,
+  log: UpLog,
+): () => void {
+  /** Each gets one such restart until it connects, so that frequent logins cannot keep a slow one from loading. */
+  const movedBack = new Set<string>();
+  const hasBetterSocket = ({ name, socket, loginSocket, state }: PartView): boolean => {
+    if (loginSocket === undefined || state.phase !== 'running') return false;
+    if (!existsSync(dirname(dirname(loginSocket)))) return socket === loginSocket;
+    return socket !== loginSocket && !movedBack.has(name) && Date.now() - state.since > LOADS_WITHIN_MS;
+  };
+  let suspects = new Set<number | null>();
+  const look = async (): Promise<void> => {
+    const before = suspects;
+    suspects = new Set();
+    if (movedBack.size === 0 && !parts().some(hasBetterSocket)) return;
+    const broker = await readBrokerStatus(brokerSocket, LOOK_EVERY_MS);
+    for (const part of parts()) {
+      const { name, executor, state } = part;
+      if (broker.stats === null || executor === undefined || state.phase !== 'running') continue;
+      // One that is away with a job may still deliver its result.
+      const owesReport = broker.stats.held_slots?.some(
+        (slot) => slot.executor === executor && slot.reason !== 'starting',
+      );
+      if (isConnected({ executor, pid: state.pid }, broker)) movedBack.delete(name);
+      else if (owesReport || !hasBetterSocket(part)) continue;
+      // The first look may have met a broker that has just restarted.
+      else if (!before.has(state.pid)) suspects.add(state.pid);
+      else {
+        if (part.socket !== part.loginSocket) movedBack.add(name);
+        log('info', 'up.part_changes_socket', { part: name, pid: state.pid });
+        restart(name);
+      }
+    }
+  };
+  const timer = setInterval(() => void look(), LOOK_EVERY_MS).unref();
+  return () => clearInterval(timer);
+}

@@ -1,0 +1,54 @@
+/**
+ * A host that starts on demand serves all later commands, so it drops what it has inherited from the first one. Each
+ * step may fail: `inherited-limits.ts` tells later users what is left.
+ */
+import { spawnSync } from 'node:child_process';
+import { closeSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { setPriority } from 'node:os';
+import { systemProgram } from '@reelhost/daemon/internal';
+import { cpuMask, readLimits } from '../../client/caller/inherited-limits.js';
+
+const O_CLOEXEC = 0o2000000;
+const TOOL_TIMEOUT_MS = 5_000;
+/** The kernel leaves out the CPUs that do not exist. */
+const ALL_CPUS = 'f'.repeat(256);
+
+/** Call it before the first child starts. Without Linux's `/proc` it does nothing. */
+export function dropInheritance(): void {
+  if (!existsSync('/proc/self/fdinfo')) return;
+  for (const fd of readdirSync('/proc/self/fd').map(Number)) if (fd > 2) attempt(() => closeIfInherited(fd));
+  // Linux keeps these for each thread.
+  const threads = readdirSync('/proc/self/task');
+  for (const thread of threads) attempt(() => setPriority(Number(thread), 0));
+  runTool('ionice', '-c', '0', '-p', ...threads);
+  // BusyBox changes only the main thread, from which children inherit. Its chrt has no `-a` and no long options.
+  const policy = ['-o', '-p', '0', String(process.pid)];
+  if (!runTool('chrt', '-a', ...policy)) runTool('chrt', ...policy);
+  // The set of process 1 leaves out the CPUs that the administrator has isolated.
+  const cpus = attempt(() => (cpuMask(readLimits(1)) | cpuMask(readLimits(process.pid))).toString(16));
+  runTool('taskset', '-a', '-p', cpus ?? ALL_CPUS, String(process.pid));
+  attempt(() => {
+    if (Number(readFileSync('/proc/self/oom_score_adj', 'utf8')) > 0) writeFileSync('/proc/self/oom_score_adj', '0');
+  });
+}
+
+/** Node sets close-on-exec on all descriptors that it opens, but only on the lowest of those that it inherits. */
+function closeIfInherited(fd: number): void {
+  const flags = /^flags:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8'))?.[1];
+  if (flags !== undefined && (Number.parseInt(flags, 8) & O_CLOEXEC) === 0) closeSync(fd);
+}
+
+/** For system calls that Node lacks. @returns whether it succeeded */
+function runTool(tool: string, ...args: string[]): boolean {
+  const program = systemProgram(tool);
+  if (program === undefined) return false;
+  return spawnSync(program, args, { stdio: 'ignore', timeout: TOOL_TIMEOUT_MS, env: {} }).status === 0;
+}
+
+function attempt<T>(step: () => T): T | undefined {
+  try {
+    return step();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Chooses the socket that a host's own processes use if the default one would vanish at a logout. It is never in the
+ * home directory, which may be long, shared between machines, or unable to hold sockets. docs/adr/0028-a-lasting-socket.md
+ */
+import { existsSync, mkdtempSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { claimPrivateFolder, hasRoom, lastingSocketFolder } from '@reelhost/daemon/internal';
+import { ownUser } from '@reelhost/protocol';
+import type { UpConfig } from '../../config/config.js';
+import { digestOf } from '../../config/config-source.js';
+import { notedAddress } from '../../config/paths.js';
+import { isGranted } from '../../config/task-sandbox.js';
+
+/** Makes its folder. Undefined if the configured socket lasts, or `/tmp` is no place for one. */
+export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string | undefined {
+  if (!config.broker.enabled || !belongsToLogin(config, env)) return undefined;
+  const usual = lastingSocketFolder();
+  // A running sandbox would see the sockets that the broker makes again after somebody has emptied `/tmp`.
+  if (!hasRoom(dirname(usual)) || isGranted(usual, config)) return undefined;
+  // If another user has taken the usual name, the last host's folder is where waiting commands reconnect.
+  const last = notedAddress(config.stateDir)?.lasting?.socket;
+  const folders = last === undefined ? [usual] : [usual, dirname(last)];
+  try {
+    const folder = claimPrivateFolder(folders) ?? mkdtempSync(`${usual}-`);
+    return join(folder, `${digestOf(config.socket).slice(0, 8)}.sock`);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether the configured socket is the default one in a login's runtime directory. */
+export function belongsToLogin({ socket, stateDir }: UpConfig, env: NodeJS.ProcessEnv): boolean {
+  const runtimeDirs = [env['XDG_RUNTIME_DIR'], `/run/user/${ownUser()}`];
+  // cron has no such variable, and takes the socket from the last host's note.
+  const noted = notedAddress(stateDir);
+  const base = dirname(dirname(socket));
+  if (noted?.socket === socket && (noted.lasting !== undefined || !existsSync(base))) runtimeDirs.push(base);
+  return runtimeDirs.some((folder) => folder && socket === join(folder, 'tay', 'tay.sock'));
+}

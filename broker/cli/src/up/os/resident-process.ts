@@ -1,0 +1,132 @@
+/**
+ * The supervisor's half of a resident executor's hold. Each process has a start id, and the broker holds its resources for
+ * as long as the policy names that id. So the id changes only when the process and its programs are gone.
+ */
+import { randomUUID } from 'node:crypto';
+import { realpathSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { parseVariable } from '@reelhost/daemon/command-task';
+import { processesWithVariable, readJobPlaceholder } from '@reelhost/daemon/internal';
+import { processTable } from '@reelhost/daemon/processes';
+import type { ResourcesView } from '@reelhost/protocol';
+import { digestOf } from '../../config/config-source.js';
+import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
+import type { PartPlan, PartView } from '../../config/part.js';
+import { type PartState, startsWhenNeeded } from '../../core/supervisor/supervision.js';
+import { signal } from './signals.js';
+
+export type LoadView = NonNullable<ResourcesView['loads']>[number];
+
+/** Why a start was killed after this time. */
+export function overdueText(limitMs: number): string {
+  const sec = limitMs / 1_000;
+  const next = `its next start gets more time if its timeout_sec is above ${sec}`;
+  return `it registered no task within ${sec} s; ${next}; if it should load sooner, check that it connects to $TAY_SOCKET_PATH`;
+}
+
+/** Its programs inherit this, also those that leave its process group. */
+export const MARK_VARIABLE = 'REELHOST_RESIDENT';
+const LOOK_EVERY_MS = 50;
+
+export class ResidentProcess {
+  readonly #id = randomUUID();
+  readonly #host: string;
+  startId: string = randomUUID();
+  /** Those of its hold. */
+  units: LoadView['units'] = {};
+  /** The limit on loading for which its process is being killed. */
+  overdueMs: number | undefined;
+  /** The same for the last process that has exited, until another one has loaded. */
+  lastOverdueMs: number | undefined;
+
+  constructor(stateDir: string) {
+    this.#host = hostMark(stateDir);
+  }
+
+  /** Its rules in the policy. Without a start id it gets no hold. */
+  idsIn(state: PartState): NonNullable<PartView['ids']> {
+    const mayRun = startsWhenNeeded(state) || !['waiting', 'failed', 'stopped'].includes(state.phase);
+    return { resident_id: this.#id, start_id: mayRun ? this.startId : undefined };
+  }
+
+  /** Whether the broker still has the hold with which its process has started. */
+  isHeldBy(loads: readonly LoadView[]): boolean {
+    return loads.some(({ start_id, units }) => start_id === this.startId && isDeepStrictEqual(units, this.units));
+  }
+
+  /** The plan of its next process. */
+  fill(plan: PartPlan): PartPlan {
+    const unitsOf = (name: string): string => {
+      const found = readJobPlaceholder(name);
+      return (found?.kind === 'uses' && this.units[found.resource]?.join(',')) || `{${name}}`;
+    };
+    const filled = (template: string): string =>
+      parseVariable(template)
+        .map((piece) => (typeof piece === 'string' ? piece : unitsOf(piece.name)))
+        .join('');
+    const env = Object.fromEntries(Object.entries(plan.env).map(([name, value]) => [name, filled(value)]));
+    return { ...plan, args: plan.args.map(filled), env: { ...env, [MARK_VARIABLE]: this.#host + this.startId } };
+  }
+
+  /** Kills what the process with this id has left behind, and waits until that is gone. */
+  endPrograms(pid: number | undefined): Promise<void> {
+    return endMarked(this.#host + this.startId, pid);
+  }
+
+  /** Call it when its process and programs are gone. */
+  noteExit(): void {
+    this.lastOverdueMs = this.overdueMs;
+    this.overdueMs = undefined;
+    this.giveUpHold();
+  }
+
+  giveUpHold(): void {
+    this.startId = randomUUID();
+  }
+}
+
+/** Call it before the first policy is written, which ends the holds of a killed supervisor's executors. */
+export function endLeftResidents(stateDir: string): Promise<void> {
+  return endMarked(hostMark(stateDir));
+}
+
+function hostMark(stateDir: string): string {
+  return `${digestOf(realpathSync(stateDir)).slice(0, 16)}:`;
+}
+
+/** Leaves out the group of this host, and that of any other, whose parts have a pipe from their parent. */
+function groupsLedBy(marked: readonly number[], table: ReturnType<typeof processTable>): number[] {
+  const leaders = marked.filter((pid) => table.get(pid)?.group === pid);
+  if (leaders.length === 0) return [];
+  const parts = processesWithVariable(PARENT_PIPE_VARIABLE, '1').filter(({ pid }) => !marked.includes(pid));
+  const hosts = [process.pid, ...parts.flatMap(({ pid }) => table.get(pid)?.parent ?? [])];
+  return leaders.filter((leader) => !hosts.some((host) => table.get(host)?.group === leader));
+}
+
+async function endMarked(mark: string, group?: number): Promise<void> {
+  // A dying process loses its variables before it closes its devices, so each one is remembered with its start time.
+  const seen = new Map<number, string>();
+  // `setproctitle` erases a worker's variables, so the groups that marked processes lead end with them.
+  const groups = new Set(group === undefined ? [] : [group]);
+  for (; ; await wait(LOOK_EVERY_MS)) {
+    const marked = processesWithVariable(MARK_VARIABLE, mark).map(({ pid }) => pid);
+    if (marked.length + seen.size === 0 && group === undefined) return;
+    const table = processTable();
+    for (const id of groupsLedBy(marked, table)) groups.add(id);
+    const left = [...table].filter(
+      ([pid, each]) =>
+        // A host that an executor's program has started inherits the mark.
+        pid !== process.pid &&
+        (each.isAlive || each.threads > 1) &&
+        (marked.includes(pid) || groups.has(each.group) || seen.get(pid) === each.start),
+    );
+    if (left.length === 0) return;
+    // Another process may get the number of an empty group.
+    for (const id of groups) if (!left.some(([, each]) => each.group === id)) groups.delete(id);
+    for (const [pid, { start }] of left) {
+      seen.set(pid, start);
+      signal(pid, 'SIGKILL');
+    }
+  }
+}

@@ -1,0 +1,89 @@
+/** Decides what `reelhost reload` and `reelhost restart` touch, or refuses. Changes nothing. */
+import { isDeepStrictEqual } from 'node:util';
+import { nearest } from '@reelhost/daemon/nearest';
+import type { UpChanges } from '../../client/host/requests.js';
+import type { PartPlan } from '../../config/part.js';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { changesBetween, type HostPlan } from './host-plan.js';
+import { requireStartable } from './part-check.js';
+
+/** The command waits a minute for its reply, and later requests, such as `stop`, wait for it too. A check takes 20 s at most. */
+const BEGIN_CHECKS_WITHIN_MS = 30_000;
+
+type Settings = Readonly<Record<string, unknown>>;
+
+/** What a change of plans would do. @throws CommandError badConfig if a running host cannot take it */
+export async function checkReload(
+  before: HostPlan,
+  after: HostPlan,
+  warn?: (text: string) => void,
+): Promise<UpChanges> {
+  const { file } = after.config.source ?? after.config;
+  const fixed = differing(fixedSettings(before), fixedSettings(after));
+  if (fixed.length > 0) {
+    const message = `${file}: ${fixed.join(' and ')} cannot change while the host runs; stop it and start it again`;
+    throw new CommandError(ExitCode.badConfig, message);
+  }
+  const changes = changesBetween(before, after);
+  const toStart = [...changes.started, ...changes.restarted];
+  await requireStartable(
+    file,
+    after.parts.filter(({ name }) => toStart.includes(name)),
+    warn,
+    BEGIN_CHECKS_WITHIN_MS,
+  );
+  const applied = differing(liveSettings(before), liveSettings(after)).filter((name) => !toStart.includes(name));
+  return { ...changes, applied };
+}
+
+function fixedSettings({ config }: HostPlan): Settings {
+  return { state_dir: config.stateDir, socket: config.socket, 'broker.enabled': config.broker.enabled };
+}
+
+function liveSettings({
+  config: { resources, guest, restart, notify, task, idle_stop_sec, bridge },
+  parts,
+}: HostPlan): Settings {
+  const rules = Object.fromEntries(parts.map((part) => [part.name, part.rules]));
+  return {
+    resources,
+    guest,
+    restart,
+    notify,
+    idle_stop_sec,
+    'bridge.standby': bridge?.standby ?? false,
+    ...rules,
+    ...Object.fromEntries(
+      task.map(({ name, uses, exclusive, retries }) => [
+        `task ${name}`,
+        { ...rules[`task ${name}`], uses, exclusive, retries },
+      ]),
+    ),
+  };
+}
+
+function differing(before: Settings, after: Settings): string[] {
+  return Object.keys(after).filter((key) => !isDeepStrictEqual(before[key], after[key]));
+}
+
+/**
+ * The parts that a name stands for: `stt` for all processes of that executor, `stt.2` for one, or a full name such as
+ * `task transcribe`. @throws CommandError usage if it is unknown or ambiguous
+ */
+export function partsNamed(wanted: string, parts: readonly PartPlan[]): string[] {
+  const blockOf = ({ name, kind }: PartPlan): string =>
+    kind === 'executor' && name.startsWith('executor ') ? name.split(' ', 2).join(' ') : name;
+  const shortName = (part: PartPlan): string => blockOf(part).replace(/^(?:executor|task|watch) /, '');
+  const exact = parts.filter((part) => part.name === wanted || blockOf(part) === wanted);
+  const found =
+    exact.length > 0 ? exact : parts.filter((part) => shortName(part) === wanted || part.executor === wanted);
+  const blocks = [...new Set(found.map(blockOf))];
+  if (blocks.length === 1) return found.map(({ name }) => name);
+  if (blocks.length > 1) {
+    throw new CommandError(ExitCode.usage, `"${wanted}" is ambiguous; name "${blocks.join('" or "')}"`);
+  }
+  const known = [...new Set(parts.map(shortName))];
+  const meant = nearest(wanted, known);
+  const advice = meant === undefined ? 'to start a new one: reelhost reload' : `did you mean ${meant}?`;
+  throw new CommandError(ExitCode.usage, `this host has no "${wanted}", only ${known.join(', ')}; ${advice}`);
+}

@@ -1,0 +1,413 @@
+/**
+ * Plans the processes of `[[executor]]` and `[[task]]`. Each gets a socket of its own, by which the broker recognises it
+ * in any language and behind any wrapper. It may be a foreign program, so it gets a short list of variables and those
+ * that its block names.
+ */
+import { dirname, join } from 'node:path';
+import { placeholdersOf } from '@reelhost/daemon/command-task';
+import {
+  COMMAND_TASKS,
+  FLEET_FLAGS,
+  hasOrdersFolder,
+  type Offer,
+  RETRY_FAULTS_VARIABLE,
+  SECRET_FILES_VARIABLE,
+  socketBeside,
+  TOKEN_FILE_VARIABLE,
+} from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
+import { COMMAND_FILE } from '../../command-file.js';
+import { bencherExecutor } from '../../config/bencher-table.js';
+import type { UpConfig } from '../../config/config.js';
+import { digestOf } from '../../config/config-source.js';
+import { inputLimitsOf } from '../../config/fleet-keys.js';
+import { LEAVE_FOLDER_VARIABLE } from '../../config/handover.js';
+import { negativesOf, offeredArgsOf } from '../../config/offer-args.js';
+import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
+import { COMMAND_PARTS, defined, flag, OFFER_PARTS, type PartPlan, withOwnNames } from '../../config/part.js';
+import { sandboxOf } from '../../config/task-sandbox.js';
+import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../../config/work-tables.js';
+import { MEASURED_VARIABLE } from '../os/executor-memory.js';
+import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
+
+/** After its grace an SDK needs 4 s at most to end its jobs and report them. */
+const KILL_MARGIN_MS = 5_000;
+/** The most that a task can run at once. */
+const MAX_CONCURRENCY = 64;
+const FFMPEG_TASKS = ['reelbolt.video.compile.v1', 'reelbolt.video.analyze.extract.v1', LOCAL_RUN_TASK];
+
+/** The variables that every executor gets. */
+const EXECUTOR_ENVIRONMENT = [
+  'PATH',
+  'HOME',
+  'USER',
+  'LANG',
+  'TZ',
+  'TMPDIR',
+  'XDG_RUNTIME_DIR',
+  'XDG_CACHE_HOME',
+  // Where a shim finds its ffmpeg.
+  'MISE_DATA_DIR',
+  'MISE_CONFIG_DIR',
+  'ASDF_DATA_DIR',
+  'DOCKER_HOST',
+  'HTTP_PROXY',
+  'HTTPS_PROXY',
+  'ALL_PROXY',
+  'NO_PROXY',
+  'http_proxy',
+  'https_proxy',
+  'all_proxy',
+  'no_proxy',
+  'NODE_EXTRA_CA_CERTS',
+  'SSL_CERT_FILE',
+  'SSL_CERT_DIR',
+];
+
+/** Whether every executor gets this variable. */
+export function isForExecutors(name: string): boolean {
+  return EXECUTOR_ENVIRONMENT.includes(name) || /^(?:REELHOST_|LC_)/.test(name);
+}
+
+interface Host {
+  readonly config: UpConfig;
+  readonly logLevel: string;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+/** The executors, then the tasks. */
+export function planExecutors(config: UpConfig, logLevel: string, env: NodeJS.ProcessEnv): PartPlan[] {
+  const host = { config, logLevel, env };
+  return [
+    ...processesOf(config).map(({ block, name }) => planExecutor(block, name, host)),
+    ...config.task.map((block) => (block.gateway === undefined ? planTask : planSentTask)(block, host)),
+    ...planCommands(host),
+    ...planOffers(host),
+  ];
+}
+
+function processesOf(config: UpConfig): { readonly block: ExecutorConfig; readonly name: string }[] {
+  const processes = executorBlocks(config).flatMap((block) =>
+    Array.from({ length: block.count }, (_, at) => ({
+      block,
+      name: block.count === 1 ? block.name : `${block.name} ${at + 1}`,
+    })),
+  );
+  return withOwnNames(processes);
+}
+
+function brokerName(process: string): string {
+  return process.replaceAll(' ', '.');
+}
+
+/** The tasks that the host's gateway may run. */
+export function offersOf(config: UpConfig): Offer[] {
+  const offer = (task: string, executors: string[], block: TaskConfig | ExecutorConfig): Offer => ({
+    task,
+    executors,
+    ...offeredArgsOf(block.offer_args),
+    ...(block.offer === true && { isCommand: true }),
+    ...(block.offer === true && placeholdersOf(block.command).includes('file') && { needsFile: true }),
+    ...(block.inputs?.length && { inputs: block.inputs, inputLimits: inputLimitsOf(block) }),
+    isIdempotent: block.idempotent === true,
+    ...(block.sandbox && { sandbox: true }),
+  });
+  const namesOf = (wanted: ExecutorConfig): string[] =>
+    processesOf(config).flatMap(({ block, name }) => (block === wanted ? brokerName(name) : []));
+  return [
+    ...config.task.flatMap((block) => (block.offer ? offer(block.name, [`task:${block.name}`], block) : [])),
+    ...config.executor.flatMap((block) => (block.offer ?? []).map((task) => offer(task, namesOf(block), block))),
+  ];
+}
+
+/** The ffmpeg executor moves the files of a session. A host without it gets a process that does only that. */
+function planOffers(host: Host): PartPlan[] {
+  const { config } = host;
+  const offers = offersOf(config).flatMap((offer) => flag('--offer', JSON.stringify(offer)));
+  if (offers.length === 0 || config.bridge?.enabled !== true) return [];
+  const defaults = Task.parse({ name: 'any', command: ['any'] });
+  const plan = (name: keyof typeof OFFER_PARTS, flags: readonly string[]): PartPlan => ({
+    ...planFleetProcess(defaults, OFFER_PARTS[name], [FLEET_FLAGS[name], ...flags], host),
+    name,
+    workingDir: '/',
+  });
+  const server = plan('offers', offers);
+  const rules = { ...server.rules, flushes_steps: true };
+  return [{ ...server, rules }, ...(hasFfmpeg(config) ? [] : [plan('transfers', transferFlags(config))])];
+}
+
+export function hasFfmpeg({ executor }: UpConfig): boolean {
+  return executor.some(({ name, command }) => name === 'ffmpeg' && command === undefined);
+}
+
+function planSentTask(block: TaskConfig, host: Host): PartPlan {
+  const isInPolicy = host.config.broker.enabled;
+  const flags = [
+    FLEET_FLAGS.send,
+    `--task=${block.name}`,
+    ...flag('--gateway', block.gateway),
+    ...flag('--ca-file', block.ca_file),
+    ...flag('--org', block.org),
+    ...flag('--labels', block.labels && JSON.stringify(block.labels)),
+    ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
+    ...flag('--timeout-sec', block.timeout_sec),
+    ...flag('--max-output-bytes', block.max_output_bytes),
+    ...flag('--inputs', block.inputs && JSON.stringify(block.inputs)),
+    ...flag('--replace', block.replace?.toString()),
+    ...flag('--max-input-files', block.max_input_files),
+    ...flag('--max-input-bytes', block.max_input_bytes),
+    ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
+  ];
+  const base = planFleetProcess(block, `task:${block.name}`, flags, host);
+  return {
+    ...base,
+    rules: { ...base.rules, ...(isInPolicy && { max_concurrency: block.concurrency }) },
+    name: `task ${block.name}`,
+    env: { ...base.env, [TOKEN_FILE_VARIABLE]: block.token_file ?? '' },
+    workingDir: dirname((host.config.source ?? host.config).file),
+  };
+}
+
+function planFleetProcess(
+  block: TaskConfig,
+  executor: string,
+  flags: readonly string[],
+  host: Host,
+): Omit<PartPlan, 'name' | 'workingDir'> {
+  const base = planProcess(block, executor, host);
+  const socket = base.rules?.socket ?? host.config.socket;
+  return {
+    ...base,
+    file: process.execPath,
+    args: [COMMAND_FILE, 'executor', 'command', ...flags, '--socket', socket, '--log-level', host.logLevel],
+    env: absoluteVariables({ ...base.env, [PARENT_PIPE_VARIABLE]: '1' }, undefined),
+    isOurs: true,
+  };
+}
+
+/** Two tasks without a command of their own. A host whose owner has never queued a command has neither. */
+function planCommands(host: Host): PartPlan[] {
+  const { commands, stateDir } = host.config;
+  if (!commands.enabled || !hasOrdersFolder(stateDir)) return [];
+  const defaults = Task.parse({ name: 'any', command: ['any'], cpu_priority: commands.cpu_priority });
+  return (['plain', 'withUses'] as const).map((kind) => {
+    const concurrency = kind === 'plain' ? commands.concurrency : MAX_CONCURRENCY;
+    const block = { ...defaults, name: COMMAND_TASKS[kind], command: [], concurrency };
+    return { ...planTask(block, host), name: COMMAND_PARTS[kind], workingDir: '/' };
+  });
+}
+
+/** `[bencher]` brings its executor. A block of that name adds to it. */
+function executorBlocks({ executor, bencher }: UpConfig): readonly ExecutorConfig[] {
+  if (bencher?.enabled !== true) return executor;
+  const { name, args } = bencherExecutor(bencher);
+  const isIt = (block: ExecutorConfig): boolean => block.name === name && block.command === undefined;
+  const blocks = executor.some(isIt) ? executor : [...executor, Executor.parse({ name })];
+  return blocks.map((block) => (isIt(block) ? { ...block, args: [...args, ...block.args] } : block));
+}
+
+function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan {
+  const { config } = host;
+  const { uses, exclusive, ignore_pause, max_silence_sec, command } = block;
+  const base = planProcess(block, brokerName(name), host);
+  const rules = {
+    ...base.rules,
+    // Ours choose the private twin of a shared socket themselves.
+    private_socket: block.private_socket ?? (command === undefined ? undefined : ('auto' as const)),
+    uses,
+    exclusive,
+    ignore_pause,
+    cpu_priority: block.cpu_priority,
+    max_silence_ms: max_silence_sec && max_silence_sec * 1_000,
+    ...(block.turn_sec && { turn_ms: block.turn_sec * 1_000 }),
+    ...(block.timeout_sec && { timeout_ms: block.timeout_sec * 1_000, stop_ms: block.stop_sec * 1_000 }),
+  };
+  const resident = Object.entries(uses).map(([resource, count]) => ({
+    resource,
+    count,
+    among: config.resources[resource],
+  }));
+  const part = {
+    ...base,
+    name: `executor ${name}`,
+    workingDir: block.working_dir,
+    rules,
+    ...(block.resident && { resident }),
+    ...(block.max_memory_gib && {
+      maxMemoryGib: block.max_memory_gib,
+      env: { ...base.env, [MEASURED_VARIABLE]: digestOf(`${config.stateDir} ${name}`) },
+    }),
+  };
+  if (command !== undefined) {
+    const [file = '', ...args] = [...command, ...block.args];
+    const loginSocket = config.loginSocket && rules.socket && socketBeside(config.loginSocket, rules.socket);
+    const cpuPriority = block.cpu_priority ?? config.guest.priority;
+    return { ...part, file, args, isOurs: false, cpuPriority, ...(loginSocket && { loginSocket }) };
+  }
+  const args = [
+    ...builtIn(block.name, block, rules.socket, host),
+    ...(block.name === 'benchmark' ? [] : transferFlags(config)),
+    ...ownArgs(block, config),
+  ];
+  const env = {
+    REELHOST_SANDBOX: needsSandbox(config) ? 'required' : 'auto',
+    ...base.env,
+    [PARENT_PIPE_VARIABLE]: '1',
+    [RETRY_FAULTS_VARIABLE]: '1',
+    ...(block.working_dir === undefined && { [LEAVE_FOLDER_VARIABLE]: '1' }),
+  };
+  const knownTasks = block.name === 'ffmpeg' ? FFMPEG_TASKS : undefined;
+  return {
+    ...part,
+    file: process.execPath,
+    args: absoluteFlags(args, block.working_dir),
+    env: absoluteVariables(env, block.working_dir),
+    isOurs: true,
+    knownTasks,
+    // It follows the container engine and the platform's runtime image, on which the host's offer depends.
+    ...(block.name === 'remotion' && { staysReady: true }),
+  };
+}
+
+/** The arguments of a built-in executor that `doctor` needs too. */
+export function ownArgs(
+  { name, args, gpu, concurrency }: UpConfig['executor'][number],
+  { bridge }: UpConfig,
+): string[] {
+  return [
+    ...flag('--gpu', gpu),
+    ...flag('--concurrency', concurrency),
+    ...(name === 'remotion' ? flag('--platform-url', bridge?.platform_url) : []),
+    ...args,
+  ];
+}
+
+function planTask(block: TaskConfig, host: Host): PartPlan {
+  const base = planProcess(block, `task:${block.name}`, host);
+  const sandbox = sandboxOf(block, host.config);
+  // Only their names, because a value may hold a secret.
+  const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
+  // The broker enforces the limit, so that a change needs no restart of the task. A foreign broker has no policy.
+  const isInPolicy = host.config.broker.enabled;
+  const negatives = negativesOf(block.offer_args);
+  return {
+    ...base,
+    rules: {
+      ...base.rules,
+      cpu_priority: block.cpu_priority,
+      ...(isInPolicy && { max_concurrency: block.concurrency }),
+    },
+    name: `task ${block.name}`,
+    file: process.execPath,
+    args: [
+      ...builtIn('command', block, base.rules?.socket, host),
+      `--task=${block.name}`,
+      ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
+      ...flag('--timeout-sec', block.timeout_sec),
+      ...flag('--working-dir', block.working_dir),
+      ...flag('--max-stdout-bytes', block.max_stdout_bytes),
+      ...flag('--idempotent', block.idempotent),
+      ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
+      ...flag('--negatives', negatives && JSON.stringify(negatives)),
+      ...flag('--inputs', block.inputs?.join(',') || undefined),
+      ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
+      ...flag('--stdin', block.stdin),
+      ...flag('--sandbox', sandbox && JSON.stringify({ ...sandbox, secrets: undefined })),
+      ...flag('--max-memory-gib', block.max_memory_gib),
+      ...flag('--replace', block.replace?.toString()),
+      ...flag('--max-processes', block.max_processes),
+      ...flag('--fill-env', filled.join(',') || undefined),
+      '--',
+      ...block.command,
+    ],
+    env: {
+      ...base.env,
+      [PARENT_PIPE_VARIABLE]: '1',
+      ...(block.stop_signal && { REELHOST_UP_STOP_SIGNAL: block.stop_signal }),
+      ...(sandbox && { [SECRET_FILES_VARIABLE]: JSON.stringify(sandbox.secrets) }),
+    },
+    workingDir: dirname((host.config.source ?? host.config).file),
+    isOurs: true,
+    isShared: true,
+    cpuPriority: block.cpu_priority ?? host.config.guest.priority,
+    ...(block.stop_signal && { stopSignal: block.stop_signal }),
+  };
+}
+
+function planProcess(
+  block: ProcessConfig & Partial<Pick<TaskConfig, 'allow_env'>>,
+  executor: string,
+  { config, env }: Host,
+): Pick<PartPlan, 'kind' | 'env' | 'stopWithinMs' | 'stopSec' | 'vital' | 'executor' | 'rules' | 'variables'> {
+  const socket = socketOf(executor, config);
+  const keep = (name: string): boolean => isForExecutors(name) || block.pass_env.includes(name);
+  const variables = [...new Set([...block.pass_env, ...(block.allow_env ?? [])])].map((name) => ({
+    isPassed: block.pass_env.includes(name) && !Object.hasOwn(block.env, name),
+    name,
+  }));
+  return {
+    ...(variables.length > 0 && { variables }),
+    kind: 'executor',
+    executor,
+    rules: { socket },
+    env: {
+      ...Object.fromEntries(Object.entries(defined(env)).filter(([name]) => keep(name))),
+      // Otherwise Python buffers its output when it is not a terminal.
+      PYTHONUNBUFFERED: '1',
+      REELHOST_LOG_FORMAT: 'json',
+      REELHOST_STOP_GRACE_MS: String(block.stop_sec * 1_000),
+      ...block.env,
+      REELHOST_EXECUTOR_NAME: executor,
+      TAY_SOCKET_PATH: socket ?? config.socket,
+    },
+    stopWithinMs: block.stop_sec * 1_000 + KILL_MARGIN_MS,
+    stopSec: block.stop_sec,
+    vital: false,
+  };
+}
+
+/** Without one, the broker recognises the executor by the name that our SDKs announce. */
+function socketOf(executor: string, { socket, loginSocket, broker }: UpConfig): string | undefined {
+  const own = join(dirname(socket), digestOf(`${loginSocket ?? socket} ${executor}`).slice(0, 8));
+  return broker.enabled && Buffer.byteLength(own) <= MAX_SOCKET_PATH_BYTES ? own : undefined;
+}
+
+/** Ours lower the priority of their programs, not their own, and suspend them by the gate in the state directory. */
+function builtIn(name: string, block: ProcessConfig, socket: string | undefined, { config, logLevel }: Host): string[] {
+  const priority = block.cpu_priority ?? config.guest.priority;
+  return [
+    COMMAND_FILE,
+    'executor',
+    name,
+    ...flag('--socket', socket ?? config.socket),
+    ...flag('--log-level', logLevel),
+    ...(block.ignore_pause ? [] : flag('--state-dir', config.stateDir)),
+    ...(priority === 'normal' ? [] : flag('--priority', priority)),
+  ];
+}
+
+function transferFlags(config: UpConfig): string[] {
+  const cacheGib = config.cache?.max_gib ?? (config.bridge?.pool_credential_file === undefined ? undefined : 0);
+  return [
+    ...flag('--source-cache-bytes', cacheGib && Math.round(cacheGib * 1024 ** 3)),
+    ...storesOf(config).flatMap((entry) => flag('--allow-store', entry)),
+    ...flag('--ca-file', config.bridge?.ca_file),
+  ];
+}
+
+/** A gateway on this computer, as developers run it, has its object store here as well. */
+function storesOf({ allow_stores, bridge }: UpConfig): readonly string[] {
+  const here = ['http://localhost:*', 'http://127.0.0.1:*', 'http://[::1]:*'];
+  const { hostname, port } = new URL(bridge?.gateway ?? 'wss://none');
+  return [
+    ...allow_stores,
+    ...(bridge?.insecure_dev === true ? here : []),
+    ...(bridge?.serves_files === true ? [`${hostname}:${port || 443}`] : []),
+  ];
+}
+
+/** A gateway sends media and arguments of strangers. One on this computer is a developer's own. */
+function needsSandbox({ bridge }: UpConfig): boolean {
+  return bridge?.enabled === true && !bridge.insecure_dev;
+}

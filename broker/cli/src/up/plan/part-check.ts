@@ -1,0 +1,106 @@
+/**
+ * Asks each part whether it could start, and starts nothing. Our programs check their own flags and files (`--check`),
+ * so the command has no copy of their rules.
+ */
+import { programProblem } from '@reelhost/daemon/internal';
+import type { PartPlan } from '../../config/part.js';
+import { fieldsOf, textOf } from '../../core/json-fields.js';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+import { runShort } from '../../short-program.js';
+import { remark } from '../../terminal/terminal.js';
+
+const ANSWER_WITHIN_MS = 20_000;
+/** Each check is a Node process. */
+const CHECKS_AT_ONCE = 4;
+
+/** The {@link Refusal.code} of a program that has not answered. That says nothing about its flags and files. */
+export const UNANSWERED = 'check_timeout';
+
+/**
+ * One sentence for each part that could not start. `warn` gets one for each part that could not be checked.
+ * @param beginWithinMs after this time no further program is asked
+ */
+export async function checkParts(
+  plans: readonly PartPlan[],
+  warn: (text: string) => void = (text) => remark(`warning: ${text}`),
+  beginWithinMs = Number.POSITIVE_INFINITY,
+): Promise<string[]> {
+  const until = performance.now() + beginWithinMs;
+  // The processes of one block are all the same.
+  const kinds = new Map(
+    plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.workingDir, plan.env['PATH']]), plan]),
+  );
+  const refusals = new Map<PartPlan, Refusal | null>();
+  const unchecked = kinds.values();
+  const checkInTurn = async (): Promise<void> => {
+    for (const plan of unchecked) refusals.set(plan, await refusalOf(plan, performance.now() > until));
+  };
+  await Promise.all(Array.from({ length: CHECKS_AT_ONCE }, checkInTurn));
+  const faults: string[] = [];
+  for (const plan of kinds.values()) {
+    const refusal = refusals.get(plan);
+    if (refusal?.code === UNANSWERED) warn(`${plan.name}: ${refusal.reason}`);
+    else if (refusal != null) faults.push(`${plan.name}: ${refusal.reason}`);
+  }
+  return faults;
+}
+
+/** @throws CommandError badConfig, which lists every part that could not start */
+export async function requireStartable(
+  file: string,
+  plans: readonly PartPlan[],
+  warn?: (text: string) => void,
+  beginWithinMs?: number,
+): Promise<void> {
+  const faults = await checkParts(plans, warn, beginWithinMs);
+  if (faults.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  ${faults.join('\n  ')}`);
+}
+
+async function refusalOf(plan: PartPlan, isLate: boolean): Promise<Refusal | null> {
+  const reason = missingProgram(plan);
+  if (reason !== null) return { code: '', reason };
+  if (!plan.isOurs) return null;
+  return isLate
+    ? { code: UNANSWERED, reason: 'not checked, because the other checks took too long' }
+    : askProgram(plan);
+}
+
+/** Why a program of ours cannot start. */
+export interface Refusal {
+  /** The code in its log; empty for a wrong flag. */
+  readonly code: string;
+  readonly reason: string;
+}
+
+/** Runs a program of ours with `--check`; null when it could start. */
+export async function askProgram(
+  program: Pick<PartPlan, 'file' | 'args'> & { env: NodeJS.ProcessEnv; workingDir?: string | undefined },
+): Promise<Refusal | null> {
+  const { file, args, env, workingDir: cwd = '.' } = program;
+  // What follows `--` is a task's own command.
+  const end = args.includes('--') ? args.indexOf('--') : args.length;
+  const checking = [...args.slice(0, end), '--check', ...args.slice(end)];
+  const { failure, stderr, timedOut } = await runShort(file, checking, { env, cwd, timeout: ANSWER_WITHIN_MS });
+  if (failure === undefined) return null;
+  if (timedOut === true) {
+    const reason = `not checked, because it gave no answer within ${ANSWER_WITHIN_MS / 1_000} s; the host may be busy`;
+    return { code: UNANSWERED, reason };
+  }
+  const lines = stderr.trim().split('\n');
+  const usage = lines[0]?.replace(/^(?:error|reelhost): /, '');
+  return refusalIn(lines.at(-1) ?? '') ?? { code: '', reason: usage || failure };
+}
+
+function refusalIn(line: string): Refusal | null {
+  try {
+    const { code, reason } = fieldsOf(JSON.parse(line));
+    return { code: textOf(code) ?? '', reason: textOf(reason) ?? line };
+  } catch {
+    return null;
+  }
+}
+
+/** Why the part's program cannot be started; null if it can. */
+export function missingProgram({ file, env, workingDir }: PartPlan): string | null {
+  return programProblem(file, env['PATH'], workingDir);
+}

@@ -1,0 +1,127 @@
+/**
+ * Turns a configuration into the processes that `up` keeps running: program, arguments, environment. Starts nothing.
+ * The daemons inherit the environment (proxies, certificates, locale).
+ */
+import { hostname } from 'node:os';
+import { basename, join } from 'node:path';
+import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { LOGIN_SOCKET_VARIABLE, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { COMMAND_FILE } from '../../command-file.js';
+import { bencherBridgeFlags } from '../../config/bencher-table.js';
+import type { UpConfig } from '../../config/config.js';
+import { modelFlags } from '../../config/model-table.js';
+import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
+import { defined, flag, type PartPlan, withOwnNames } from '../../config/part.js';
+import type { WatchConfig } from '../../config/work-tables.js';
+import { planExecutors } from './executor-plan.js';
+
+export type { PartPlan } from '../../config/part.js';
+
+const STOP_WITHIN_MS = 15_000;
+/** Added to the bridge's drain limit, so that the bridge ends its drain itself. */
+const DRAIN_MARGIN_MS = 10_000;
+
+/** All parts, in the order in which they are started. */
+export function planParts(config: UpConfig, logLevel: string, env: NodeJS.ProcessEnv): PartPlan[] {
+  const places = ['--socket', config.socket];
+  const common = ['--log-level', logLevel];
+  const everything: Record<string, string> = { ...defined(env), [PARENT_PIPE_VARIABLE]: '1' };
+  const { BENCHER_RUNNER_KEY: _, ...inherited } = everything;
+  const daemon = { file: process.execPath, env: inherited, workingDir: undefined, vital: true, isOurs: true };
+  const parts: PartPlan[] = [];
+  if (config.broker.enabled) {
+    parts.push({
+      ...daemon,
+      name: 'broker',
+      kind: 'broker',
+      env: { ...inherited, ...(config.loginSocket !== undefined && { [LOGIN_SOCKET_VARIABLE]: config.loginSocket }) },
+      args: [
+        COMMAND_FILE,
+        'broker',
+        ...places,
+        '--state-dir',
+        config.stateDir,
+        ...common,
+        '--policy',
+        join(config.stateDir, HOST_FILES.brokerPolicy),
+        ...config.broker.args,
+      ],
+      stopWithinMs: STOP_WITHIN_MS,
+    });
+  }
+  parts.push(...planExecutors(config, logLevel, env));
+  for (const watch of config.watch) {
+    parts.push({
+      ...daemon,
+      name: `watch ${basename(watch.folder)}`,
+      kind: 'watch',
+      env: { ...inherited, ...(watch.token_file !== undefined && { [TOKEN_FILE_VARIABLE]: watch.token_file }) },
+      args: [COMMAND_FILE, 'watch', ...places, '--state-dir', config.stateDir, '--attached', ...watchWords(watch)],
+      stopWithinMs: STOP_WITHIN_MS,
+      vital: false,
+      isOurs: false,
+    });
+  }
+  const bridgePart = (name: string, flags: readonly string[], drainLimitSec: number): PartPlan => ({
+    ...daemon,
+    name,
+    kind: 'bridge',
+    args: [COMMAND_FILE, 'bridge', ...places, '--state-dir', config.stateDir, ...common, ...flags],
+    stopWithinMs: drainLimitSec * 1_000 + DRAIN_MARGIN_MS,
+  });
+  const { bridge, bencher } = config;
+  if (bridge?.enabled === true) {
+    parts.push(bridgePart('bridge', [...modelFlags(config.model), ...bridgeFlags(bridge)], bridge.drain_limit_sec));
+  }
+  if (bencher?.enabled === true) {
+    parts.push({ ...bridgePart('bencher', bencherBridgeFlags(bencher), bencher.drain_limit_sec), env: everything });
+  }
+  return withOwnNames(parts);
+}
+
+function watchWords(watch: WatchConfig): string[] {
+  return [
+    ...flag('--out', watch.out),
+    ...flag('--at-once', watch.at_once),
+    ...flag('--settle', watch.settle_sec && `${watch.settle_sec}s`),
+    ...(watch.subfolders ? ['--subfolders'] : []),
+    ...(watch.backup ? [] : ['--no-backup']),
+    ...(watch.allow_damaged ? ['--allow-damaged'] : []),
+    ...(watch.exclusive ? ['--exclusive'] : []),
+    ...flag('--timeout', watch.timeout_sec && `${watch.timeout_sec}s`),
+    ...flag('--preset', watch.preset),
+    ...flag('--chunk', watch.chunk),
+    ...flag('--gateway', watch.gateway),
+    ...flag('--ca-file', watch.ca_file),
+    ...flag('--org', watch.org),
+    ...flag('--task', watch.task),
+    ...flag('--args', watch.args && JSON.stringify(watch.args)),
+    ...flag('--ext', watch.ext?.join(',')),
+    ...flag('--priority', watch.priority),
+    ...Object.entries(watch.uses).flatMap(([name, count]) => flag('--uses', `${name}=${count}`)),
+    '--',
+    watch.folder,
+    ...(watch.command ?? []),
+  ];
+}
+
+function bridgeFlags(bridge: NonNullable<UpConfig['bridge']>): string[] {
+  return [
+    ...flag('--gateway', bridge.gateway),
+    ...(bridge.insecure_dev ? ['--insecure-dev'] : []),
+    ...flag('--device-id', bridge.device_id),
+    ...flag('--device-key', bridge.device_key),
+    // Containers that are started from one file have names of their own.
+    ...flag(
+      '--worker-name',
+      bridge.worker_name ?? (bridge.pool_credential_file === undefined ? undefined : hostname()),
+    ),
+    ...flag('--pool-credential-file', bridge.pool_credential_file),
+    ...flag('--slots', bridge.slots),
+    ...bridge.job_types.flatMap((jobType) => flag('--job-type', jobType)),
+    ...bridge.labels.flatMap((label) => flag('--label', label)),
+    ...flag('--ca-file', bridge.ca_file),
+    ...flag('--drain-limit-sec', bridge.drain_limit_sec),
+    ...bridge.args,
+  ];
+}

@@ -1,0 +1,55 @@
+/**
+ * Finds an executor's script in its command: the file that its interpreter runs, or else its program. An argument of
+ * the script is never the answer, because the executor may write that file. This module reads no files.
+ */
+import { basename, delimiter, resolve } from 'node:path';
+import type { PartPlan } from '../../config/part.js';
+import { SHELL } from '../../config/shell-scripts.js';
+
+const INTERPRETER =
+  /^(?:(?:python|pypy|ruby|perl|php|lua)[\d.]*|node|nodejs|tsx|ts-node|deno|bun|uv|go|java|elixir|julia|Rscript)$/;
+const SOURCE_FILE = /\.(?:py|[cm]?[jt]s|sh|rb|pl|php|lua|go|jar|exs|jl|R)$/;
+/** With these options the code is in the command itself, or the interpreter reloads it after an edit. */
+const NO_SCRIPT_OPTION = /^(?:-[a-z]?c|-e|--eval|--watch|--watch-path|--hot)(?:=|$)/;
+const OPTION_WITH_VALUE = /^(?:-[rWX]|--require|--import|--loader)$/;
+const OPTION_WITHOUT_VALUE = /^(?:-[BOeux]+|--|--[^=]+=.*)$/;
+/** An update of a launcher such as `docker` is no edit of the executor. */
+const SYSTEM_PROGRAM = /^\/(?:usr\/|snap\/)?s?bin\//;
+
+/** The absolute paths at which the script may be, in search order. Empty if the command names no script. */
+export function scriptPaths({ file, args, env, workingDir = '.' }: PartPlan): string[] {
+  const words = [file, ...args];
+  const command = basename(file) === 'env' ? args.slice(args.findIndex((word) => !word.includes('='))) : words;
+  const [program = ''] = command;
+  const interpreterAt = SOURCE_FILE.test(program) ? -1 : command.findIndex(isInterpreter);
+  if (interpreterAt >= 0)
+    return interpretedFiles(command.slice(interpreterAt)).map((path) => resolve(workingDir, path));
+  const folders = program.includes('/') ? ['.'] : (env['PATH'] ?? '').split(delimiter);
+  return folders.map((folder) => resolve(workingDir, folder, program)).filter((path) => !SYSTEM_PROGRAM.test(path));
+}
+
+function isInterpreter(word: string): boolean {
+  return INTERPRETER.test(basename(word)) || SHELL.test(basename(word));
+}
+
+function interpretedFiles([interpreter = '', ...args]: readonly string[]): string[] {
+  const isShell = SHELL.test(basename(interpreter));
+  let mayBePastScript = false;
+  for (const [at, word] of args.entries()) {
+    const previous = args[at - 1] ?? '';
+    if (isShell ? /^-[a-z]*c/.test(word) : NO_SCRIPT_OPTION.test(word)) return [];
+    if (!isShell && /^-[BOu]*m$/.test(previous)) {
+      const module = word.replaceAll('.', '/');
+      return [`${module}/__main__.py`, `${module}.py`];
+    }
+    if (word.startsWith('-') || (word === 'run' && at === 0) || OPTION_WITH_VALUE.test(previous)) continue;
+    // As in `uv run python text.py`.
+    if (isInterpreter(word)) return interpretedFiles(args.slice(at));
+    const mayBeOptionValue = previous.startsWith('-') && !OPTION_WITHOUT_VALUE.test(previous);
+    if (SOURCE_FILE.test(word)) return [word];
+    if (!mayBeOptionValue) return mayBePastScript ? [] : [word];
+    // If the option takes no value, as in `uv run --frozen worker state.db`, the next words are the script's arguments.
+    mayBePastScript = true;
+  }
+  return [];
+}

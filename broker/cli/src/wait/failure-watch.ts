@@ -1,0 +1,74 @@
+/** Remembers the jobs that fail while `wait` waits for others, because `clean` may remove them before its next search. */
+import type { EndedJobs } from '@reelhost/protocol/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { awaitHost } from '../client/connect/await-host.js';
+import type { Broker } from '../client/connect/connection.js';
+import { findEntries, inBatches, type JobEntry } from '../client/jobs/history.js';
+import { isLocal, type JobFilter } from '../client/jobs/job-filter.js';
+import { taskKeys } from '../client/jobs/task-names.js';
+import type { PathOptions } from '../config/paths.js';
+import type { JobEnd } from './job-end.js';
+
+/** The failed and cancelled jobs that match a filter's `keys` and `since`. */
+export class Failures {
+  readonly ends = new Map<string, JobEnd>();
+  /** A matching job did not succeed, and was removed before it could be read. */
+  hasUnread = false;
+
+  constructor(private readonly filter: JobFilter) {}
+
+  async add(client: Broker, { done, failed, cancelled, job_ids }: EndedJobs): Promise<void> {
+    const ids = [...new Set(job_ids)].filter((id) => failed + cancelled > 0 || this.ends.has(id));
+    const jobs = await inBatches(ids, async (id) => {
+      const job = (await findEntries(client, id)).find(({ ops }) => ops[0]?.id === id);
+      // A retry has replaced its earlier end.
+      if (job !== undefined || failed + cancelled === 0) this.ends.delete(id);
+      if (job !== undefined) this.#remember(job);
+      return job;
+    });
+    const removed = jobs.filter((job) => job === undefined).length;
+    const doneNotFound = done - jobs.filter((job) => job?.state === 'done').length;
+    // A removed job's task and age are unknown, so it matches only if all jobs do.
+    const matchesAll = this.filter.keys === undefined && this.filter.since === undefined;
+    if (matchesAll && removed > Math.max(0, doneNotFound)) this.hasUnread = true;
+  }
+
+  #remember(job: JobEntry): void {
+    const { id, state, task, createdAt, reason, ops } = job;
+    const { keys, since = 0 } = this.filter;
+    if (state !== 'failed' && state !== 'cancelled') return;
+    if (!isLocal(job) || keys?.includes(task) === false || Date.parse(createdAt) < since) return;
+    const type = ops[0]?.errorType ?? (state === 'failed' ? 'program_failed' : state);
+    this.ends.set(id, { id, state, error: { type, message: reason ?? state, retryable: false } });
+  }
+}
+
+export interface FailureWatch {
+  /** Resolves when the ends that the broker has pushed so far are read. */
+  read(): Promise<Failures>;
+  close(): Promise<void>;
+}
+
+/** Finds nothing with a broker before 0.4.0, which refuses `watch_ends`. @throws CommandError if no host runs */
+export async function watchFailures(filter: JobFilter, since: number, options: PathOptions): Promise<FailureWatch> {
+  let subscribe: (() => Promise<void>) | undefined;
+  const onEvent = (event: string): unknown => event === 'client.connected' && subscribe?.();
+  const client: BrokerClient = await awaitHost(options, 'wait', onEvent);
+  // The wait itself reports a broker that fails.
+  const ignore = (): undefined => undefined;
+  const keys = filter.tasks ? await taskKeys(client, filter.tasks, true).catch(() => filter.tasks) : filter.keys;
+  const failures = new Failures({ keys, since: filter.since });
+  let reading = Promise.resolve();
+  const onEnds = (ended: EndedJobs): void => {
+    reading = reading.then(() => failures.add(client, ended)).catch(ignore);
+  };
+  subscribe = () => client.watchEnds(since, onEnds).catch(ignore);
+  await subscribe();
+  return {
+    read: async () => {
+      if (client.isConnected) await reading;
+      return failures;
+    },
+    close: () => client.close(),
+  };
+}

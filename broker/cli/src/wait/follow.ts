@@ -1,0 +1,117 @@
+/**
+ * Waits for jobs, shows their progress on standard error, and prints their ends in the given order. The client
+ * reconnects by itself, so the wait outlasts restarts of the broker and of the whole host.
+ */
+
+import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
+import type { WaitLimit } from '../client/connect/next-broker.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import { followProgress, INTERRUPTED } from '../client/progress/job-progress.js';
+import { awaitJobs } from '../client/progress/job-wait.js';
+import { readStepWarnings } from '../client/steps/step-warnings.js';
+import { ExitCode } from '../exit-codes.js';
+import { count } from '../terminal/amounts.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import { canRedraw, remark } from '../terminal/terminal.js';
+import { EndPrinter } from './end-printer.js';
+import { endOf, type JobEnd, printEnd, remarkFailedLines, stateOf } from './job-end.js';
+
+export interface FollowedJob {
+  /** One of many comes from an `OutcomeSpool`. */
+  readonly handle: JobHandle;
+  readonly line?: number | undefined;
+  readonly lineText?: string | undefined;
+}
+
+export interface FollowOptions {
+  /** One record per job, in place of the bare result. */
+  readonly asRecords: boolean;
+  readonly interrupt: AbortSignal;
+  /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
+  readonly cancels?: boolean;
+  readonly waitLimit?: WaitLimit | undefined;
+  /** Prints the end of a single job, in place of its bare result. */
+  readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
+  readonly line?: ProgressLine;
+}
+
+/** @returns 0 if all succeeded, else 1, or 130 after an interrupt @throws CommandError timedOut */
+export async function follow(
+  client: BrokerClient,
+  jobs: readonly FollowedJob[],
+  options: FollowOptions,
+): Promise<number> {
+  const { asRecords, interrupt, cancels, waitLimit, tell } = options;
+  const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
+  const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
+  const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
+  // Without their results and errors.
+  const ends: (JobEnd | undefined)[] = [];
+  const tally = { done: 0, failed: 0, cancelled: 0 };
+  const tallyText = (): string =>
+    Object.entries(tally)
+      .flatMap(([state, number]) => (number === 0 ? [] : `${number} ${state}`))
+      .join(', ');
+  const printer = new EndPrinter((at, outcome) => {
+    const { handle, line, lineText } = jobs[at] as FollowedJob;
+    bar.clear();
+    if (only !== undefined && tell !== undefined) tell(handle.jobId, outcome);
+    else printEnd({ ...endOf(handle.jobId, outcome), line, lineText }, asRecords);
+  });
+  let ended = 0;
+  let isOver = false;
+  const all = Promise.all(
+    jobs.map(async ({ handle, lineText }, at) => {
+      const outcome = await handle.outcome;
+      if (isOver) return;
+      const state = stateOf(outcome);
+      ends[at] = { id: handle.jobId, state, lineText };
+      tally[state] += 1;
+      ended += 1;
+      bar.clear();
+      printer.add(at, outcome);
+      if (ended < jobs.length) bar.show((100 * ended) / jobs.length, tallyText());
+    }),
+  );
+  if (canRedraw(process.stderr)) bar.show(undefined, 'in progress');
+  if (only === undefined && jobs[0] !== undefined) void showFirstWait(jobs[0].handle, bar, () => ended === 0);
+  await awaitJobs(client, {
+    jobs: jobs.map(({ handle }) => handle),
+    ended: all,
+    interrupt,
+    cancels,
+    timeoutMs: waitLimit?.leftMs(),
+    line: {
+      // The line begins with the number of all jobs, but only the rest waits.
+      note: (sentence, kind) => bar.note(ended === 0 ? sentence : `${tallyText()}; ${sentence}`, kind),
+      clear: () => bar.clear(),
+      around: (write) => bar.around(write),
+    },
+    // Without `held`, `paused` is a stage like any other.
+    show: ({ stage, percent, detail, held, ...fields }) =>
+      bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage, fields),
+  }).finally(() => bar.clear());
+  isOver = true;
+  await printer.finish();
+  const endedIds = interrupt.aborted ? [] : ends.flatMap((end) => end?.id ?? []);
+  for (const warning of await readStepWarnings(client, endedIds)) remark(warning);
+  if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
+  if (jobs.length > 1) remarkFailedLines(ends);
+  const left = jobs.length - ended;
+  const rest = only ? `the job continues: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;
+  if (left > 0 && !interrupt.aborted && waitLimit !== undefined) throw waitLimit.timedOut(rest);
+  if (left > 0) remark(rest);
+  if (tally.done === jobs.length) return ExitCode.done;
+  return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;
+}
+
+/** A job that waits for a host of a fleet counts as running here. Without this, a batch that no host matches is silent. */
+function showFirstWait(first: JobHandle, bar: ProgressLine, hasNoEnd: () => boolean): Promise<void> {
+  let isWaiting = false;
+  return followProgress(first, ({ stage, detail, ...fields }) => {
+    if (!hasNoEnd()) return;
+    if (stage === 'waiting') bar.show(undefined, detail, stage, fields);
+    else if (isWaiting) bar.note('running', 'running');
+    isWaiting = stage === 'waiting';
+  });
+}

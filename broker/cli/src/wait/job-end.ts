@@ -1,0 +1,85 @@
+/** How a job ended, for scripts. */
+
+import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
+import { lastExecutorLines, shownError } from '../client/jobs/executor-death.js';
+import { shortId } from '../client/jobs/job-ids.js';
+import { fieldsOf, numberOf } from '../core/json-fields.js';
+import { oneLineJson, printable, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
+
+/** The result of a job that `--run-if` has left out. */
+const SKIPPED = '{"skipped":true}';
+
+const MAX_LINE_SHOWN = 60;
+const MAX_LINES_LISTED = 50;
+
+export interface JobEnd {
+  readonly id: string;
+  /** Its line in the file of `--jsonl` or `--batch`. */
+  readonly line?: number | undefined;
+  /** What that line says, for a task with `--batch`. */
+  readonly lineText?: string | undefined;
+  readonly state: 'done' | 'failed' | 'cancelled';
+  /** As the executor sent it, so numbers keep their digits. */
+  readonly result?: RawJson;
+  readonly error?: OutcomeError;
+}
+
+/** As for the broker, a result with an `exitCode` other than 0 is a failure. */
+export function endOf(id: string, outcome: JobOutcome): JobEnd {
+  if (outcome.state !== 'completed') return { id, state: stateOf(outcome), error: shownError(outcome.error) };
+  const result = RawJson.trusted(oneLineJson(outcome.resultJson));
+  const exitCode = exitCodeOf(outcome.result);
+  if (exitCode === 0) return { id, state: 'done', result };
+  const error = { type: 'program_failed', message: `its program ended with exit code ${exitCode}`, retryable: false };
+  return { id, state: 'failed', result, error };
+}
+
+export function stateOf(outcome: JobOutcome): JobEnd['state'] {
+  if (outcome.state === 'cancelled') return 'cancelled';
+  return outcome.state === 'completed' && exitCodeOf(outcome.result) === 0 ? 'done' : 'failed';
+}
+
+function exitCodeOf(result: unknown): number {
+  return numberOf(fieldsOf(result)['exitCode']) ?? 0;
+}
+
+/** Prints the bare result, or with `isRecord` a line that also has id, state and error. */
+export function printEnd(whole: JobEnd, isRecord: boolean): void {
+  printResult(whole, isRecord);
+  remarkEnd(whole, isRecord);
+}
+
+/** The part of {@link printEnd} that goes to standard output. */
+export function printResult(whole: JobEnd, isRecord: boolean): void {
+  const { result, ...end } = whole;
+  const record = { schema: 'reelhost.outcome/1', ...end };
+  if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
+  else if (isRecord) printJson(record, true);
+  else if (result !== undefined) printJsonText(result.text);
+}
+
+/** Lists the lines of a task's `--batch` whose jobs have failed, which a long batch has scrolled away. */
+export function remarkFailedLines(ends: readonly (JobEnd | undefined)[]): void {
+  const lines = ends.flatMap((end) => (end?.state === 'failed' ? (end.lineText ?? []) : []));
+  if (lines.length === 0) return;
+  const shown = lines.slice(0, MAX_LINES_LISTED).map((line) => printable(line, MAX_LINE_SHOWN));
+  const rest = lines.length > shown.length ? ` and ${lines.length - shown.length} more` : '';
+  remark(`failed: ${shown.join(', ')}${rest}`);
+}
+
+/** Says on standard error why a job did not succeed, or did not run. */
+export function remarkEnd(end: JobEnd, isRecord: boolean): void {
+  const text = end.lineText === undefined ? '' : `: ${printable(end.lineText, MAX_LINE_SHOWN)}`;
+  const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line}${text})`}`;
+  if (end.state === 'cancelled') remark(`${name} is cancelled`);
+  else if (end.result?.text === SKIPPED) remark(`${name} is skipped`);
+  else if (end.error !== undefined) {
+    const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;
+    remark(`${name} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
+  }
+}
+
+function quotedDeath(error: OutcomeError): string {
+  const lines = lastExecutorLines(error);
+  return lines === null ? '' : `\nLast lines of its executor:\n${lines.replace(/^/gm, '  ')}`;
+}

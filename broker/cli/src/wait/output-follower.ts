@@ -1,0 +1,209 @@
+/**
+ * Copies a job's output to this process's streams, byte for byte, while it is written. Its own notes go to standard
+ * error. It waits for each write, so a slow reader costs no memory; the job does not wait for it.
+ */
+
+import { createReadStream, existsSync, fstatSync } from 'node:fs';
+import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
+import {
+  LineTail,
+  type OutputPart,
+  OutputReader,
+  type OutputStream,
+  outputDirOf,
+  outputRemovedAt,
+} from '@reelhost/daemon/internal';
+import { jobFile, LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import type { ReportedFacts } from '@reelhost/protocol/internal';
+import type { JobOutcome } from '@reelhost/sdk';
+import { shortId } from '../client/jobs/job-ids.js';
+import { fieldsOf, textOf } from '../core/json-fields.js';
+import { ExitCode } from '../exit-codes.js';
+import { readJobLog } from '../logs/job-log.js';
+import { gapText } from '../logs/job-output.js';
+import { LogFollower } from '../run/log-follower.js';
+import { ProgressLine } from '../terminal/progress-line.js';
+import { canRedraw, remark } from '../terminal/terminal.js';
+
+const POLL_MS = 50;
+const LINE_FEED = 10;
+/** How long a reader that has stopped may keep this process after its end. */
+const LAST_WRITE_MS = 500;
+
+export interface OutputJob {
+  readonly id: string;
+  readonly task: string;
+  /** Begins with the last run, unless that is of an earlier attempt. Undefined: with the first run. */
+  readonly attempt?: number | undefined;
+  /** Unix ms. Output that was removed earlier is not missed. */
+  readonly since?: number | undefined;
+  /** Begins with this many of the last lines. */
+  readonly lines?: number | undefined;
+}
+
+/** Shown only on a terminal, and only until the output begins. After that it reports only a suspension and its end. */
+class EarlyLine extends ProgressLine {
+  #isOver = !canRedraw(process.stderr);
+  #isSuspended = false;
+
+  constructor(
+    name: string,
+    hint: string,
+    private readonly tell: (text: string) => void,
+  ) {
+    super(name, hint);
+  }
+
+  end(): void {
+    this.clear();
+    this.#isOver = true;
+  }
+
+  override show(percent: number | undefined, detail: string | undefined, stage?: string, fields?: ReportedFacts): void {
+    const wasSuspended = this.#isSuspended;
+    this.#isSuspended = stage === 'paused';
+    if (!this.#isOver) super.show(percent, detail, stage, fields);
+    else if (wasSuspended !== this.#isSuspended)
+      this.tell(wasSuspended ? 'the job continues' : `the job is suspended: ${detail}`);
+  }
+
+  override note(sentence: string, kind: string): void {
+    if (!this.#isOver) super.note(sentence, kind);
+  }
+
+  override clear(): void {
+    if (!this.#isOver) super.clear();
+  }
+}
+
+export class OutputFollower {
+  readonly line: EarlyLine;
+  readonly #reader: OutputReader;
+  readonly #ffmpegLog: LogFollower | undefined;
+  readonly #ending = new AbortController();
+  readonly #copied: Promise<void>;
+  #attempt: number | undefined;
+  #isStopped = false;
+  #isInLine = false;
+  #hasGap = false;
+
+  /** `hint` ends the progress line. */
+  constructor(
+    private readonly stateDir: string,
+    private readonly job: OutputJob,
+    hint: string,
+  ) {
+    this.line = new EarlyLine(shortId(job), hint, (text) => this.#note(text));
+    this.#reader = new OutputReader(outputDirOf(stateDir), job.id, job.attempt);
+    if (job.lines !== undefined) this.#reader.skipToLastLines(job.lines);
+    if (job.task === LOCAL_RUN_TASK)
+      this.#ffmpegLog = new LogFollower(jobFile(stateDir, job.id, 'log'), this.line, job.lines);
+    this.#copied = this.#copy();
+    // `finish` throws it.
+    this.#copied.catch(() => undefined);
+  }
+
+  /** Whether a part of the output could not be shown. */
+  get hasGap(): boolean {
+    return this.#hasGap;
+  }
+
+  /** Shows the rest, after the job has ended. */
+  async finish(outcome: JobOutcome): Promise<void> {
+    this.#ending.abort();
+    await this.#copied;
+    const hasLog = await this.#ffmpegLog?.drain();
+    this.line.end();
+    const { id, since = 0, lines } = this.job;
+    const saved = jobFile(this.stateDir, id, 'stdout');
+    // The saved standard output of ffmpeg is media, which has no lines.
+    if (lines === undefined && existsSync(saved))
+      for await (const bytes of createReadStream(saved)) await this.#write('stdout', bytes);
+    if ((outputRemovedAt(outputDirOf(this.stateDir), id) ?? -1) >= since)
+      this.#gap(
+        `the output of ${shortId(this.job)} was removed, by "reelhost remove" or to keep all output within max_output_total_bytes`,
+      );
+    else if (this.#attempt === undefined && hasLog !== true) await this.#showRemains(outcome);
+    if (outcome.state !== 'completed') this.#endLine();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#ending.abort();
+    if (process.stdout.writableLength + process.stderr.writableLength > 0)
+      setTimeout(() => process.exit(), LAST_WRITE_MS).unref();
+  }
+
+  async #copy(): Promise<void> {
+    const { signal } = this.#ending;
+    if (this.#reader.skipsRuns)
+      this.#note(`earlier attempts are left out; see: reelhost follow ${shortId(this.job)} --all`);
+    try {
+      for (let isLast = false; !isLast; await wait(POLL_MS, undefined, { signal }).catch(() => undefined)) {
+        isLast = signal.aborted;
+        for (const part of this.#reader.read()) {
+          if (this.#isStopped) return;
+          await this.#show(part);
+        }
+      }
+    } finally {
+      this.#reader.close();
+    }
+  }
+
+  async #show(part: OutputPart): Promise<void> {
+    if (part.kind === 'bytes') return this.#write(part.stream, part.bytes);
+    if (part.kind === 'gap') return this.#gap(gapText(part));
+    if (this.#attempt !== undefined)
+      this.#note(`attempt ${part.attempt} starts${part.attempt === this.#attempt ? ' again' : ''}`);
+    this.#attempt = part.attempt;
+  }
+
+  /** Without files, as with an earlier release or an executor of another user, the outcome and the log have a part. */
+  async #showRemains(outcome: JobOutcome): Promise<void> {
+    const fields = fieldsOf(outcome.state === 'completed' ? outcome.result : outcome.error.details);
+    const hasProgram = fields['exitCode'] !== undefined || fields['stderrTail'] !== undefined;
+    const lines = hasProgram || this.#reader.skipsRuns ? [] : await readJobLog(this.stateDir, this.job.id);
+    const [stdout, stderr] = hasProgram
+      ? [textOf(fields['stdout']), textOf(fields['stderrTail']) ?? textOf(fields['stderr'])]
+      : ['', lines.map(({ msg }) => `${msg}\n`).join('')];
+    if (fields['stdoutTruncated'] === true || fields['stdoutNotUtf8'] === true) this.#hasGap = true;
+    if (!stdout && !stderr) return;
+    const why = textOf(fields['outputNotKept']);
+    this.#note(
+      `the whole output is not kept${why ? ` (${why})` : ''}; this is from the ${hasProgram ? 'result' : 'log'}`,
+    );
+    const tail = (text: string): Buffer => {
+      const bytes = Buffer.from(text);
+      return bytes.subarray(this.job.lines === undefined ? 0 : new LineTail(this.job.lines).startIn(bytes));
+    };
+    if (stdout) await this.#write('stdout', tail(stdout));
+    if (stderr) await this.#write('stderr', tail(stderr));
+  }
+
+  async #write(stream: OutputStream, bytes: Buffer): Promise<void> {
+    this.line.end();
+    if (stream === 'stderr' || process.stdout.isTTY) this.#isInLine = bytes.at(-1) !== LINE_FEED;
+    const error = await new Promise((resolve) => process[stream].write(bytes, resolve));
+    // `2>&1 | head`. A closed standard output ends the process by itself.
+    if (error && stream === 'stderr' && fstatSync(1).ino === fstatSync(2).ino) process.exit(ExitCode.done);
+    // Writes to a file never wait, and would keep signals and timers from their turn.
+    await nextRound();
+  }
+
+  #gap(text: string): void {
+    this.#hasGap = true;
+    this.#note(text);
+  }
+
+  #note(text: string): void {
+    this.line.clear();
+    this.#endLine();
+    remark(`reelhost: ${text}`);
+  }
+
+  #endLine(): void {
+    if (this.#isInLine) process.stderr.write('\n');
+    this.#isInLine = false;
+  }
+}

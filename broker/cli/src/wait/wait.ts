@@ -1,0 +1,169 @@
+/** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
+
+import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
+import { interruptSignal } from '../client/caller/interrupt-signal.js';
+import { awaitHost } from '../client/connect/await-host.js';
+import { asCommandError, withBroker } from '../client/connect/broker-access.js';
+import { type AskOptions, WaitLimit } from '../client/connect/next-broker.js';
+import { inBatches, type JobEntry, newestFirst } from '../client/jobs/history.js';
+import {
+  actionFilter,
+  type FilterFlags,
+  type JobFilter,
+  remarkOnForeign,
+  type Selection,
+  selectJobs,
+  UNFINISHED,
+} from '../client/jobs/job-filter.js';
+import { findJobs, singleJobIds } from '../client/jobs/job-ids.js';
+import { INTERRUPTED } from '../client/progress/job-progress.js';
+import { untilEnd } from '../client/progress/job-wait.js';
+import { readStepWarnings } from '../client/steps/step-warnings.js';
+import { ExitCode } from '../exit-codes.js';
+import { count } from '../terminal/amounts.js';
+import { remark } from '../terminal/terminal.js';
+import { EndPrinter } from './end-printer.js';
+import { type Failures, watchFailures } from './failure-watch.js';
+import { type FollowOptions, follow } from './follow.js';
+import { endOf, printEnd } from './job-end.js';
+import { OutcomeSpool } from './outcome-spool.js';
+
+/** A failure so shortly before the wait probably belongs to the same batch. */
+const JUST_FAILED_MS = 60_000;
+/** How long a slow broker may keep the command after Ctrl-C or SIGTERM. */
+const INTERRUPTED_WITHIN_MS = 10_000;
+const FINISHED = ['done', 'failed', 'cancelled'] as const;
+
+/** The options of `wait`. */
+export interface WaitOptions extends AskOptions, FilterFlags {
+  /** Milliseconds. */
+  readonly timeout?: number;
+  readonly json?: boolean;
+}
+
+/** Jobs to wait for. `ends` is set if all have ended, and then no host is needed. */
+interface Awaited {
+  readonly ids: readonly string[];
+  readonly ends?: readonly JobOutcome[];
+  /** About the steps of `ends`. */
+  readonly warnings?: readonly string[];
+}
+
+/** @returns 0 if all jobs succeeded, else 1; 130 after Ctrl-C */
+export async function waitForJobs(words: readonly string[], given: WaitOptions): Promise<number> {
+  const waitLimit = given.timeout === undefined ? undefined : new WaitLimit(given.timeout);
+  const options = { ...given, wait: true, waitLimit };
+  const filter = actionFilter(words, options);
+  if (filter !== undefined) return waitForMatches(filter, options);
+  const awaited = await withBroker(options, async (client) => awaitedOf(client, await findJobs(client, words)));
+  const asRecords = options.json === true || awaited.ids.length > 1;
+  return untilEnded(awaited, options, { asRecords, interrupt: interruptSignal() });
+}
+
+/** Without a state it goes on until no match is unfinished, so jobs that are submitted or retried meanwhile count too. */
+async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<number> {
+  const startedAt = Date.now();
+  const isOpen = filter.states === undefined;
+  const skipsEnded = isOpen && filter.since === undefined;
+  const seen = new Set<string>();
+  const unfinished = { ...filter, states: UNFINISHED };
+  const look = (...wanted: JobFilter[]): Promise<Awaited & { readonly foreign: number }> =>
+    withBroker(options, async (client, { runs }) => {
+      const found: Selection[] = [];
+      for (const each of wanted) found.push(await selectJobs(client, each, runs));
+      const byId = new Map(found.flatMap(({ jobs }) => jobs.map((job) => [job.id, job] as const)));
+      const oldestFirst = [...byId.values()]
+        .filter(({ id, endedAt }) => endedAt === null || !seen.has(id))
+        .sort(newestFirst)
+        .reverse();
+      return { ...(await awaitedOf(client, oldestFirst)), foreign: found[0]?.foreign ?? 0 };
+    });
+  let awaited = await look(skipsEnded ? unfinished : filter);
+  remarkOnForeign(awaited.foreign);
+  if (awaited.ids.length === 0) remark('no job to wait for');
+  if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
+  const interrupt = interruptSignal();
+  const watch =
+    isOpen && awaited.ends === undefined
+      ? await interruptibly(watchFailures(filter, startedAt, options), interrupt)
+      : undefined;
+  let code: number = ExitCode.done;
+  try {
+    while (awaited.ids.length > 0) {
+      code = (await untilEnded(awaited, options, { asRecords: true, interrupt })) || code;
+      if (interrupt.aborted) return INTERRUPTED;
+      for (const id of awaited.ids) seen.add(id);
+      if (!isOpen || awaited.ends !== undefined) break;
+      const recent = { ...filter, since: startedAt };
+      // A retried job keeps the time of its submission, so only its state finds it.
+      const retried = skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : [];
+      awaited = await interruptibly(look(recent, ...retried), interrupt);
+    }
+    return watch === undefined ? code : reportRemoved(await interruptibly(watch.read(), interrupt), seen, code);
+  } finally {
+    await watch?.close();
+  }
+}
+
+/** Prints the failures that no search has found. @returns the exit code that counts them too */
+function reportRemoved({ ends, hasUnread }: Failures, seen: ReadonlySet<string>, code: number): number {
+  const removed = [...ends.values()].filter(({ id }) => !seen.has(id));
+  for (const end of removed) printEnd(end, true);
+  if (removed.length > 0) return ExitCode.unexpected;
+  // After another failure, the unread job may be one that is already reported.
+  if (!hasUnread || code !== ExitCode.done) return code;
+  remark('a job failed or was cancelled during this wait, and has been removed');
+  return ExitCode.unexpected;
+}
+
+/** A job that fails at once is no longer unfinished when the next line of a script waits for it. */
+async function remarkOnFailures(filter: JobFilter, awaited: readonly string[], options: WaitOptions): Promise<void> {
+  const failed = await withBroker(options, (client, { runs }) =>
+    selectJobs(client, { ...filter, states: ['failed'] }, runs),
+  );
+  const counted = new Set(awaited);
+  const missed = failed.jobs.filter(({ id }) => !counted.has(id)).length;
+  if (missed > 0) remark(`warning: ${count(missed, 'job')} failed just before this wait; --since 1m would count that`);
+}
+
+async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promise<Awaited> {
+  const ids = singleJobIds(jobs);
+  if (jobs.some(({ endedAt }) => endedAt === null)) return { ids };
+  const spool = new OutcomeSpool(client);
+  const ends = await inBatches(ids, (id) => spool.hold(client.attach(id)).outcome);
+  return { ids, ends, warnings: await readStepWarnings(client, ids) };
+}
+
+async function untilEnded(awaited: Awaited, options: WaitOptions, manner: FollowOptions): Promise<number> {
+  const { ids, ends, warnings = [] } = awaited;
+  if (ends !== undefined) {
+    let code: number = ExitCode.done;
+    const printer = new EndPrinter((at, outcome) => {
+      const end = endOf(ids[at] as string, outcome);
+      if (end.state !== 'done') code = ExitCode.unexpected;
+      printEnd(end, manner.asRecords);
+    });
+    for (const [at, outcome] of ends.entries()) printer.add(at, outcome);
+    await printer.finish();
+    for (const warning of warnings) remark(warning);
+    return code;
+  }
+  const client = await interruptibly(awaitHost(options, 'wait'), manner.interrupt);
+  try {
+    const spool = new OutcomeSpool(client);
+    const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)) }));
+    return await follow(client, jobs, { ...manner, waitLimit: options.waitLimit });
+  } catch (error) {
+    throw asCommandError(error);
+  } finally {
+    await client.close();
+  }
+}
+
+/** A handshake cannot be aborted, and may take minutes. This command only reads, so it can exit in the middle of one. */
+async function interruptibly<T>(request: Promise<T>, interrupt: AbortSignal | undefined): Promise<T> {
+  const answered = request.then(() => true);
+  await untilEnd(answered, interrupt);
+  if ((await untilEnd(answered, undefined, INTERRUPTED_WITHIN_MS)) !== true) process.exit(INTERRUPTED);
+  return request;
+}
