@@ -48,7 +48,9 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
     };
   }, [find, isLong]);
 
-  const { counts, queue, machines, work, failures, trouble } = seen;
+  const { counts, machines, work, failures, trouble } = seen;
+  // During an upgrade, the events may come from a replica that has no rows for tasks.
+  const queue = seen.taskQueue ?? seen.queue;
   const at = now + skew;
   return (
     <>

@@ -8,7 +8,7 @@ import { membershipOf } from './groups.ts';
 import { usePolled } from './polling.ts';
 import { reasonOf, stateOf } from './words.ts';
 
-type Named = Pick<JobSummary, 'id' | 'name' | 'sender' | 'jobType' | 'executionId'>;
+type Named = Pick<JobSummary, 'id' | 'name' | 'sender' | 'jobType' | 'executionId'> & { readonly task?: string | null };
 type Detailed = JobSummary & { readonly requires: object; readonly failures: readonly FailureDetail[] };
 
 const OpenJob = createContext<(job: Named) => void>(() => undefined);
@@ -34,7 +34,7 @@ export function JobName({ job }: { job: Named }): JSX.Element {
         {part ?? titleOf(job)}
       </button>
       <small title={job.id}>
-        {job.id.slice(0, 8)} {job.jobType}
+        {job.id.slice(0, 8)} {job.task ?? job.jobType}
         {job.sender !== undefined && ` from ${job.sender}`}
       </small>
     </div>
@@ -95,7 +95,7 @@ function factsOf(job: Detailed): Record<string, string | null> {
     Reason: reasonOf(job),
     Job: job.id,
     Execution: job.executionId,
-    Type: job.jobType,
+    ...(job.task == null ? { Type: job.jobType } : { Task: job.task }),
     Sender: job.sender ?? null,
     Organisation: job.orgId,
     Requires: Object.keys(job.requires).length === 0 ? null : JSON.stringify(job.requires),

@@ -1,6 +1,6 @@
 /** The four lists. Each row says what happens, and what a person can do about it. */
 import { Fragment, type JSX } from 'preact';
-import type { Failure, Machine, Part, QueueRow, Work } from '../src/core/fleet.ts';
+import type { Failure, Machine, Part, TaskQueueRow, Work } from '../src/core/fleet.ts';
 import { Act } from './act.tsx';
 import { grouped } from './groups.ts';
 import { CancelJob, JobName } from './job-details.tsx';
@@ -44,17 +44,17 @@ export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.El
   );
 }
 
-export function Queue({ part, now }: { part: Part<QueueRow>; now: number }): JSX.Element {
+export function Queue({ part, now }: { part: Part<TaskQueueRow>; now: number }): JSX.Element {
   return (
     <List
       title="Queue"
       part={part}
       empty="No job is waiting."
-      heads={{ Type: '59%', Target: '14%', Waiting: '9%', Oldest: '9%', Running: '9%' }}
+      heads={{ 'Task or type': '59%', Target: '14%', Waiting: '9%', Oldest: '9%', Running: '9%' }}
       row={(row) => (
-        <tr key={row.target + row.jobType}>
-          <Cell name="Type">
-            {row.jobType}
+        <tr key={JSON.stringify([row.target, row.jobType, row.task])}>
+          <Cell name="Task or type">
+            {row.task ?? row.jobType}
             {row.unserved > 0 && (
               <p class="bad">
                 {count(row.unserved, 'job')} cannot start: {row.unservedWhy}.

@@ -70,9 +70,13 @@ export function reasonOf({ error, waiting, cancel }: JobSummary): string {
   return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
 }
 
-/** What to do after a failure. */
-export function advice({ reason, machine }: Failure): string {
+/** What to do after a failure. An exit code counts as the input's fault, but a quarantine for the task points to the runner. */
+export function advice({ reason, machine, task, taskQuarantine }: Failure): string {
+  const lost = `${machine ?? 'The runner'} became unreachable during the job.`;
+  if (taskQuarantine != null) {
+    const quarantined = `${machine} is quarantined for the task ${task} (${taskQuarantine.code}). Check the task on that runner.`;
+    return reason === 'platform' ? `${lost} ${quarantined}` : quarantined;
+  }
   if (reason === 'input') return 'Fix the input or the arguments, then submit the job again.';
-  if (reason === 'runner') return `Check ${machine ?? 'the runner'}.`;
-  return `${machine ?? 'The runner'} became unreachable during the job.`;
+  return reason === 'runner' ? `Check ${machine ?? 'the runner'}.` : lost;
 }

@@ -22,6 +22,11 @@ export interface QueueRow {
   readonly unservedWhy: string | null;
 }
 
+/** Waiting and held jobs of one task, or with `task` null those of one type that run no task. */
+export interface TaskQueueRow extends QueueRow {
+  readonly task?: string | null;
+}
+
 /** `draining`: the machine itself takes no new work. `paused`: somebody paused it here. */
 export type MachineState = 'online' | 'paused' | 'draining' | 'quarantined' | 'away';
 
@@ -81,6 +86,8 @@ export interface Work extends Doing {
   /** Absent for a job of the operator. */
   readonly sender?: string | undefined;
   readonly jobType: string;
+  /** The offered task that the job runs, or null. */
+  readonly task?: string | null;
   readonly orgId: string;
   readonly executionId: string;
   readonly machine: string;
@@ -96,6 +103,8 @@ export interface Failure {
   /** Absent for a job of the operator. */
   readonly sender?: string | undefined;
   readonly jobType: string;
+  /** The offered task that the job runs, or null. */
+  readonly task?: string | null;
   readonly orgId: string;
   readonly executionId: string;
   /** The op, or null if the whole job failed. */
@@ -106,11 +115,14 @@ export interface Failure {
   readonly reason: 'input' | 'runner' | 'platform';
   readonly code: string;
   readonly message: string;
+  /** The quarantine that the machine has at present for the job's task, or null. */
+  readonly taskQuarantine?: Quarantine<string> | null;
 }
 
 /** Everything, as it was at one moment. */
 export interface Snapshot {
   readonly queue: readonly QueueRow[];
+  readonly taskQueue?: readonly TaskQueueRow[];
   readonly machines: readonly Machine[];
   readonly work: readonly Work[];
   readonly failures: readonly Failure[];
@@ -127,6 +139,8 @@ export interface Part<T> {
 export interface Fleet {
   readonly counts: Readonly<Record<MachineState | 'faulty' | 'waiting' | 'held' | 'slots', number>>;
   readonly queue: Part<QueueRow>;
+  /** The same jobs as in `queue`, with a row for each task. */
+  readonly taskQueue?: Part<TaskQueueRow>;
   readonly machines: Part<Machine>;
   readonly work: Part<Work>;
   readonly failures: Part<Failure>;
@@ -148,7 +162,7 @@ export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
     const found = wanted === '' ? rows : rows.filter((row) => has(row, wanted));
     return { total: found.length, list: found.slice(0, most) };
   };
-  const { queue, machines, work, failures } = snapshot;
+  const { queue, taskQueue = queue, machines, work, failures } = snapshot;
   const counts = {
     online: 0,
     paused: 0,
@@ -169,7 +183,14 @@ export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
     counts.waiting += waiting;
     counts.held += held;
   }
-  return { counts, queue: part(queue), machines: part(machines), work: part(work), failures: part(failures) };
+  return {
+    counts,
+    queue: part(queue),
+    taskQueue: part(taskQueue),
+    machines: part(machines),
+    work: part(work),
+    failures: part(failures),
+  };
 }
 
 function has(row: { readonly causes?: readonly Cause[] }, wanted: string): boolean {

@@ -19,6 +19,8 @@ export interface JobSummary {
   readonly sender?: string | undefined;
   readonly state: JobState;
   readonly jobType: string;
+  /** The offered task that it runs, or null. */
+  readonly task: string | null;
   readonly target: string;
   readonly orgId: string;
   readonly executionId: string;

@@ -11,3 +11,8 @@ export function isTaskOp(op: string): boolean {
 export function taskOpOf(lane: { readonly needs?: { readonly requires: Requirements } }): string | undefined {
   return lane.needs?.requires.ops?.find(isTaskOp);
 }
+
+/** The name of the task that the jobs of this lane run, or null. */
+export function taskOf(lane: Parameters<typeof taskOpOf>[0]): string | null {
+  return taskOpOf(lane)?.slice(TASK_OP_PREFIX.length) ?? null;
+}

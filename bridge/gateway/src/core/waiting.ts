@@ -10,7 +10,7 @@ import {
   requiresOf,
   servesJobType,
 } from './routing.js';
-import { TASK_OP_PREFIX, taskOpOf } from './task-ops.js';
+import { taskOf, taskOpOf } from './task-ops.js';
 
 /** A runner that is connected to any replica. */
 export interface Candidate {
@@ -55,7 +55,7 @@ export function whyWaiting(lane: Lane, maxOutputBytes: number, candidates: reado
 
   const lacks = offering.map(({ capabilities }) => allUnmet(job, capabilities));
   const matching = offering.filter((_one, at) => lacks[at]?.length === 0);
-  if (matching.length === 0) return unmetBy(lacks, taskOpOf(lane));
+  if (matching.length === 0) return unmetBy(lacks, lane);
 
   const allowed = matching.filter(({ identity }) => !isAvoided(lane, identity));
   if (allowed.length === 0) return blocked('avoided', 'every matching runner has already failed this work');
@@ -96,6 +96,8 @@ function whyNoRunner(lane: Lane, candidates: readonly Candidate[]): string {
   const connected = candidates.filter(({ identity }) => isOfTarget(lane, identity));
   if (connected.length > 0) {
     const none = `no connected runner of ${isPool ? 'the pool' : `organisation ${orgId}`}`;
+    const task = taskOf(lane);
+    if (task !== null) return `${none} offers the task ${task}`;
     return connected.some(({ capabilities }) => isKeptForTasks(jobType, requiresOf(lane), capabilities))
       ? `${none} has a working ffmpeg executor; a host without one runs only the tasks that it offers`
       : `${none} offers ${jobType}`;
@@ -111,11 +113,12 @@ function whyNoRunner(lane: Lane, candidates: readonly Candidate[]): string {
 }
 
 /** `lacks` has the unmet requirements of each runner. */
-function unmetBy(lacks: readonly (readonly string[])[], taskOp: string | undefined): Waiting {
+function unmetBy(lacks: readonly (readonly string[])[], lane: Lane): Waiting {
+  const taskOp = taskOpOf(lane);
   const closest = lacks.reduce((best, one) => (one.length < best.length ? one : best));
   const nowhere = closest.filter((requirement) => lacks.every((one) => one.includes(requirement)));
   const unmet = (nowhere.length > 0 ? nowhere : closest).join(', ');
-  const task = `the task ${taskOp?.slice(TASK_OP_PREFIX.length)}`;
+  const task = `the task ${taskOf(lane)}`;
   const isTask = (requirement: string): boolean => taskOp !== undefined && requirement === `ops: ${taskOp}`;
   const others = nowhere.filter((requirement) => !isTask(requirement)).join(', ');
   const wanted = [nowhere.some(isTask) && `offers ${task}`, others !== '' && `has ${others}`].filter(Boolean);

@@ -2,23 +2,16 @@
 import { type Capabilities, compareVersions, isJsonObject } from '@reelhost/reelbolt-protocol';
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 import { causesOf } from '../core/causes.js';
-import {
-  type Failure,
-  type Machine,
-  type MachineState,
-  type QueueRow,
-  type Snapshot,
-  short,
-  type Work,
-} from '../core/fleet.js';
+import { type Failure, type Machine, type MachineState, type Snapshot, short, type Work } from '../core/fleet.js';
 import { type Quarantine, slotLimitOf } from '../core/quarantine.js';
-import { fitsLane, runnerIdOf as idOf } from '../core/routing.js';
+import { runnerIdOf as idOf } from '../core/routing.js';
 import { isTaskOp, TASK_OP_PREFIX } from '../core/task-ops.js';
-import { type Candidate, obstacleFor, whyWaiting } from '../core/waiting.js';
-import type { FailedRow, FleetTable, HeldRow, LaneRow, MachineRow, NamedRow } from '../store/fleet.js';
+import type { Candidate } from '../core/waiting.js';
+import type { FailedRow, FleetTable, HeldRow, MachineRow, NamedRow } from '../store/fleet.js';
 import type { FailedOp } from './failed-ops.js';
 import { classOf } from './failure-text.js';
 import type { TaskQuarantines } from './health.js';
+import { queuesOf } from './queue-rows.js';
 import { type JobNow, quarantineView, type RunnerView, time } from './views.js';
 
 /** A gateway that is silent for this long has lost its runners. */
@@ -28,8 +21,6 @@ const NAME_LENGTH = 80;
 const TEXT_LENGTH = 300;
 const MOST_LABELS = 16;
 const MOST_TASKS = 64;
-/** Lanes that are compared with the machines. */
-const MOST_LANES = 500;
 
 /** What a snapshot is made of. `live`: the runners of all gateways that answered. */
 export interface Sources {
@@ -71,17 +62,28 @@ export function snapshotOf(sources: Sources): Snapshot {
     machineOf(row, runners.get(row.runnerKey), byMachine.get(row.runnerKey) ?? [], here, sources),
   );
   const candidates = machines.flatMap(({ candidate }) => candidate ?? []);
-  const failedJobs = rows.failed.map((row) => failureOf(row, row.runnerKey === null ? null : nameOf(row.runnerKey)));
+  const withQuarantine = (failure: Failure, runnerKey: string | null): Failure => {
+    const ofTasks = runnerKey === null ? undefined : sources.taskQuarantines?.get(runnerKey);
+    const quarantine = failure.task == null ? undefined : ofTasks?.get(TASK_OP_PREFIX + failure.task);
+    return { ...failure, taskQuarantine: quarantineView(quarantine) };
+  };
+  const failedJobs = rows.failed.map((row) =>
+    withQuarantine(failureOf(row, row.runnerKey === null ? null : nameOf(row.runnerKey)), row.runnerKey),
+  );
   const endedItsJob = ({ jobId, op, code }: FailedOp): boolean =>
     failedJobs.some((job) => job.jobId === jobId && job.op === op && job.code === code);
   return {
     candidates,
-    queue: queueOf(rows.lanes, candidates),
+    ...queuesOf(rows.lanes, candidates),
     machines: machines.map(({ machine }) => machine),
     work,
     failures: [
       ...failedJobs,
-      ...failedOps.filter((op) => !endedItsJob(op)).flatMap((op) => failedOpOf(op, rows.named, nameOf(op.runnerKey))),
+      ...failedOps
+        .filter((op) => !endedItsJob(op))
+        .flatMap((op) =>
+          failedOpOf(op, rows.named, nameOf(op.runnerKey)).map((one) => withQuarantine(one, op.runnerKey)),
+        ),
     ].sort((a, b) => Date.parse(b.at) - Date.parse(a.at)),
   };
 }
@@ -161,32 +163,6 @@ function taskObstaclesOf(quarantines: ReadonlyMap<string, Quarantine>, now: numb
   return new Map(holding.map(([op, { code }]) => [op, `quarantined for this task (${code})`]));
 }
 
-function queueOf(rows: readonly LaneRow[], candidates: readonly Candidate[]): QueueRow[] {
-  const ready = candidates.filter(({ obstacle }) => obstacle === undefined);
-  const queue = new Map<string, QueueRow>();
-  for (const [at, row] of [...rows].sort((a, b) => b.waiting - a.waiting).entries()) {
-    const { jobType, target, orgId } = row;
-    const id = `${target} ${jobType}`;
-    const before = queue.get(id);
-    const isServed =
-      at >= MOST_LANES ||
-      row.waiting === 0 ||
-      ready.some((one) => fitsLane(row, one) && obstacleFor(row, one) === undefined);
-    const oldestAt = time(row.oldest);
-    queue.set(id, {
-      jobType,
-      target,
-      waiting: (before?.waiting ?? 0) + row.waiting,
-      held: (before?.held ?? 0) + row.held,
-      oldestAt: [before?.oldestAt, oldestAt].filter((one) => typeof one === 'string').sort()[0] ?? null,
-      unserved: (before?.unserved ?? 0) + (isServed ? 0 : row.waiting),
-      unservedOrg: before?.unservedOrg ?? (isServed ? null : orgId),
-      unservedWhy: before?.unservedWhy ?? (isServed ? null : whyWaiting(row, 0, candidates).message),
-    });
-  }
-  return [...queue.values()];
-}
-
 function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | undefined): Work {
   const { id: jobId, jobType, orgId, executionId } = row;
   // The row has the progress of the latest heartbeat.
@@ -197,6 +173,7 @@ function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | u
     name: row.name ?? null,
     sender: row.sender ?? undefined,
     jobType,
+    task: row.task ?? null,
     orgId,
     executionId,
     machine,
@@ -223,6 +200,7 @@ function failureOf(row: FailedRow, machine: string | null): Failure {
     name: row.name ?? null,
     sender: row.sender ?? undefined,
     jobType,
+    task: row.task ?? null,
     orgId,
     executionId,
     op: typeof op === 'string' ? short(op, NAME_LENGTH) : null,
@@ -249,6 +227,7 @@ function failedOpOf(
       name: job.name ?? null,
       sender: job.sender ?? undefined,
       jobType,
+      task: job.task ?? null,
       orgId,
       executionId,
       op: short(op, NAME_LENGTH),

@@ -3,6 +3,7 @@ import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements'
 import type { Context } from '../context.js';
 import { type FailureDetail, type JobPage, type JobSummary, STATE_FILTERS } from '../core/history.js';
 import { runnerIdOf, type Target } from '../core/routing.js';
+import { taskOf } from '../core/task-ops.js';
 import { JOB_STATES, type JobState } from '../core/transitions.js';
 import { type Waiting, whyWaiting } from '../core/waiting.js';
 import { classOf, storable } from '../fleet/failure-text.js';
@@ -31,6 +32,7 @@ const LIST_PARAMETERS = [
   'runner',
   'orgId',
   'jobType',
+  'task',
   'sender',
   'find',
   'limit',
@@ -74,6 +76,7 @@ function filterOf(query: URLSearchParams): JobFilter {
     runnerKey,
     orgId: text('orgId'),
     jobType: text('jobType'),
+    task: text('task'),
     sender: text('sender'),
     find: text('find'),
   };
@@ -93,6 +96,7 @@ function summaryOf(job: ListedJob, waiting: Waiting | null): JobSummary {
     sender: job.sender ?? undefined,
     state: job.state,
     jobType: job.jobType,
+    task: job.task,
     target: job.target,
     orgId: job.orgId,
     executionId: job.executionId,
@@ -132,7 +136,8 @@ export async function jobDetail(parts: JobsParts, job: DetailedJob, timedOut = f
       log,
     }),
   );
-  const details = { runnerName: nameOf(job.runnerKey), failures, waiting: await waitingOf(parts, job), timedOut };
+  const task = taskOf((await parts.store.queue.lane(job.lane)) ?? {});
+  const details = { task, runnerName: nameOf(job.runnerKey), failures, waiting: await waitingOf(parts, job), timedOut };
   return json(200, Object.assign(jobView(job, parts.runners), details));
 }
 

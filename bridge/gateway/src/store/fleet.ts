@@ -5,7 +5,7 @@
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
 import type { Database } from './database.js';
-import { fromRow, HELD, isHandedBack, type Job, laneFromRow } from './rows.js';
+import { fromRow, HELD, isHandedBack, type Job, LANE_NEEDS, laneFromRow, withTask } from './rows.js';
 
 /** Waiting and held jobs of one lane. `oldest`: creation of the job that has waited longest. */
 export interface LaneRow extends Lane {
@@ -31,17 +31,23 @@ export interface MachineRow {
   readonly sharedKeyAt?: number | null;
 }
 
+interface OfTask {
+  readonly task?: string | null;
+}
+
 export type HeldRow = Pick<
   Job,
   'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId' | 'state' | 'startedAt' | 'cancelDeadline' | 'progress'
-> & { readonly runnerKey: string };
+> &
+  OfTask & { readonly runnerKey: string };
 
 export type FailedRow = Pick<
   Job,
   'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId' | 'runnerKey' | 'finishedAt' | 'state' | 'failure'
->;
+> &
+  OfTask;
 
-export type NamedRow = Pick<Job, 'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId'>;
+export type NamedRow = Pick<Job, 'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId'> & OfTask;
 
 const MOST_MACHINES = 5_000;
 const MOST_HELD = 5_000;
@@ -88,15 +94,16 @@ export class FleetTable {
       ],
       // A sum is in no index. So the database finds the few held jobs first, and does not read all jobs in their order.
       [
-        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress
+        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress,
+           ${LANE_NEEDS}
          FROM runner_jobs WHERE state IN ${HELD} ORDER BY seq + 0 LIMIT ${MOST_HELD}`,
       ],
       [
-        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure FROM runner_jobs
-         WHERE state IN ('Failed', 'Expired') ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
+        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure, ${LANE_NEEDS}
+         FROM runner_jobs WHERE state IN ('Failed', 'Expired') ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
       ],
       [
-        `SELECT id, name, sender, job_type, org_id, execution_id FROM runner_jobs
+        `SELECT id, name, sender, job_type, org_id, execution_id, ${LANE_NEEDS} FROM runner_jobs
          WHERE id IN (SELECT value->>'id' FROM ${this.database.dialect.rows(':jobs')})`,
         { jobs: JSON.stringify(jobs.map((id) => ({ id }))) },
       ],
@@ -107,9 +114,9 @@ export class FleetTable {
         return { ...lane, waiting: Number(lane.waiting), held: Number(lane.held) };
       }),
       machines: machines.map((row) => fromRow(row)),
-      held: held.map((row) => fromRow(row)),
-      failed: failed.map((row) => fromRow<FailedRow>(row)).filter(({ failure }) => !isHandedBack(failure)),
-      named: named.map((row) => fromRow(row)),
+      held: held.map((row) => withTask(row)),
+      failed: failed.map((row) => withTask<FailedRow>(row)).filter(({ failure }) => !isHandedBack(failure)),
+      named: named.map((row) => withTask(row)),
     };
   }
 

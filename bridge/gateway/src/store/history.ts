@@ -7,13 +7,13 @@
  */
 import { isTerminal, JOB_STATES, type JobState } from '../core/transitions.js';
 import type { Database } from './database.js';
-import { fromRow, HELD, type Job } from './rows.js';
+import { HELD, type Job, LANE_NEEDS, withTask } from './rows.js';
 
-const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType', 'senderId', 'sender'] as const;
+const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType', 'task', 'senderId', 'sender'] as const;
 
 export interface JobFilter extends Readonly<Partial<Record<(typeof EXACT)[number], string | undefined>>> {
   readonly states: readonly JobState[];
-  /** Part of a name, id, job type, runner or error, in any case. */
+  /** Part of a name, id, job type, task, runner or error, in any case. */
   readonly find: string | undefined;
 }
 
@@ -38,7 +38,7 @@ export type ListedJob = Pick<
   | 'failure'
   | 'senderId'
   | 'sender'
-> & { readonly runnerName: string | null };
+> & { readonly runnerName: string | null; readonly task: string | null };
 
 const COLUMNS = `seq, id, name, state, lane, job_type, target, org_id, execution_id, runner_key, max_output_bytes,
   created_at, started_at, finished_at, cancel_reason, cancel_why, failure, sender_id, sender`;
@@ -74,11 +74,11 @@ export class HistoryTable {
         : `SELECT ${COLUMNS} FROM runner_jobs
            WHERE seq IN (${stretches.join(' UNION ALL ')} ORDER BY seq DESC LIMIT :count)`;
     const [found = []] = await this.database.run([
-      `SELECT newest.*, (SELECT name FROM runner_devices
+      `SELECT newest.*, ${LANE_NEEDS}, (SELECT name FROM runner_devices
          WHERE device_id = substr(runner_key, 8) AND runner_key LIKE 'device:%') AS runner_name FROM (${newest}) AS newest`,
       { before, after: -before, count, key: key ?? null },
     ]);
-    const rows = found.map((row) => fromRow<ListedJob>(row)).sort((a, b) => b.seq - a.seq);
+    const rows = found.map((row) => withTask<ListedJob>(row)).sort((a, b) => b.seq - a.seq);
     const matching = rows.filter((row) => matches(row, filter));
     const jobs = matching.slice(0, limit);
     if (matching.length > limit) return { jobs, next: jobs.at(-1)?.seq };
@@ -117,6 +117,7 @@ function matches(job: ListedJob, filter: JobFilter): boolean {
     job.id,
     job.executionId,
     job.jobType,
+    job.task,
     job.sender,
     job.runnerName,
     job.runnerKey,

@@ -1,5 +1,6 @@
 /** The rows of the tables as objects, and the pieces of SQL that several statements share. */
 import type { Lane, Target } from '../core/routing.js';
+import { taskOf } from '../core/task-ops.js';
 import { isTerminal, type JobEvent, type JobState, moveOf } from '../core/transitions.js';
 import type { Row, Statement, Value } from './database.js';
 
@@ -117,6 +118,14 @@ export function fromRow<T>(row: Row): T {
 
 export function laneFromRow<T extends Lane>({ needs, ...row }: Row): T {
   return fromRow(typeof needs === 'string' ? { ...row, needs: JSON.parse(needs) } : row);
+}
+
+/** A column for {@link withTask}. The lane has the job's `requires.ops` without its other `requires`, which may be large. */
+export const LANE_NEEDS = '(SELECT needs FROM lanes WHERE lanes.id = lane) AS needs';
+
+/** A job's row with the name of its task in place of {@link LANE_NEEDS}. */
+export function withTask<T>({ needs, ...row }: Row): T {
+  return fromRow({ ...row, task: typeof needs === 'string' ? taskOf({ needs: JSON.parse(needs) }) : null });
 }
 
 /** The states of a job that a runner has. */

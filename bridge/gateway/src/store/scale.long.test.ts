@@ -35,6 +35,7 @@ const PAGES = [
   },
   { what: 'by organisation', filter: { orgId: 'other' }, jobs: 0, index: 'INTEGER PRIMARY KEY' },
   { what: 'by job type', filter: { states: ['Queued'], jobType: 'other' }, jobs: 0, index: 'history_waiting' },
+  { what: 'by task', filter: { task: 'ocr' }, jobs: 0, index: 'INTEGER PRIMARY KEY' },
   { what: 'a text search', filter: { find: 'absent' }, jobs: 0, index: 'INTEGER PRIMARY KEY' },
 ];
 
