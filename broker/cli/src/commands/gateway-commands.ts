@@ -74,6 +74,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .option('--org <id>', 'jobs of this organisation')
     .option('--sender <name>', 'jobs of this sender')
     .option('--type <type>', 'jobs of this type')
+    .option('--task <name>', 'jobs of this offered task')
     .option('--limit <number>', 'how many to list (default: 50; all with --cancel)', parseInteger)
     .option('--cursor <cursor>', 'continue an earlier list')
     .option('--cancel', 'cancel the job, or the unfinished jobs that match')

@@ -16,6 +16,8 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   /** `Queued`, `Assigned`, `Running`, `Succeeded`, `Failed`, `Expired` or `Cancelled`. */
   readonly state: string;
   readonly jobType: string;
+  /** The offered task that it runs, or null. Absent if the gateway is older than 0.15.0. */
+  readonly task?: string | null;
   /** The engine client's id of the work that the job belongs to. */
   readonly executionId: string;
   /** Null if no runner has taken it. */
@@ -68,7 +70,7 @@ export function jobLines(job: DetailedJob): string[] {
     sender: job.sender,
     state: stateOf(job),
     reason: reasonOf(job),
-    type: job.jobType,
+    ...(job.task == null ? { type: job.jobType } : { task: job.task }),
     execution: job.executionId,
     requires: Object.keys(job.requires).length === 0 ? '' : JSON.stringify(job.requires),
     runner: job.runnerName,

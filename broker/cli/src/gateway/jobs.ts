@@ -1,5 +1,5 @@
 /** `reelhost gateway jobs`: lists, shows and cancels the jobs of a gateway. */
-import { ExitCode, usage } from '../exit-codes.js';
+import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
 import { type DetailedJob, type GatewayJob, jobLines, jobTable } from './job-text.js';
@@ -16,6 +16,7 @@ const FILTERS = {
   org: 'orgId',
   sender: 'sender',
   type: 'jobType',
+  task: 'task',
 } as const;
 
 export interface GatewayJobsOptions extends GatewayPlace, Partial<Readonly<Record<keyof typeof FILTERS, string>>> {
@@ -37,6 +38,7 @@ export async function gatewayJobs(id: string | undefined, options: GatewayJobsOp
   if ((options.limit ?? 1) < 1) throw usage('--limit must be at least 1');
   const query = await queryOf(options);
   if (id !== undefined && Object.keys(query).length > 0) throw usage('give a job id or filters, not both');
+  if (options.task !== undefined) await requireTaskFilter(options);
   const job = id === undefined ? undefined : await readJob(id, options);
   if (options.cancel === true) await cancel(job === undefined ? await cancellable(query, options) : [job], options);
   else if (job === undefined) await list(query, options);
@@ -54,6 +56,15 @@ async function queryOf(options: GatewayJobsOptions): Promise<Query> {
     if (value !== undefined) query[parameter] = flag === 'runner' ? await runnerKeyOf(value, options) : value;
   }
   return query;
+}
+
+/** A gateway refuses a filter that it does not know, and ignores an empty one that it knows. */
+async function requireTaskFilter(place: GatewayPlace): Promise<void> {
+  await askGateway(place, 'GET', '/jobs?limit=1&task=').catch((error: unknown) => {
+    if (!(error instanceof CommandError && error.cause === 'bad_request')) throw error;
+    const message = 'the running gateway is too old for --task; restart it with this version of reelhost';
+    throw new CommandError(ExitCode.unexpected, message, { cause: error });
+  });
 }
 
 async function list(query: Query, options: GatewayJobsOptions): Promise<void> {
