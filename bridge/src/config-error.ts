@@ -1,5 +1,7 @@
 /** Declares the error for an unusable configuration, and reads the files that flags name. */
+
 import { Refusal } from '@reelhost/daemon/refusal';
+import { shellWord } from '@reelhost/protocol/internal';
 
 /**
  * A setting or a file is unusable. At startup, this error makes the bridge exit with 78. The message holds no secret.
@@ -18,7 +20,10 @@ export function readNamedFile(option: string, path: string, read: (path: string)
   } catch (error) {
     if (error instanceof Refusal) throw new ConfigError(`${option}: ${error.message}`);
     const code = (error as NodeJS.ErrnoException).code ?? 'unreadable';
-    const hint = option === '--device-key' && code === 'ENOENT' ? `; reelhost device init --out ${path} makes one` : '';
+    const hint =
+      option === '--device-key' && code === 'ENOENT'
+        ? `; create one: reelhost device init --out ${shellWord(path)}`
+        : '';
     throw new ConfigError(`${option}: ${path} cannot be read (${code})${hint}`, error);
   }
 }

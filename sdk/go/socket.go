@@ -266,9 +266,19 @@ func ownershipFault(path string, info fs.FileInfo, uid int) error {
 	// A group with the owner's number is the owner's private group.
 	isOpen := mode.Perm()&0o002 != 0 || (mode.Perm()&0o020 != 0 && group != owner)
 	if isOpen && !(mode.IsDir() && mode&fs.ModeSticky != 0) {
-		return fmt.Errorf("other users can write %s (mode %04o): chmod go-w %s", path, mode.Perm(), path)
+		return fmt.Errorf("other users can write %s (mode %04o): chmod go-w %s", path, mode.Perm(), shellWord(path))
 	}
 	return nil
+}
+
+var plainWord = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+
+// shellWord quotes a word of a suggested command, unless it is plain.
+func shellWord(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 func isForeign(owner, uid int) bool { return owner != uid && owner != 0 }

@@ -4,6 +4,7 @@
  */
 
 import { join, relative } from 'node:path';
+import { shellWord } from '@reelhost/daemon/internal';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 
 /**
@@ -50,15 +51,11 @@ Then run a sample encode on a runner:
   reelhost gateway test --state-dir ${folder}
 
 List the jobs through the API, which ${url}/openapi.json describes:
-  curl -s${trust} -H @<(echo "authorization: Bearer $(cat ${folder}/internal-token)") ${url}/internal/v1/jobs
+  curl -s${trust} -H @<(echo "authorization: Bearer $(cat ${folder}/internal-token)") ${shellWord(url)}/internal/v1/jobs
 
 Ctrl-C stops the gateway. Running jobs continue when it is back.
 
 `;
-}
-
-function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** @deprecated Use `writeWhole` of `@reelhost/daemon/whole-file`. */

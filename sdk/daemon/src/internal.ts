@@ -7,6 +7,7 @@ export {
   isInterruptedStep,
   MAX_DISK_WAIT_MS,
   OFFERS_TASK,
+  shellWord,
   TASK_OP_PREFIX,
 } from '@reelhost/protocol/internal';
 export { chunkParentOf, hasReachableChunks } from './contracts/chunk-notes.js';

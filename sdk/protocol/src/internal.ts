@@ -29,4 +29,5 @@ export * from './progress-facts.js';
 export { readWorking } from './report-reader.js';
 export type { LeftoverPeriod } from './request-messages.js';
 export { isZoneName } from './schedule-reader.js';
+export { commandLine, shellWord } from './shell-words.js';
 export { MAX_DISK_WAIT_MS } from './slow-disk.js';

@@ -3,6 +3,7 @@
  * users cannot write there. Every process of a host checks it first. docs/reference/local-protocol.md states the rule for other
  * languages.
  */
+import { shellWord } from './shell-words.js';
 
 /** Owner and mode of an entry, as in `fs.Stats`. */
 export interface Owned {
@@ -39,5 +40,7 @@ export function ownershipFault(path: string, entry: Owned, own: number = ownUser
     const cure = own === 0 ? `run this as that user (sudo -u '#${entry.uid}' …)` : 'name a place of your own';
     return `${path} belongs to user ${entry.uid} (${mode}), and this process runs as user ${own}: ${cure}`;
   }
-  return isOpenToOthers(entry) ? `${path} can be written by other users (${mode}): chmod go-w ${path}` : null;
+  return isOpenToOthers(entry)
+    ? `${path} can be written by other users (${mode}): chmod go-w ${shellWord(path)}`
+    : null;
 }

@@ -3,7 +3,7 @@
  * form, name, clock, signature, and only then the database.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { SENDER_PAIR_PATH } from '@reelhost/daemon/internal';
+import { SENDER_PAIR_PATH, shellWord } from '@reelhost/daemon/internal';
 import { PAIR_PATH, type PairAnswer, pairingText } from '@reelhost/daemon/pairing';
 import { gatewayHostOf, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
 import { isSigned, publicKeyOf } from '../auth/credentials.js';
@@ -45,7 +45,7 @@ export async function invite(parts: InviteParts, { body = {} }: HttpRequest): Pr
   else await inviteSender(parts, sender, { codeHash, orgId, expiresAt });
   const gateway = publicUrl();
   const joinCode = inGroups(code + fingerprint);
-  const command = `reelhost join ${gateway} ${joinCode}`;
+  const command = `reelhost join ${shellWord(gateway)} ${joinCode}`;
   return json(201, { code: inGroups(code), joinCode, orgId, expiresAt: time(expiresAt), gateway, command, sender });
 }
 

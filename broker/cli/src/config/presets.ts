@@ -1,10 +1,12 @@
 /** Presets on the command line. The job plans the real command from the input (@reelhost/media). */
+
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
 import type { PresetOrder } from '@reelhost/daemon/local-run';
 import { nearest } from '@reelhost/daemon/nearest';
 import { fileArgument, MediaError, PRESETS as TARGETS, type Preset as Target } from '@reelhost/media';
 import { checkExtension, fitStem } from '@reelhost/media/internal';
+import { shellWord } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 
@@ -86,7 +88,7 @@ export function presetCommand(name: string, files: readonly string[]): string[] 
   if (isFolder(input)) {
     throw new CommandError(
       ExitCode.usage,
-      `${input} is a folder; use: reelhost watch ${input} --once --out FOLDER --preset ${name}`,
+      `${input} is a folder; use: reelhost watch ${shellWord(input)} --once --out FOLDER --preset ${name}`,
     );
   }
   const extension = extname(argv.at(-1) ?? '');

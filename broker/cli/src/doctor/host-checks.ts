@@ -1,7 +1,9 @@
 /** Checks of this computer: platform, places, disk, identity. They change nothing. */
+
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { diskSpace, SourceCacheFolder } from '@reelhost/daemon/internal';
 import { nearestFolder } from '@reelhost/daemon/private-folder';
+import { shellWord } from '@reelhost/protocol/internal';
 import { COMMAND_FILE } from '../command-file.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostPaths } from '../config/paths.js';
@@ -88,6 +90,6 @@ export async function checkDevice(bridge: UpConfig['bridge']): Promise<CheckResu
     return pass('device_key', `device ${bridge.device_id}, public key ${publicKey}`);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    return fail('device_key', error.message, `create one: reelhost device init --out ${bridge.device_key}`);
+    return fail('device_key', error.message, `create one: reelhost device init --out ${shellWord(bridge.device_key)}`);
   }
 }

@@ -1,4 +1,6 @@
 /** `reelhost gateway jobs`: lists, shows and cancels the jobs of a gateway. */
+
+import { shellWord } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
@@ -79,7 +81,7 @@ async function list(query: Query, options: GatewayJobsOptions): Promise<void> {
   if (jobs.length === 0) return print('no job matches');
   const [head = '', ...lines] = jobTable(jobs);
   print(colorsFor(process.stdout, options.color).dim(head), ...lines);
-  if (next !== null) remark(`for older jobs add: --cursor ${next}`);
+  if (next !== null) remark(`for older jobs add: --cursor ${shellWord(next)}`);
 }
 
 async function collect(query: Query, limit: number, options: GatewayJobsOptions): Promise<Page> {

@@ -1,8 +1,10 @@
 /** `reelhost reload` and `reelhost restart NAME`: ask the running host, then follow its status file. */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import type { RuntimeView } from '@reelhost/protocol/internal';
+import { shellWord } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/health/broker-status.js';
 import { editedScriptWarnings } from '../client/health/edited-scripts.js';
@@ -109,7 +111,7 @@ async function sentJobLines(restarted: readonly string[], socket: string): Promi
     if (task === undefined || in_flight === 0 || !restarted.includes(`task ${task}`)) return [];
     return [
       `task ${task}: sent jobs keep the old settings, even while they wait for a runner`,
-      `to start them again with the new ones: reelhost restart ${name} --now`,
+      `to start them again with the new ones: reelhost restart ${shellWord(name ?? `task ${task}`)} --now`,
     ];
   });
 }

@@ -1,6 +1,8 @@
 /** What `rerun` takes over from the job of a task. Whatever the journal and the job's order lack is an error. */
+
 import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';
+import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
 import { OWN_SUBMITTERS } from '../client/jobs/job-filter.js';
@@ -21,7 +23,7 @@ export async function repeatTask(client: BrokerClient, job: JobView, hasChanges:
   const refusal = (why: string): CommandError =>
     new CommandError(
       ExitCode.usage,
-      `${why}; use "reelhost retry" if it failed, or else "reelhost submit ${job.task}"`,
+      `${why}; use "reelhost retry" if it failed, or else "reelhost submit ${shellWord(job.task)}"`,
     );
   // A program may have sent secrets, which the broker does not keep.
   if (!OWN_SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)

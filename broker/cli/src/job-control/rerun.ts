@@ -13,7 +13,7 @@ import {
   readOrderedEnvironment,
 } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
-import { labelsOf } from '@reelhost/protocol/internal';
+import { commandLine, labelsOf } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { withBroker } from '../client/connect/broker-access.js';
@@ -22,7 +22,6 @@ import { inBatches, type JobEntry } from '../client/jobs/history.js';
 import { isLocal } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
 import { timeoutOf } from '../client/jobs/job-options.js';
-import { commandLine } from '../client/jobs/queued-command.js';
 import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';

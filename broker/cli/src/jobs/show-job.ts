@@ -2,6 +2,7 @@
 
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { readGate } from '@reelhost/daemon/work-gate';
+import { commandLine } from '@reelhost/protocol/internal';
 import { withBroker } from '../client/connect/broker-access.js';
 import { outagesOf, outageText } from '../client/health/gateway-outages.js';
 import { executorCrashes } from '../client/health/part-troubles.js';
@@ -10,7 +11,7 @@ import { hasEndedEarly, inBatches, type JobEntry, type OpEntry } from '../client
 import { findJob, type IdFormat, isSingleJob, withoutDashes } from '../client/jobs/job-ids.js';
 import { envNamesOf, jobName } from '../client/jobs/job-names.js';
 import { continuationLines, describePauseLimits, limitedBy } from '../client/jobs/owner-endings.js';
-import { commandLine, queuedCommand } from '../client/jobs/queued-command.js';
+import { queuedCommand } from '../client/jobs/queued-command.js';
 import { readUniqueIds } from '../client/jobs/unique-ids.js';
 import { readRemoteJobs } from '../client/state-dir/bridge-status.js';
 import { LEVELS } from '../client/state-dir/log-line.js';

@@ -1,4 +1,5 @@
 /** `reelhost join URL`: pairs with a ReelBolt platform, whose user approves the host in the dashboard. */
+import { shellWord } from '@reelhost/protocol/internal';
 import { expandHome, type HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
@@ -92,7 +93,7 @@ async function requireTrust(
     remark(`${what}. That gateway would send this host its jobs.`);
     if (/^y(?:es)?$/i.test(await ask('Connect to it? [y/N] '))) return;
   }
-  const advice = `If you trust it, run the command again with --allow-gateway ${trust.url.hostname}; the approval is kept`;
+  const advice = `If you trust it, run the command again with --allow-gateway ${shellWord(trust.url.hostname)}; the approval is kept`;
   throw new CommandError(ExitCode.notPaired, `${what}. ${advice}. ${leave}`);
 }
 
@@ -100,5 +101,5 @@ async function requireTrust(
 function storeAdvice({ origin }: URL): string {
   const what =
     "If the platform's object store has a private address or plain http, jobs fail until it is in allow_stores";
-  return `${what}:\n  reelhost join ${origin} --allow-store http://minio.lan:9000`;
+  return `${what}:\n  reelhost join ${shellWord(origin)} --allow-store http://minio.lan:9000`;
 }

@@ -3,7 +3,9 @@
  * configuration, stops the bridge and empties the source cache. Nothing is removed here before the platform has
  * answered. The key stays.
  */
+
 import { existsSync } from 'node:fs';
+import { shellWord } from '@reelhost/protocol/internal';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { expandHome, hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -85,7 +87,7 @@ async function leaveConfigured(config: UpConfig, bridge: Bridge, options: LeaveO
     if (device === undefined && deviceId !== null) {
       say(
         options,
-        `The gateway still knows this device. Its operator can remove it: reelhost gateway revoke ${deviceId}`,
+        `The gateway still knows this device. Its operator can remove it: reelhost gateway revoke ${shellWord(deviceId)}`,
       );
     }
     if (await stopBridge(config)) {

@@ -2,8 +2,10 @@
  * The HTTP routes of a ReelBolt platform that a device uses: pairing (RFC 8628), its standing, and its removal. Every
  * value of an answer is checked here before it reaches a terminal, a file or an argv. No redirect is followed.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { PAIR_PATH } from '@reelhost/daemon/pairing';
+import { shellWord } from '@reelhost/protocol/internal';
 import { z } from 'zod';
 import { connectionFailure, type Reply, requestGateway } from '../client/connect/gateway-call.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -117,7 +119,7 @@ async function whyNotStarted(platform: Platform, reply: Reply, arch: string): Pr
     if (other.startsWith('https:') && other !== origin) {
       return new CommandError(
         ExitCode.notPaired,
-        `${host} redirects to ${other}. If that is your platform: reelhost join ${other}`,
+        `${host} redirects to ${other}. If that is your platform: reelhost join ${shellWord(other)}`,
       );
     }
   }
@@ -125,7 +127,7 @@ async function whyNotStarted(platform: Platform, reply: Reply, arch: string): Pr
     return new CommandError(ExitCode.notPaired, `${host} refused to pair this host (${describe(reply)})`);
   }
   if (reply.status === 404 && (await isOwnGateway(platform))) {
-    const advice = `run "reelhost gateway invite" there, then: reelhost join ${origin} CODE`;
+    const advice = `run "reelhost gateway invite" there, then: reelhost join ${shellWord(origin)} CODE`;
     return new CommandError(ExitCode.usage, `${host} is a reelhost gateway and needs a code: ${advice}`);
   }
   const advice = "give the address of ReelBolt's dashboard, not that of its gateway; a reelhost gateway needs a code";

@@ -1,8 +1,10 @@
 /** `reelhost logs`: what the host and its parts wrote, also when none runs any more. */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
+import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
@@ -76,7 +78,9 @@ export async function logs(options: LogsOptions): Promise<number> {
     }
   }
   if (past?.length === 0 && options.job !== undefined && options.json !== true) {
-    print(`no line names the job ${options.job}; what its programs wrote: reelhost jobs ${options.job} --log`);
+    print(
+      `no line names the job ${options.job}; what its programs wrote: reelhost jobs ${shellWord(options.job)} --log`,
+    );
   }
   showPast();
   return ExitCode.done;

@@ -9,6 +9,7 @@ import { hasReachableChunks } from '@reelhost/daemon/internal';
 import { removeChunks } from '@reelhost/daemon/kept-chunks';
 import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
+import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';
 import { withJobHost } from '../client/caller/enclosing-job.js';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
@@ -264,7 +265,7 @@ export function withoutProgram(words: readonly string[], instead?: string): stri
   if (program === undefined && isProgram(first)) {
     const advice =
       instead === undefined
-        ? `queue any other with: reelhost submit -- ${first} …`
+        ? `queue any other with: reelhost submit -- ${shellWord(first)} …`
         : `declare ${first} as a [[task]] in the configuration, then: ${instead}`;
     throw new CommandError(ExitCode.usage, `this command runs only ffmpeg; ${advice}`);
   }

@@ -3,12 +3,17 @@
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { readOrderedCommand } from '@reelhost/daemon/internal';
-import { isOlderThan, SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId } from '@reelhost/protocol/internal';
+import {
+  commandLine,
+  isOlderThan,
+  SCHEDULE_ORDER_PREFIX,
+  scheduleOrderArgs,
+  scheduleOrderId,
+} from '@reelhost/protocol/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
 import { olderHostError } from '../client/connect/older-host.js';
 import { submitter } from '../client/jobs/job-options.js';
-import { commandLine } from '../client/jobs/queued-command.js';
 import type { ScheduleEntry } from '../client/jobs/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';

@@ -1,7 +1,7 @@
 /** `reelhost schedules`: list, add and remove. */
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
-import { isZoneName } from '@reelhost/protocol/internal';
+import { isZoneName, shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { serviceStart } from '../client/caller/own-service.js';
 import { withBroker } from '../client/connect/broker-access.js';
@@ -85,7 +85,7 @@ export async function addSchedule(
       (await readSchedules(client)).find(({ id }) => id === name);
     const before = await find();
     if (before !== undefined && options.name === undefined) {
-      const advice = `--name ${name} replaces it, another --name adds a second one`;
+      const advice = `--name ${shellWord(name)} replaces it, another --name adds a second one`;
       throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
     }
     const declaration = {

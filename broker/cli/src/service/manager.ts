@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { commandLine } from '@reelhost/protocol/internal';
 import { managerEnvironment, unitFile } from '../client/caller/systemd.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { runShort } from '../short-program.js';
@@ -75,7 +76,7 @@ export async function stopService({ name, file, stop, isRunning }: Manager): Pro
   const job = existsSync(file) ? readFileSync(file, 'utf8') : '';
   const exitSec = Number(/ExitTimeOut<\/key>\s*<integer>(\d+)/.exec(job)?.[1] ?? DEFAULT_EXIT_SEC);
   if (await eventually(async () => !(await succeeds(isRunning)), exitSec * 1_000 + RELEASE_WITHIN_MS)) return;
-  throw new CommandError(ExitCode.unexpected, `the service has not stopped; see: ${isRunning.join(' ')}`);
+  throw new CommandError(ExitCode.unexpected, `the service has not stopped; see: ${commandLine(isRunning)}`);
 }
 
 /** launchd refuses a label for some seconds after a stop, so it is asked again. @throws CommandError */
@@ -96,7 +97,7 @@ async function eventually(holds: () => Promise<boolean>, withinMs: number): Prom
 /** @throws CommandError with the first line of its error */
 export async function runProgram(command: Command): Promise<void> {
   const fault = await faultOf(command);
-  if (fault !== null) throw new CommandError(ExitCode.unexpected, `${command.join(' ')}: ${fault}`);
+  if (fault !== null) throw new CommandError(ExitCode.unexpected, `${commandLine(command)}: ${fault}`);
 }
 
 /** Whether a program ends well. */

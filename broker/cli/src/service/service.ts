@@ -11,6 +11,7 @@ import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { flushFileSystems } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
+import { commandLine } from '@reelhost/protocol/internal';
 import { COMMAND_FILE } from '../command-file.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -96,7 +97,7 @@ export async function uninstallService(options: { print?: boolean; json?: boolea
   const { file, stop, forget } = manager;
   const isThere = existsSync(file);
   if (options.print === true) {
-    print(...[...stop, ['rm', file], ...forget].map((command) => command.join(' ')));
+    print(...[...stop, ['rm', file], ...forget].map(commandLine));
     return ExitCode.done;
   }
   if (isThere) {

@@ -2,9 +2,11 @@
  * `reelhost setup`: from nothing to a configuration without an editor. Checks this computer, makes the key of the device
  * and asks for the id that the gateway gives it. Without a terminal it takes the id as a flag.
  */
+
 import { existsSync } from 'node:fs';
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { isLoopback } from '@reelhost/daemon/loopback';
+import { shellWord } from '@reelhost/protocol/internal';
 import { checkExecutors } from '../config/handover.js';
 import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
@@ -148,7 +150,7 @@ async function askForId(gateway: string, key: DevicePublicKey, say: (text: strin
 }
 
 function withoutId(gateway: string, { publicKey, file }: DevicePublicKey, options: SetupOptions): number {
-  const next = `reelhost setup ${gateway} --device-id ID`;
+  const next = `reelhost setup ${shellWord(gateway)} --device-id ID`;
   if (options.json === true) printJson({ schema: 'reelhost.setup/1', config: null, gateway, publicKey, next });
   else print(`public key  ${publicKey}`);
   remark(`${USE_JOIN}\nOtherwise register the public key at the gateway (the private one is ${file}), then: ${next}`);

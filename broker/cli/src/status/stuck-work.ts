@@ -1,4 +1,5 @@
 /** The trouble of a host whose jobs wait behind work that does not stop. */
+import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import type { Trouble } from '../client/health/trouble.js';
 import { jobName } from '../client/host/patience.js';
@@ -12,7 +13,7 @@ export function stuckTroubles({ stats }: BrokerStatus, parts: readonly UpPartSta
   return [...byExecutor.values()].map(({ executor, task, job_id: jobId }) => {
     const isSupervised = parts.some((part) => part.executor === executor);
     const remedy = isSupervised
-      ? `to end it: reelhost restart ${executor}`
+      ? `to end it: reelhost restart ${shellWord(executor)}`
       : `restart the process of executor ${executor}`;
     const message = `${jobName({ task, jobId })} has been stopping for over a minute, and jobs wait behind it; ${remedy}`;
     const fix = 'the host does that by itself for an executor of your own that has timeout_sec in its [[executor]]';

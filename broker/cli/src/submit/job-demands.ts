@@ -1,9 +1,11 @@
 /** Refuses a job that could never fill the `{uses.…}` and `{after.…}` of its task or its `--env`. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { demandsOf, dependencyCountFault, type JobDemands } from '@reelhost/daemon/internal';
+import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../core/json-fields.js';
@@ -46,7 +48,7 @@ async function unitFault(
     return `{uses.${name}}: ${what}; name its units in [resources], as in ${name} = ["0", "1"], then: reelhost reload`;
   }
   if (isAsked || mayTaskUse(requireStateDir(client), task, name)) return undefined;
-  return `{uses.${name}}: the job would not hold ${name}; add --uses ${name}`;
+  return `{uses.${name}}: the job would not hold ${name}; add --uses ${shellWord(name)}`;
 }
 
 /** True also if the policy cannot be read. The executor then decides. */

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { requires } from '@reelhost/fixtures/harness';
+import { commandLine } from '@reelhost/protocol/internal';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { commandLine } from '../client/jobs/queued-command.js';
 import { countJobs } from './arguments.js';
 import { readEnvFlags } from './job-variables.js';
 import { readBatchOperands, readOperands } from './operands.js';

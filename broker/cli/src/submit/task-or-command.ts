@@ -3,10 +3,10 @@
  * the job waited for an executor that connected later. `TASK JSON` keeps that meaning. A name alone keeps it if the host
  * or its journal knows the task, and is a command otherwise.
  */
+import { commandLine } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { codeOf, inspect } from '../client/connect/connection.js';
 import { readHistory } from '../client/jobs/history.js';
-import { commandLine } from '../client/jobs/queued-command.js';
 import { readSchedules } from '../client/jobs/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';

@@ -83,14 +83,30 @@ interface Width {
   readonly columns?: number;
 }
 
+/** A suggested command: from a program at the start of a clause or a colour, to the clause's end outside single quotes. */
+const SUGGESTED_COMMAND =
+  /(?<=^|[:;] |["(]|\[\d+m)((?:reelhost(?= (?!is )[a-z])|chmod|chown|loginctl|rm|sudo|systemctl) (?:'[^']*'|\\'|[^';,")\\]+|,(?! ))+)/;
+
 /**
  * Breaks a sentence into lines for a terminal, after an indent that the caller writes. Off a terminal it stays one line, which
- * other programs can search.
+ * other programs can search. A suggested command stays whole, even if it is too wide, because a shell ends it at a line feed.
  */
 export function folded(text: string, indent: number, stream: Width = process.stdout): string[] {
-  const width = stream.isTTY === true ? Math.max(20, (stream.columns || COLUMNS) - indent) : Number.POSITIVE_INFINITY;
+  if (stream.isTTY !== true) return [text];
+  const words = [''];
+  for (const [at, part] of text.split(SUGGESTED_COMMAND).entries()) {
+    const [first, ...rest] = at % 2 === 1 ? [part] : part.split(' ');
+    words[words.length - 1] += first ?? '';
+    for (const word of rest) words.push(word);
+  }
+  return foldedWords(words, (stream.columns || COLUMNS) - indent);
+}
+
+/** Fills lines of `columns` cells, or 20 if that is more. A wider word gets a line of its own. */
+export function foldedWords(words: readonly string[], columns: number): string[] {
+  const width = Math.max(20, columns);
   const lines: string[] = [];
-  for (const word of text.split(' ')) {
+  for (const word of words) {
     const line = lines.at(-1);
     if (line !== undefined && widthOf(line) + 1 + widthOf(word) <= width) lines[lines.length - 1] = `${line} ${word}`;
     else lines.push(word);

@@ -1,7 +1,7 @@
 /** Lays out the panel: from its state to the lines of the screen. Pure. */
 import { cellsOf, lastCells } from '../terminal/cells.js';
 import { cut } from '../terminal/table.js';
-import { type Colors, folded, plain } from '../terminal/terminal.js';
+import { type Colors, foldedWords, plain } from '../terminal/terminal.js';
 import { notices, resourceLines, titleLine } from './host-rows.js';
 import { JobTable, statusText } from './job-rows.js';
 import { outputRows } from './output-text.js';
@@ -159,7 +159,7 @@ function rule(title: string, note: string, { size }: Panel, colors: Colors): str
 }
 
 function wrap(text: string, columns: number): string[] {
-  return folded(text, 0, { isTTY: true, columns }).map((line) => cut(line, Math.max(1, columns)));
+  return foldedWords(text.split(' '), columns).map((line) => cut(line, Math.max(1, columns)));
 }
 
 /** Drops the middle of a text that needs more rows: similar commands tend to differ in their last arguments. */

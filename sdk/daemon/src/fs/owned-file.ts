@@ -1,8 +1,10 @@
 /**
  * Files that decide what a process does, such as its configuration: only this user or root may be able to write them.
  */
+
 import { closeSync, constants, fstatSync, lstatSync, openSync, readFileSync } from 'node:fs';
 import { isForeign, ownershipFault, ownUser } from '@reelhost/protocol';
+import { shellWord } from '@reelhost/protocol/internal';
 import { Refusal } from '../process/refusal.js';
 
 /**
@@ -33,7 +35,7 @@ function read(path: string, isSecret: boolean): string {
     const isLent = opened.uid === 0 && ownUser() !== 0;
     if (isSecret && (opened.mode & (isLent ? 0o007 : 0o077)) !== 0) {
       const mode = (opened.mode & 0o777).toString(8).padStart(4, '0');
-      const cure = `chmod ${isLent ? 640 : 600} ${path}`;
+      const cure = `chmod ${isLent ? 640 : 600} ${shellWord(path)}`;
       throw new Refusal('file_forbidden', `${path} can be read by other users (mode ${mode}): ${cure}`);
     }
     return readFileSync(file, 'utf8');

@@ -8,6 +8,7 @@
 
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { shellWord } from '@reelhost/protocol/internal';
 import { Refusal } from '../process/refusal.js';
 import { flushNewFolders } from './durable-names.js';
 
@@ -42,7 +43,7 @@ export function checkStateFolder(folder: string): void {
   if (uid !== own) {
     throw new Refusal(
       'foreign_state_dir',
-      `${folder} belongs to user ${uid}, this process runs as user ${own}: run it as that user, give the folder to this one (chown ${own} ${folder}) or name another one`,
+      `${folder} belongs to user ${uid}, this process runs as user ${own}: run it as that user, give the folder to this one (chown ${own} ${shellWord(folder)}) or name another one`,
     );
   }
   if (!isOthers(folder)) return;

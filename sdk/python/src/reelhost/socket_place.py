@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import pwd
 import re
+import shlex
 import socket
 import stat
 from collections.abc import Iterator
@@ -152,7 +153,7 @@ def _fault(path: str, entry: os.stat_result) -> str | None:
         return f"{path} belongs to user {entry.st_uid} ({mode}), and this process runs as user {os.getuid()}"
     is_open = entry.st_mode & stat.S_IWOTH or (entry.st_mode & stat.S_IWGRP and entry.st_gid != entry.st_uid)
     if is_open and entry.st_mode & _STICKY_FOLDER != _STICKY_FOLDER:
-        return f"{path} can be written by other users ({mode}): chmod go-w {path}"
+        return f"{path} can be written by other users ({mode}): chmod go-w {shlex.quote(path)}"
     return None
 
 

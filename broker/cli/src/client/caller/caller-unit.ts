@@ -2,8 +2,10 @@
  * Tells whether systemd will end a host together with whatever started it. A host stays in its caller's control group,
  * whose limits it must not escape. Only what the kernel, logind and systemd report counts: without an answer, nothing is said.
  */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
+import { shellWord } from '@reelhost/protocol/internal';
 import { runShort } from '../../short-program.js';
 import { serviceStart } from './own-service.js';
 import { lingers, managerEnvironment } from './systemd.js';
@@ -43,7 +45,7 @@ export async function logoutEnd(pid: number): Promise<EarlyEnd | undefined> {
   const uid = placeOf(pid)?.managerUid;
   const user = uid === undefined ? undefined : await nameOf(uid).catch(() => undefined);
   if (user === undefined || lingers(user)) return undefined;
-  return { message: 'this host ends when you log out', fix: `to keep it: loginctl enable-linger ${user}` };
+  return { message: 'this host ends when you log out', fix: `to keep it: loginctl enable-linger ${shellWord(user)}` };
 }
 
 /** Reads the text of `/proc/PID/cgroup`. Like systemd, it takes the first group that is no slice for the unit. */

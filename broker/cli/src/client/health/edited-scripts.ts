@@ -1,6 +1,8 @@
 /** Tells whether an executor's script still is what `up` recorded when the process started. It restarts nothing. */
+
 import { readFile, stat } from 'node:fs/promises';
 import { answersSoon } from '@reelhost/daemon/internal';
+import { shellWord } from '@reelhost/protocol/internal';
 import { digestOf } from '../../config/config-source.js';
 import type { UpPartStatus, UpStatus } from '../state-dir/status-file.js';
 import type { Trouble } from './trouble.js';
@@ -37,7 +39,7 @@ export async function editedScriptWarnings(up: UpStatus, parts: readonly UpPartS
     warnings.set(executor, {
       code: 'script_changed',
       message: `${script.file} has changed since the executor ${executor} started, so the old code still runs`,
-      fix: `to load it: reelhost restart ${isAmbiguous ? `"executor ${executor}"` : executor}`,
+      fix: `to load it: reelhost restart ${shellWord(isAmbiguous ? `executor ${executor}` : executor)}`,
     });
   }
   return [...warnings.values()];

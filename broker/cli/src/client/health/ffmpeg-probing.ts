@@ -1,4 +1,5 @@
 /** What commands know and say about the probes of the built-in ffmpeg executor, which take minutes on a busy host. */
+import { shellWord } from '@reelhost/protocol/internal';
 import type { UpPartStatus } from '../state-dir/status-file.js';
 
 /** More than the time limits of all its probes together. An executor that needs longer is stuck in something else. */
@@ -28,6 +29,5 @@ export function pollDelayMs(waitingSince: number): number {
 /** What to do after a self-test has timed out. An executor that was started by hand has no name. */
 export function restartAdvice(executor: string | null | undefined): string {
   if (!executor) return 'restart the ffmpeg executor when the host is less busy';
-  const word = /^[\w.-]+$/.test(executor) ? executor : `'${executor}'`;
-  return `run "reelhost restart ${word}" when the host is less busy`;
+  return `run "reelhost restart ${shellWord(executor)}" when the host is less busy`;
 }

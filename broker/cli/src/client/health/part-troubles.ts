@@ -1,5 +1,6 @@
 /** What the status file of `reelhost up` says is wrong, or not finished yet. */
 
+import { shellWord } from '@reelhost/protocol/internal';
 import { type ConfigSource, hasChanged } from '../../config/config-source.js';
 import { formatDuration } from '../../terminal/amounts.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
@@ -19,7 +20,7 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
     const { name, executor, phase, lastExit, startsAt, since } = part;
     if (phase === 'failed') {
       const then = isTriedAgain(part) ? '; it is tried again by itself, or at once with' : ', then';
-      const fix = `fix the cause (see: reelhost logs)${then}: reelhost restart ${executor ?? JSON.stringify(name)}`;
+      const fix = `fix the cause (see: reelhost logs)${then}: reelhost restart ${shellWord(executor ?? name)}`;
       return [{ code: 'part_given_up', message: crashText(part), fix }];
     }
     if (part.crashed === true && loading.includes(part)) {
@@ -86,7 +87,7 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
   }
   for (const { name, executor, leavesAfter } of up.parts) {
     if (leavesAfter == null || leavesAfter.length === 0) continue;
-    const fix = `to interrupt it: reelhost ${up.stopping === true ? 'stop' : `restart ${executor}`} --now`;
+    const fix = `to interrupt it: reelhost ${up.stopping === true ? 'stop' : `restart ${shellWord(executor ?? name)}`} --now`;
     warnings.push({
       code: 'part_draining',
       message: `${name} takes no new job, and finishes ${leavesAfter.join(', ')}`,

@@ -2,9 +2,11 @@
  * Downloads content by digest from the registries that the owner allows. The token goes to the job's registry only. No
  * error quotes a response, because a registry may echo the token.
  */
+
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { BenchmarkImage } from '@reelhost/daemon/benchmark';
+import { shellWord } from '@reelhost/daemon/internal';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
 import { TaskError } from '@reelhost/sdk';
 import { asTransferError } from '@reelhost/session-ops/transfer/transfer-error';
@@ -65,7 +67,7 @@ export class Registries {
     if (this.#origins.includes(origin)) return origin;
     throw new TaskError(
       'not_allowed',
-      `the image is at ${origin}; the owner of this host can allow that with --allow-registry ${origin}`,
+      `the image is at ${origin}; the owner of this host can allow that with --allow-registry ${shellWord(origin)}`,
     );
   }
 

@@ -6,6 +6,7 @@ import {
   dependencyCountFault,
   type JobDemands,
   readJobPlaceholder,
+  shellWord,
 } from '@reelhost/daemon/internal';
 import { type Dependency, type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillVariable, type Values } from './arguments.js';
@@ -54,7 +55,7 @@ function dependenciesFor(demands: JobDemands, job: TaskContext): readonly Depend
 
 function unitsOf(resource: string, { units = {} }: TaskContext): string {
   if (Object.hasOwn(units, resource)) return units[resource]?.join(',') ?? '';
-  const fix = `list its units in [resources], and put it into the task's uses or give --uses ${resource}`;
+  const fix = `list its units in [resources], and put it into the task's uses or give --uses ${shellWord(resource)}`;
   throw invalid(`{uses.${resource}}: the job holds no named unit of ${resource}; ${fix}`);
 }
 

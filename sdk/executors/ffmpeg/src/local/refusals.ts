@@ -3,7 +3,7 @@
 import { accessSync, constants, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
+import { pathExists, shellWord, throwIfDiskError } from '@reelhost/daemon/internal';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { failureReason } from '@reelhost/media';
 import { TaskError } from '@reelhost/sdk';
@@ -142,6 +142,6 @@ function folderOf(path: string): string {
 export function otherProgram({ ffmpeg }: LocalRunOrder, programs: Programs): { code: string; message: string }[] {
   const own = programs.wrappers?.ffmpeg?.path ?? programs.ffmpeg;
   if (ffmpeg === undefined || isSameFile(own, ffmpeg) || isSameFile(programs.ffmpeg, ffmpeg)) return [];
-  const fix = `to switch, run "reelhost stop" and set REELHOST_FFMPEG=${ffmpeg}`;
+  const fix = `to switch, run "reelhost stop" and set REELHOST_FFMPEG=${shellWord(ffmpeg)}`;
   return [{ code: 'other_ffmpeg', message: `this host runs ${own}; ${fix}` }];
 }
