@@ -1,6 +1,7 @@
 /**
- * Lists the types that the broker, the bridge and the watch store under their field names. stored-fields.test.ts compares
- * their fields with stored-fields.txt. Each label says where the data is stored, so a type or a file may be renamed freely.
+ * Lists the types that are stored, hashed or passed to another release under their field names. stored-fields.test.ts
+ * compares their fields with stored-fields.txt. Each label says where the data is stored, so a type or a file may be
+ * renamed freely.
  */
 import type { BenchmarkArgs } from '@reelhost/daemon/benchmark';
 import type {
@@ -8,11 +9,20 @@ import type {
   BridgeControlFile,
   BridgeStatusFile,
   BrokerAddressFile,
+  GuestStatusFile,
 } from '@reelhost/daemon/host-files';
+import type { OrderedCommand, OrderedEnvironment } from '@reelhost/daemon/internal';
+import type { FinishedFile, LocalRunOrder } from '@reelhost/daemon/local-run';
+import type { HostPolicy } from '@reelhost/protocol';
+import type { Lane } from '../bridge/gateway/src/core/routing.js';
 import type { JobNames } from '../bridge/src/core/work.js';
 import type { SleepRecord } from '../bridge/src/link/wsl-uptime.js';
 import type { Row } from '../bridge/src/upstreams/bencher/core/state.js';
 import type { Assignment, CancelledWork } from '../bridge/src/upstreams/reelbolt/core/state.js';
+import type { Reply, UpChanges, UpRequest } from '../broker/cli/src/client/host/requests.js';
+import type { UpStatus } from '../broker/cli/src/client/state-dir/status-file.js';
+import type { PairingRecord } from '../broker/cli/src/join/pairing-record.js';
+import type { AnnouncedEnds } from '../broker/cli/src/up/notify/announced-ends.js';
 import type { StoredLine } from '../broker/cli/src/watch/memory.js';
 import type { Claim } from '../broker/cli/src/watch/out-names.js';
 import type { Hold, JobError, Schedule, Session, StepRecord, StoredExecution } from '../broker/src/core/index.js';
@@ -20,6 +30,18 @@ import type { OpLists } from '../broker/src/core/model/peer.js';
 import type { ResidentRecord } from '../broker/src/core/model/resident.js';
 import type { JobRow, StoredSchedule, StoredTerms } from '../broker/src/journal/rows.js';
 import type { Marker } from '../broker/src/journal/use-mark.js';
+import type { Option } from '../sdk/chunked/src/command.js';
+import type { Line as ChunkRecord } from '../sdk/chunked/src/pipeline/work-folder.js';
+import type { Note as ChunkNote } from '../sdk/daemon/src/contracts/chunk-notes.js';
+import type { WorkFolder } from '../sdk/daemon/src/contracts/work-folders.js';
+import type { EncodeRequest, EncodeResult } from '../sdk/engine/src/encode/request.js';
+import type { Note as StoredOutputsNote } from '../sdk/engine/src/encode/stored-outputs.js';
+import type { Head, LogRecord } from '../sdk/engine/src/restart/log-records.js';
+import type { Entry as WorkspaceChange } from '../sdk/engine/src/workspace/journal.js';
+import type { Sighting } from '../sdk/executors/command/src/files/input-history.js';
+import type { InputList } from '../sdk/executors/command/src/fleet/inputs/input-list.js';
+import type { TaskReply, TaskRequest } from '../sdk/executors/command/src/fleet/task-op.js';
+import type { SourceFacts } from '../sdk/executors/session-ops/src/cache/entry-trailer.js';
 
 /** The fields `Keys` are stored empty, so their own names count, but the names inside them do not. */
 type WithEmpty<Type, Keys extends keyof Type> = Omit<Type, Keys> & Record<Keys, null>;
@@ -58,4 +80,39 @@ export interface StoredTypes {
 
   'watch/state': StoredLine;
   'watch/names': Claim;
+
+  'orders/run': LocalRunOrder;
+  'orders/finished': FinishedFile;
+  'orders/command': OrderedCommand;
+  'orders/env': OrderedEnvironment;
+
+  'up/status': UpStatus;
+  'up/request': UpRequest;
+  'up/reply': Reply;
+  'up/changes': UpChanges;
+  'up/policy': HostPolicy;
+  'up/guest': GuestStatusFile;
+  'up/announced': AnnouncedEnds;
+  'cli/pairing': PairingRecord;
+
+  'chunks/finished': ChunkRecord;
+  'chunks/note': ChunkNote;
+  'chunks/work-folder': WorkFolder;
+  'chunks/fleet-result': EncodeResult;
+
+  'engine/op-log/head': Head;
+  'engine/op-log/record': LogRecord;
+  'engine/workspace-journal': WorkspaceChange;
+  'engine/stored-outputs': StoredOutputsNote;
+
+  'executors/source-cache': SourceFacts;
+  'executors/sent-inputs': Sighting;
+  'executors/task-op/request': TaskRequest;
+  'executors/task-op/reply': TaskReply;
+  'executors/task-op/input-list': InputList;
+
+  // Only a hash of these objects is stored. A renamed field would change it, and interrupted work would start over.
+  'hashed/gateway-lane': Lane;
+  'hashed/chunk-option': Option;
+  'hashed/encode-request': EncodeRequest;
 }

@@ -18,7 +18,7 @@ interface Entry {
   readonly audio?: { readonly file: string; readonly log: string };
 }
 
-type Line = Entry & { readonly stamp: string; readonly bytes?: number };
+export type Line = Entry & { readonly stamp: string; readonly bytes?: number };
 
 const RECORD = 'finished.jsonl';
 

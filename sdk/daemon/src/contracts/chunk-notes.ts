@@ -5,7 +5,7 @@ import { answersSoon } from '../fs/disk-wait.js';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
 
-interface Note {
+export interface Note {
   readonly schema: 'reelhost.kept-chunks/1';
   readonly folder: string;
   /** Equal for jobs with the same command. */

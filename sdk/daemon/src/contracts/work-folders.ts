@@ -18,7 +18,7 @@ const WRITE_WITHIN_MS = 60_000;
 const ABSENT_DISK_MS = 7 * 86_400_000;
 
 /** Where a local run works until its outputs are complete: a hidden folder beside them. */
-interface WorkFolder {
+export interface WorkFolder {
   readonly folder: string;
   /** The executor that works there. */
   readonly pid: number;

@@ -19,7 +19,7 @@ export interface StoredObject extends Digest {
   readonly key: string;
 }
 
-interface Note {
+export interface Note {
   readonly stamp: string;
   readonly result: EncodeResult;
   /** In the order of the result's outputs. */

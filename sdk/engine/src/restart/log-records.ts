@@ -18,7 +18,7 @@ export interface Head {
 type Addition = Pick<RunLog, 'opIds' | 'firstCalls'>;
 
 /** `after` is the hash of the text before it. A killed run's upload may arrive late, and replace a record of the next run. */
-type LogRecord = { readonly after: string } & ({ readonly log: RunLog } | { readonly add: Addition });
+export type LogRecord = { readonly after: string } & ({ readonly log: RunLog } | { readonly add: Addition });
 
 /** The stored objects do not make a whole log. */
 export class DamagedLog extends Error {}

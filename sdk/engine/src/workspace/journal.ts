@@ -12,7 +12,7 @@ import { type Digest, download, readSmall, writeSmall } from '../files/transfer.
 import type { Json } from '../gateway/gateway-api.js';
 
 /** One change of the workspace. */
-interface Entry {
+export interface Entry {
   readonly sequence: number;
   readonly path: string;
   readonly kind: 'write' | 'delete';

@@ -47,7 +47,7 @@ export type UpChanges = Readonly<Record<'started' | 'restarted' | 'stopped' | 'a
 
 export const NO_CHANGES: UpChanges = { started: [], restarted: [], stopped: [], applied: [] };
 
-type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; readonly message: string };
+export type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; readonly message: string };
 
 /** Sends a request. @throws CommandError the refusal of `up`; notRunning or unhealthy without a reply */
 export async function askUp(

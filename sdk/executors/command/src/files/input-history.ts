@@ -7,7 +7,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 const MAX_PATHS = 256;
 
 /** Times are Unix milliseconds. */
-interface Sighting {
+export interface Sighting {
   readonly digest: string;
   readonly seenAt: number;
   /** The last change was no earlier than this. It is 0 if none is known. */
