@@ -3,9 +3,11 @@
  * executor a socket of its own, and this module listens on those sockets too. The broker then recognises an executor by
  * the socket to which it connects, which works with every protocol version.
  */
-import { lstatSync, readFileSync, statSync } from 'node:fs';
+
+import { lstatSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Logger } from '@reelhost/daemon';
+import { readSettingsFile } from '@reelhost/daemon/internal';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { type ExecutorPolicy, type HostPolicy, ownershipFault, readPolicy } from '@reelhost/protocol';
 import type { MaintenanceTask } from './guards/housekeeping.js';
@@ -19,7 +21,7 @@ export function readPolicyFile(path: string | undefined, mainSocket: string): Ho
     const entry = statSync(path);
     const fault = entry.isFile() ? ownershipFault(path, entry) : `${path} is not a file`;
     if (fault !== null) return fault;
-    const policy = readPolicy(JSON.parse(readFileSync(path, 'utf8')));
+    const policy = readPolicy(JSON.parse(readSettingsFile(path)));
     if (typeof policy === 'string') return `${path}: ${policy}`;
     for (const socket of socketsOf(policy).keys()) {
       // Only the main socket's folder has been checked to be safe from other users.

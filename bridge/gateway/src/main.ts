@@ -5,13 +5,13 @@
  * Exit codes: 0 stopped, 2 usage, 75 the database is not up, 78 configuration: an unusable address, file or database.
  */
 
-import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { isatty } from 'node:tty';
 import { exitOnCrash } from '@reelhost/daemon';
 import { type EventLog, eventLog } from '@reelhost/daemon/bounded-log';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { readSettingsFile } from '@reelhost/daemon/internal';
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { NativeModuleError, tryNativeModule } from '@reelhost/daemon/native-module';
 import { takeStateFolder } from '@reelhost/daemon/private-folder';
@@ -217,7 +217,7 @@ async function certificateOf(
 /** @throws an error that names the file */
 function read(file: string): string {
   try {
-    return readFileSync(file, 'utf8');
+    return readSettingsFile(file);
   } catch (cause) {
     throw new Error(`cannot read ${file}: ${(cause as Error).message}`, { cause });
   }

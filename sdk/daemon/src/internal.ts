@@ -41,6 +41,7 @@ export { isSetAside, replaceFile } from './fs/file-replacement.js';
 export { isPlaylist } from './fs/playlist-file.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { haveSameBytes } from './fs/same-bytes.js';
+export { checkSettingsSize, readFailureOf, readOwnedSettings, readSettingsFile } from './fs/settings-file.js';
 export { claimPrivateFolder, hasRoom, lastingSocketFolder, scratchFolder } from './fs/temporary-folder.js';
 export { walkOwnTree } from './fs/tree-walk.js';
 export { temporaryName } from './fs/whole-file.js';

@@ -1,8 +1,9 @@
 /** Follows the files of `--tls-cert` and `--tls-key`, so that a renewal needs no restart. */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import type { EventLog } from '@reelhost/daemon/bounded-log';
+import { readSettingsFile } from '@reelhost/daemon/internal';
 
 /** Two PEM strings, or the paths of their files. */
 export interface CertificatePair {
@@ -24,7 +25,7 @@ export function followCertificate(
   let lastProblem: string | undefined;
   const check = (): void => {
     try {
-      const pair = { cert: readFileSync(files.cert, 'utf8'), key: readFileSync(files.key, 'utf8') };
+      const pair = { cert: readSettingsFile(files.cert), key: readSettingsFile(files.key) };
       if (pair.cert !== served.cert || pair.key !== served.key) {
         const { validTo } = validate(pair);
         use(pair);

@@ -1,5 +1,5 @@
 /** Where a bucket is, in which region, and with which credentials. */
-import { readFileSync } from 'node:fs';
+import { readSettingsFile } from '@reelhost/daemon/internal';
 
 export interface BucketCredentials {
   readonly accessKeyId: string;
@@ -59,7 +59,7 @@ export function bucketOptions(url: string, env: NodeJS.ProcessEnv, credentialsFi
 }
 
 function readCredentials(file: string): BucketCredentials {
-  const text = readFileSync(file, 'utf8').trim();
+  const text = readSettingsFile(file).trim();
   try {
     const { AccessKeyId, SecretAccessKey, SessionToken } = JSON.parse(text);
     const credentials = credentialsOf(AccessKeyId, SecretAccessKey, SessionToken);

@@ -1,4 +1,6 @@
 /** Checks a PostgreSQL database when the gateway starts, and suggests a fix for the usual faults of a set-up. */
+import { existsSync, statSync } from 'node:fs';
+import { checkSettingsSize } from '@reelhost/daemon/internal';
 import pg from 'pg';
 import { DatabaseAway } from './database.js';
 import { classify } from './postgres.js';
@@ -22,6 +24,7 @@ const SETUP_FAULT =
  * @throws {DatabaseAway} if a later start may succeed; another error if the set-up must change
  */
 export async function checkPostgres(url: string, schema: string | undefined): Promise<void> {
+  checkTlsFiles(url);
   const clients: pg.Client[] = [];
   const connect = async (): Promise<pg.Client> => {
     const { client } = await dial(url);
@@ -46,6 +49,14 @@ export async function checkPostgres(url: string, schema: string | undefined): Pr
     '--database leads to a pooler in transaction mode, which mixes the prepared statements of its clients; ' +
       'use pool_mode = session, or connect to PostgreSQL directly',
   );
+}
+
+/** `pg` reads the files that the URL names, whatever their size. It also reports those that cannot be read. */
+function checkTlsFiles(url: string): void {
+  const query = new URLSearchParams(/\?(.*)/s.exec(url)?.[1]);
+  for (const file of ['sslrootcert', 'sslcert', 'sslkey'].flatMap((key) => query.getAll(key))) {
+    if (existsSync(file)) checkSettingsSize(file, statSync(file).size);
+  }
 }
 
 /** A transaction pooler gives two clients one server process, or one client several. */

@@ -1,6 +1,7 @@
 /** Tells whether a configuration file has changed since a host read it, without loading its parser. */
+
 import { statSync } from 'node:fs';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
+import { readOwnedSettings } from '@reelhost/daemon/internal';
 
 /** The file behind a configuration. */
 export interface ConfigSource {
@@ -23,7 +24,7 @@ export function hasChanged(source: ConfigSource): boolean {
 export function hasOtherText({ file, digest }: ConfigSource): boolean | undefined {
   try {
     // Reading a pipe or a terminal would block.
-    return statSync(file).isFile() && digestOf(readOwnedFile(file)) !== digest;
+    return statSync(file).isFile() && digestOf(readOwnedSettings(file)) !== digest;
   } catch {
     return undefined;
   }

@@ -3,10 +3,11 @@
  * wrong key and the expected value. Relative paths are relative to the file. The file names secrets, but never contains
  * them.
  */
+
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { readFailureOf, readOwnedSettings } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { parse, TomlError } from 'smol-toml';
 import type { z } from 'zod';
@@ -45,7 +46,7 @@ export async function readConfig(places: HostPaths): Promise<UpConfig> {
   let text: string;
   try {
     // `up` runs the commands in it, so no other user may write to it.
-    text = readOwnedFile(file);
+    text = readOwnedSettings(file);
   } catch (error) {
     throw new CommandError(ExitCode.badConfig, `${file}: ${whyUnreadable(error as NodeJS.ErrnoException)}`, {
       cause: error,
@@ -57,6 +58,7 @@ export async function readConfig(places: HostPaths): Promise<UpConfig> {
 
 function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {
   if (code === 'ENOENT') return 'no such file; create it with "reelhost setup", or pass --config';
+  if (code === 'file_too_large') return `${readFailureOf({ code })}; name a configuration with --config`;
   if (code === 'EISDIR') return 'is a folder; name a file with --config';
   if (code === 'EACCES') return 'may not be read by this user; change its owner or mode';
   return message;

@@ -5,10 +5,9 @@
  * Unless the token is known to be a sender's, only the gateway's refusal fails the check. Scripts rely on a `doctor` that
  * passes with the internal token while the gateway is away, or while only the service can read the token.
  */
-import { readFileSync } from 'node:fs';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
-import { senderIdOf } from '@reelhost/daemon/internal';
+import { readFailureOf, readSettingsFile, senderIdOf } from '@reelhost/daemon/internal';
 import { z } from 'zod';
 import { connectionFailure, requestGateway } from '../client/connect/gateway-call.js';
 import type { UpConfig } from '../config/config.js';
@@ -50,11 +49,13 @@ async function checkAccess(access: Access, file: string): Promise<CheckResult> {
       ? fail(CODE, message, fix)
       : skip(CODE, `${message}; ${fix}`);
   try {
-    token = readFileSync(tokenFile, 'utf8').trim();
+    token = readSettingsFile(tokenFile).trim();
   } catch (error) {
     // The path is not repeated: it may be the token itself, given by mistake.
-    const { code } = error as NodeJS.ErrnoException;
-    return untried(`the token for ${gateway} cannot be read (${code})`, `correct token_file, or ${REJOIN}`);
+    return untried(
+      `the token for ${gateway} cannot be read (${readFailureOf(error)})`,
+      `correct token_file, or ${REJOIN}`,
+    );
   }
   if (!/^[ -~]+$/.test(token)) return untried(`${tokenFile} does not hold a token on one line`, REJOIN);
   let ca: string | undefined;

@@ -54,7 +54,9 @@ export function readDeviceKey(file: string): DevicePublicKey {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     // The words of OpenSSL help nobody.
-    const why = /^(?:E[A-Z]+|file_forbidden)$/.test(code ?? '') ? message : `${file} holds no device key`;
+    const why = /^(?:E[A-Z]+|file_forbidden|file_too_large)$/.test(code ?? '')
+      ? message
+      : `${file} holds no device key`;
     throw new CommandError(ExitCode.badConfig, why, { cause: error });
   }
 }

@@ -1,6 +1,8 @@
 /** Turns the flags of `run` and `watch` that say how and where to encode into fields of the job's order. */
-import { readFileSync, statSync } from 'node:fs';
+
+import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { readFailureOf, readSettingsFile } from '@reelhost/daemon/internal';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { configPath, expandHome } from '../config/paths.js';
 import { HOW_TO_JOIN, storedCredential } from '../config/sender-credential.js';
@@ -57,8 +59,8 @@ export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, or
 /** The path is not repeated: it may be the token itself, given by mistake. */
 function read(path: string, flag: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return readSettingsFile(path);
   } catch (error) {
-    throw usage(`the file of ${flag} cannot be read (${(error as NodeJS.ErrnoException).code})`);
+    throw usage(`the file of ${flag} cannot be read (${readFailureOf(error)})`);
   }
 }

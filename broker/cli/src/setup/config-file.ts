@@ -2,9 +2,10 @@
  * Writes the configuration of `up`. An existing file keeps its other settings and comments, or is set aside as a whole.
  * Nothing is written that `up` would refuse.
  */
-import { existsSync, readFileSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
+import { readFailureOf, readOwnedSettings, readSettingsFile } from '@reelhost/daemon/internal';
 import { makePrivateFolder } from '@reelhost/daemon/private-folder';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import { parse } from 'smol-toml';
@@ -43,7 +44,7 @@ export function readConfigToJoin(places: HostPaths): Promise<UpConfig> {
   return readConfig(places).catch((error: unknown) => {
     let text: string;
     try {
-      text = asMeant(readOwnedFile(places.config));
+      text = asMeant(readOwnedSettings(places.config));
       if (!hasOnlySettings(parse(text)['bridge'])) throw error;
     } catch {
       throw error;
@@ -89,7 +90,7 @@ export async function writeConfig(
   places: HostPaths,
   { gateway, stores = [], replace }: ConfigChange,
 ): Promise<boolean> {
-  const old = existsSync(places.config) ? readFileSync(places.config, 'utf8') : undefined;
+  const old = existsSync(places.config) ? readOldConfig(places.config) : undefined;
   const before = old === undefined || replace ? NEW_CONFIG : asMeant(old);
   let text = gateway === undefined ? before : withKeys(before, 'bridge', { ...gateway, ...defaultsFor(before) });
   const allowed = checkConfig(text, places).allow_stores;
@@ -102,6 +103,15 @@ export async function writeConfig(
   return true;
 }
 
+/** @throws CommandError badConfig */
+function readOldConfig(file: string): string {
+  try {
+    return readSettingsFile(file);
+  } catch (cause) {
+    throw new CommandError(ExitCode.badConfig, `${file} cannot be read (${readFailureOf(cause)})`, { cause });
+  }
+}
+
 /** A `[bridge]` that has a gateway already keeps its behaviour. */
 function defaultsFor(text: string): Values {
   const { bridge = {} } = parse(text);
@@ -110,7 +120,7 @@ function defaultsFor(text: string): Values {
 
 /** Removes `[bridge]` from a valid file, and keeps the old file beside it. */
 export function removeGateway(places: HostPaths): void {
-  const old = readFileSync(places.config, 'utf8');
+  const old = readOldConfig(places.config);
   const text = withoutTable(asMeant(old), 'bridge');
   checkConfig(text, places);
   save(places.config, text, old);

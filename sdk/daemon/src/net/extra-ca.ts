@@ -1,13 +1,14 @@
 /** The CA certificates that an operator adds with `--ca-file`, for every TLS client of a host. */
+
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import tls from 'node:tls';
-import { readOwnedFile } from '../fs/owned-file.js';
+import { readOwnedSettings } from '../fs/settings-file.js';
 import { Refusal } from '../process/refusal.js';
 
 /** Returns a file's certificates as PEM. Node would ignore bad ones silently. @throws Refusal, or a file system error */
 export function readCaFile(path: string): string {
-  const blocks = readOwnedFile(path)
+  const blocks = readOwnedSettings(path)
     .split(/(?=-----BEGIN )/)
     .filter((block) => /^-----BEGIN (?:TRUSTED )?CERTIFICATE-----/.test(block));
   if (blocks.length === 0) throw new Refusal('invalid_ca_file', `${path} holds no certificate in PEM`);

@@ -1,5 +1,7 @@
 /** Names the tables of the configuration that a host on demand leaves out, although their owner expects them to work. */
-import { readFileSync, statSync } from 'node:fs';
+
+import { statSync } from 'node:fs';
+import { readSettingsFile } from '@reelhost/daemon/internal';
 import type { UpConfig } from '../../config/config.js';
 import { LOCAL_HOST } from '../../config/local-host-config.js';
 import { hostPaths } from '../../config/paths.js';
@@ -29,7 +31,7 @@ export async function ignoredTableWarnings(up: UpStatus, stateDir: string): Prom
 
 async function readIfRelevant(file: string): Promise<UpConfig | undefined> {
   // Reading a pipe would block.
-  if (!statSync(file).isFile() || !MAY_HAVE_TABLE.test(readFileSync(file, 'utf8'))) return undefined;
+  if (!statSync(file).isFile() || !MAY_HAVE_TABLE.test(readSettingsFile(file))) return undefined;
   const { readConfig } = await import('../../config/config.js');
   return readConfig(hostPaths({ config: file }));
 }

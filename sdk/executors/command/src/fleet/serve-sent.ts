@@ -1,8 +1,7 @@
 /** Serves a `[[task]]` with `gateway`: each of its jobs runs on a host that offers the task. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { readFileSync } from 'node:fs';
 import type { Logger } from '@reelhost/daemon';
-import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { DEFAULT_INPUT_LIMITS, readFailureOf, readSettingsFile, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
 import { withCaFile } from '@reelhost/daemon/internal/http-client';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Engine } from '@reelhost/engine';
@@ -179,9 +178,9 @@ function sentPathsOf({ inputs, defaults }: SentTask): JsonObject {
 function readToken(file: string): string {
   let token: string;
   try {
-    token = readFileSync(file, 'utf8').trim();
+    token = readSettingsFile(file).trim();
   } catch (cause) {
-    throw new TaskError('token_missing', `token_file cannot be read (${(cause as NodeJS.ErrnoException).code})`);
+    throw new TaskError('token_missing', `token_file cannot be read (${readFailureOf(cause)})`);
   }
   if (/^[ -~]+$/.test(token)) return token;
   throw new TaskError(

@@ -1,11 +1,11 @@
 /** Sends a command or a preset to a gateway's runners, and leaves the outputs in the job's work folder. */
 
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { StepKind } from '@reelhost/chunked/internal';
-import { GatewayContact, isDiskError } from '@reelhost/daemon/internal';
+import { GatewayContact, isDiskError, readFailureOf, readSettingsFile } from '@reelhost/daemon/internal';
 import {
   type GatewayOrder,
   jobFile,
@@ -231,11 +231,13 @@ async function runAtOnce(
 
 function tokenIn(tokenFile: string): string {
   try {
-    const token = readFileSync(tokenFile, 'utf8').trim();
+    const token = readSettingsFile(tokenFile).trim();
     // An error about a bad header would quote it.
     if (/^[ -~]+$/.test(token)) return token;
   } catch (cause) {
-    throw new TaskError('token_missing', `the token file ${tokenFile} cannot be read`, { cause });
+    throw new TaskError('token_missing', `the token file ${tokenFile} cannot be read (${readFailureOf(cause)})`, {
+      cause,
+    });
   }
   throw new TaskError('token_missing', `${tokenFile} must hold the token on one line`);
 }
