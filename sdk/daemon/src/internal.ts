@@ -32,6 +32,7 @@ export { PIN_FOLDER_SUFFIX, pinFolderOf, stateDirOf } from './contracts/state-di
 export * from './contracts/task-process.js';
 export * from './contracts/task-sandbox.js';
 export { abandonWorkFolder } from './contracts/work-folders.js';
+export * from './fs/attributes.js';
 export * from './fs/backups.js';
 export { isSocketBorrowed, markSocketBorrowed, reclaimSocket } from './fs/borrowed-socket.js';
 export * from './fs/disk-errors.js';

@@ -24,6 +24,7 @@ import {
   pathExists,
   tryBackupName,
 } from '@reelhost/daemon/internal';
+import { copyFolderPermissions, copyGroup, copyWithPermissions } from './backup-permissions.js';
 import { digest } from './identity.js';
 import { removeAbandonedCopies, withUnfinishedCopies } from './unfinished-copies.js';
 
@@ -186,9 +187,11 @@ async function backupsWithin(folders: readonly Buffer[]): Promise<Map<string, Bu
 }
 
 async function copyDurably({ path, stats, within }: Change, to: Buffer, number: number): Promise<void> {
-  if (stats.isSymbolicLink()) await fs.symlink(await fs.readlink(path, 'buffer'), to);
-  else if (stats.isFile()) {
-    await fs.copyFile(path, to, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE);
+  if (stats.isSymbolicLink()) {
+    await fs.symlink(await fs.readlink(path, 'buffer'), to);
+    await copyGroup(stats, to);
+  } else if (stats.isFile()) {
+    await copyWithPermissions(path, stats, to);
     await flushFile(to);
   } else {
     await fs.mkdir(to, 0o700);
@@ -197,16 +200,10 @@ async function copyDurably({ path, stats, within }: Change, to: Buffer, number: 
       await copyDurably(inner, below(to, kept), number);
     }
     await flushFolder(to);
+    await copyFolderPermissions(path, stats, to);
   }
-  // If the copy cannot get the original's group, drop the group permissions, so that the finished backup grants nothing
-  // to another group. Until the `chmod` below, a copied file still has the original's group permissions.
-  const permissions = await fs.lchown(to, -1, Number(stats.gid)).then(
-    () => 0o777,
-    () => 0o707,
-  );
-  // Some file systems refuse to set times or modes. Links get no chmod, because it would change their target.
+  // Some file systems refuse to set times.
   await fs.lutimes(to, stats.atime, stats.mtime).catch(() => undefined);
-  if (!stats.isSymbolicLink()) await fs.chmod(to, Number(stats.mode) & permissions).catch(() => undefined);
 }
 
 /** Shortens a Latin-1 name so that a backup number fits. A shortened name ends with a digest, to stay unique. */

@@ -10,13 +10,13 @@
 import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { chmod, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
-import { replaceFile, throwIfDiskError, tryBackupName } from '@reelhost/daemon/internal';
+import { copyAttributes, replaceFile, throwIfDiskError, tryBackupName } from '@reelhost/daemon/internal';
 import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { fitStem } from '@reelhost/media/internal';
 import { TaskError } from '@reelhost/sdk';
 import { copyContent } from './file-copy.js';
-import { applyPermissions, type Creator, copyAttributes, createAs, permissionsOfNew } from './permissions.js';
+import { applyPermissions, type Creator, createAs, permissionsOfNew } from './permissions.js';
 import { needsFreeName, refuseTakenSegment } from './segments.js';
 
 const FLUSHES_AT_ONCE = 16;

@@ -1,9 +1,9 @@
-/** Gives an output the owner, group, mode and ACL that it would have if the user's ffmpeg had written it in place. */
+/** Gives an output the owner, group and mode that it would have if the user's ffmpeg had written it in place. */
 
 import { constants, type Stats, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { makeFolder, systemProgram } from '@reelhost/daemon/internal';
+import { makeFolder } from '@reelhost/daemon/internal';
 
 /** What decides the permissions of a process's new files. */
 export interface Creator {
@@ -54,16 +54,4 @@ export async function applyPermissions(path: string, { uid, gid, mode }: Permiss
   await file.chmod(mode & 0o777).catch(() => undefined);
   const now = await file.stat().finally(() => file.close());
   return now.uid === uid && now.gid === gid && (now.mode & 0o777) === (mode & 0o777);
-}
-
-/** Copies the ACL and extended attributes. Node has no call for them; without GNU cp they are not kept. */
-export async function copyAttributes(from: string, to: string): Promise<void> {
-  const cp = systemProgram('cp');
-  if (process.platform !== 'linux' || cp === undefined) return;
-  const { size } = statSync(to);
-  const argv = ['--attributes-only', '--preserve=mode,xattr', '--', from, to];
-  const { execa } = await import('execa');
-  await execa(cp, argv, { extendEnv: false, cleanup: false, reject: false });
-  if (statSync(to).size !== size)
-    throw new Error(`this host's cp --attributes-only changes content; remove ${from} first`);
 }
