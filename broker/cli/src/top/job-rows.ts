@@ -20,6 +20,8 @@ const [MIN_BAR, MAX_BAR] = [6, 20];
 
 export class JobTable {
   readonly #isNarrow: boolean;
+  /** A column that says "local" in every row only takes room from the names. */
+  readonly #hasOwners: boolean;
   readonly #id: number;
   readonly #name: number;
   readonly #status: number;
@@ -34,6 +36,7 @@ export class JobTable {
   ) {
     this.#id = Math.max('JOB'.length, ...jobs.map(({ shortId }) => shortId.length));
     this.#isNarrow = columns < MIN_FULL_COLUMNS;
+    this.#hasOwners = jobs.some(({ from }) => from !== 'local');
     const room = columns - this.#row(' '.repeat(this.#id), ' '.repeat(OWNER_WIDTH), '', '', '').length - GAP.length;
     const widest = Math.max(0, ...jobs.map(({ name }) => cellsOf(name)));
     this.#name = Math.max(
@@ -72,7 +75,8 @@ export class JobTable {
   }
 
   #row(id: string, owner: string, name: string, time: string, status: string): string {
-    return (this.#isNarrow ? [owner, name, status] : [id, owner, name, time.padStart(TIME_WIDTH), status]).join(GAP);
+    const middle = this.#hasOwners ? [owner, name] : [name];
+    return (this.#isNarrow ? [...middle, status] : [id, ...middle, time.padStart(TIME_WIDTH), status]).join(GAP);
   }
 }
 

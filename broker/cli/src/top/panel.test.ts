@@ -175,6 +175,17 @@ describe('the screen', () => {
     expect(Math.max(...lines.map(cellsOf))).toBe(80);
   });
 
+  it('has no column of owners while all listed jobs are local', () => {
+    const local = { running: [busy.running[1]] };
+    expect(play(local, []).lines.filter((line) => /JOB|s0000000/.test(line))).toEqual([
+      '  JOB       NAME             TIME  STATUS',
+      '  s0000000  job s           1m15s  running · holds gpu 0',
+    ]);
+    expect(play(local, [], { columns: 50, rows: 24 }).screen).toMatch(/^ {2}NAME +STATUS$/m);
+    const failed = [{ ...busy.failed[0], from: 'bencher' }];
+    expect(play({ ...local, failed }, []).screen).toMatch(/JOB +OWNER +NAME[\s\S]*s0000000 +local +job s/);
+  });
+
   it('tells a suspended job from one that calls its own stage "paused"', () => {
     const paused = { stage: 'paused', percent: 50, detail: null };
     const held = job('r', 'running', { suspended: true, progress: { ...paused, suspended: true } });
