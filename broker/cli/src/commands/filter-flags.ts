@@ -2,6 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { JobState } from '../client/jobs/history.js';
 import { parsePast } from '../terminal/flag-values.js';
+import { plain } from '../terminal/terminal.js';
 
 const STATES: readonly JobState[] = ['waiting', 'running', 'done', 'failed', 'cancelled'];
 const SYNONYMS: ReadonlyMap<string, JobState> = new Map([
@@ -18,6 +19,7 @@ export function withFilterFlags(command: Command, all: string, states = STATES):
   command
     .option('--all', all)
     .option('--task <name>', 'only jobs of this task; may be repeated', addTask)
+    .option('--find <text>', 'only jobs whose name contains this text, in any case', parseFind)
     .option('--state <list>', `only these states: ${states.join(',')}`, addStates);
   for (const state of STATES)
     command.addOption(new Option(`--${state}`, `--state ${state}`).hideHelp(!states.includes(state)));
@@ -28,6 +30,13 @@ function addTask(name: string, before: readonly string[] = []): string[] {
   if (name === '' || Buffer.byteLength(name) > MAX_TASK_BYTES)
     throw new InvalidArgumentError('Give the name of a task.');
   return [...before, name];
+}
+
+/** A blank text, as from an unset variable, would select almost every job. The search ignores invisible characters. */
+function parseFind(text: string, before: string | undefined): string {
+  if (before !== undefined) throw new InvalidArgumentError('Give --find only once.');
+  if (plain(text).trim() === '') throw new InvalidArgumentError("Give a part of a job's name.");
+  return text;
 }
 
 function addStates(list: string, before: readonly JobState[] = []): JobState[] {

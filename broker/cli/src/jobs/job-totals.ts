@@ -1,9 +1,18 @@
 /** What `jobs` says below its table: how many jobs there are, also beyond the rows that it shows. */
 import type { JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../client/connect/connection.js';
-import { entryOf, type JobEntry, type JobState, keyOf, newestUntitledJobs, wholeOf } from '../client/jobs/history.js';
+import {
+  entryOf,
+  type JobEntry,
+  type JobState,
+  keyOf,
+  newestJobs,
+  newestUntitledJobs,
+  wholeOf,
+} from '../client/jobs/history.js';
 import { type JobFilter, LISTS } from '../client/jobs/job-filter.js';
 import type { IdFormat } from '../client/jobs/job-ids.js';
+import { nameSearch } from '../client/jobs/name-search.js';
 import { taskKeys } from '../client/jobs/task-names.js';
 import { count } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
@@ -18,22 +27,28 @@ export interface Totals {
   readonly cutStates: readonly JobState[];
 }
 
-/** Unlike `listJobs` it sends no request per session and reads no stored command, so an entry may lack ops and a title. */
+/**
+ * Unlike `listJobs` it sends no request per session, and reads stored commands only for `find`. So an entry may lack
+ * ops and a title.
+ */
 export async function readTotals(client: Broker, filter: JobFilter, hostRuns: boolean): Promise<Totals> {
-  const { states, since = 0 } = filter;
+  const { states, find, since = 0 } = filter;
   const tasks = filter.tasks && (await taskKeys(client, filter.tasks, hostRuns));
+  const hasName = nameSearch(client, find);
+  const readPages = find === undefined ? newestUntitledJobs : newestJobs;
   const views = new Map<string, JobView>();
   const cutStates: JobState[] = [];
   for (const [shown, lists] of Object.entries(LISTS)) {
     for (const state of lists) {
       let read = 0;
-      for await (const page of newestUntitledJobs(client, () => MOST_READ, { state, tasks, topLevel: true })) {
-        if (read >= MOST_READ && page.length > 0) {
+      for await (const page of readPages(client, () => MOST_READ, { state, tasks, topLevel: true })) {
+        const named = page.filter((job) => hasName(entryOf([job])));
+        if (read >= MOST_READ && named.length > 0) {
           cutStates.push(shown as JobState);
           break;
         }
-        read += page.length;
-        for (const job of page) if (wholeOf(job) === undefined) views.set(job.id, job);
+        read += named.length;
+        for (const job of named) if (wholeOf(job) === undefined) views.set(job.id, job);
         // Finished jobs are sorted by their end.
         if ((page.at(-1)?.completed_at ?? since) < since) break;
       }

@@ -5,7 +5,7 @@ import { outageText, readOutages } from '../client/health/gateway-outages.js';
 import { versionWarnings } from '../client/health/host-version.js';
 import type { JobEntry } from '../client/jobs/history.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/jobs/job-filter.js';
-import { envNamesOf, markedName } from '../client/jobs/job-names.js';
+import { listedName } from '../client/jobs/job-names.js';
 import { readUniqueIds } from '../client/jobs/unique-ids.js';
 import { GATEWAY_PAUSE, readBridgeStatus } from '../client/state-dir/bridge-status.js';
 import { readUpStatus } from '../client/state-dir/status-file.js';
@@ -72,7 +72,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   if (first === undefined) {
     const when = since === undefined ? '' : ` since ${formatMoment(since)}`;
     const states = filter.states?.join();
-    const hasOthers = filter.tasks !== undefined || (states !== undefined && states !== 'failed');
+    const hasOthers = (filter.tasks ?? filter.find) !== undefined || (states !== undefined && states !== 'failed');
     print(hasOthers ? 'no job matches' : `no ${states === undefined ? '' : 'failed '}jobs in the history${when}`);
     return ExitCode.done;
   }
@@ -80,7 +80,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const rows = found.map((job) => ({
     when: formatMoment(new Date(job.createdAt)),
     job: formatId(job),
-    what: plain(markedName(job, envNamesOf(stateDir, job.id))),
+    what: listedName(job, stateDir),
     took: tookText(job),
     result: resultText(job, formatId),
   }));

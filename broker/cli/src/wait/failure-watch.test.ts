@@ -22,10 +22,18 @@ it('remembers the local failures that match, until a retry succeeds', async () =
   expect([...failures.ends.keys()]).toEqual(['b']);
 });
 
+it('remembers only the failures whose name contains the text of --find', async () => {
+  const failures = new Failures({ find: 'ROME/' });
+  const client = broker(failed('a', { name: 'rome/1.jpg' }), failed('b', { name: 'oslo/1.jpg' }));
+  await failures.add(client, push('ab', { failed: 2 }));
+  expect([...failures.ends.keys()]).toEqual(['a']);
+});
+
 it.each([
   [{}, job('a', 'completed'), true],
   [{}, failed('a', BENCHMARK), false],
   [{ keys: ['t'] }, job('a', 'completed'), false],
+  [{ find: 'rome' }, job('a', 'completed'), false],
 ])('infers from the counts whether a removed job failed: %j, %j', async (filter, kept, hasUnread) => {
   const failures = new Failures(filter);
   await failures.add(broker(kept), push('ab', { done: 1, failed: 1 }));

@@ -5,11 +5,12 @@ import { awaitHost } from '../client/connect/await-host.js';
 import type { Broker } from '../client/connect/connection.js';
 import { findEntries, inBatches, type JobEntry } from '../client/jobs/history.js';
 import { isLocal, type JobFilter } from '../client/jobs/job-filter.js';
+import { nameSearch } from '../client/jobs/name-search.js';
 import { taskKeys } from '../client/jobs/task-names.js';
 import type { PathOptions } from '../config/paths.js';
 import type { JobEnd } from './job-end.js';
 
-/** The failed and cancelled jobs that match a filter's `keys` and `since`. */
+/** The failed and cancelled jobs that match a filter's `keys`, `find` and `since`. */
 export class Failures {
   readonly ends = new Map<string, JobEnd>();
   /** A matching job did not succeed, and was removed before it could be read. */
@@ -19,17 +20,18 @@ export class Failures {
 
   async add(client: Broker, { done, failed, cancelled, job_ids }: EndedJobs): Promise<void> {
     const ids = [...new Set(job_ids)].filter((id) => failed + cancelled > 0 || this.ends.has(id));
+    const hasName = nameSearch(client, this.filter.find);
     const jobs = await inBatches(ids, async (id) => {
       const job = (await findEntries(client, id)).find(({ ops }) => ops[0]?.id === id);
       // A retry has replaced its earlier end.
       if (job !== undefined || failed + cancelled === 0) this.ends.delete(id);
-      if (job !== undefined) this.#remember(job);
+      if (job !== undefined && hasName(job)) this.#remember(job);
       return job;
     });
     const removed = jobs.filter((job) => job === undefined).length;
     const doneNotFound = done - jobs.filter((job) => job?.state === 'done').length;
-    // A removed job's task and age are unknown, so it matches only if all jobs do.
-    const matchesAll = this.filter.keys === undefined && this.filter.since === undefined;
+    // A removed job's task, name and age are unknown, so it matches only if all jobs do.
+    const matchesAll = (this.filter.keys ?? this.filter.find ?? this.filter.since) === undefined;
     if (matchesAll && removed > Math.max(0, doneNotFound)) this.hasUnread = true;
   }
 
@@ -57,7 +59,7 @@ export async function watchFailures(filter: JobFilter, since: number, options: P
   // The wait itself reports a broker that fails.
   const ignore = (): undefined => undefined;
   const keys = filter.tasks ? await taskKeys(client, filter.tasks, true).catch(() => filter.tasks) : filter.keys;
-  const failures = new Failures({ keys, since: filter.since });
+  const failures = new Failures({ keys, find: filter.find, since: filter.since });
   let reading = Promise.resolve();
   const onEnds = (ended: EndedJobs): void => {
     reading = reading.then(() => failures.add(client, ended)).catch(ignore);

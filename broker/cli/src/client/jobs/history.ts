@@ -128,6 +128,8 @@ export interface HistoryQuery {
   readonly until?: number | undefined;
   readonly failed?: boolean | undefined;
   readonly tasks?: readonly string[] | undefined;
+  /** Applies before the limit. It sees a session with only one of its ops. */
+  readonly isWanted?: ((job: JobEntry) => boolean) | undefined;
 }
 
 /** What a host is doing. */
@@ -153,7 +155,7 @@ const MOST_SESSIONS = 32;
 /** The newest entries. `isCut`: there are more. */
 export async function readHistory(
   client: Broker,
-  { limit, since = 0, until = Number.POSITIVE_INFINITY, failed = false, tasks }: HistoryQuery,
+  { limit, since = 0, until = Number.POSITIVE_INFINITY, failed = false, tasks, isWanted }: HistoryQuery,
 ): Promise<{ readonly jobs: readonly JobEntry[]; readonly isCut: boolean }> {
   const groups = new Map<string, JobView[]>();
   let readBackTo = 0;
@@ -162,7 +164,10 @@ export async function readHistory(
     // Failed jobs are sorted by their end, all others by their beginning.
     const at = (failed ? job.completed_at : job.created_at) ?? 0;
     const isLeftOut =
-      wholeOf(job) !== undefined || tasks?.includes(job.task) === false || (failed && foundNothing(job));
+      wholeOf(job) !== undefined ||
+      tasks?.includes(job.task) === false ||
+      (failed && foundNothing(job)) ||
+      (!groups.has(keyOf(job)) && isWanted?.(entryOf([job])) === false);
     if (at >= until || (at >= since && isLeftOut)) return true;
     if (at >= since) {
       const known = groups.get(keyOf(job));

@@ -17,6 +17,7 @@ import {
   wholeOf,
 } from './history.js';
 import { isSingleJob } from './job-ids.js';
+import { nameSearch } from './name-search.js';
 import { EARLY_ENDINGS } from './owner-endings.js';
 import { taskKeys } from './task-names.js';
 
@@ -24,6 +25,7 @@ import { taskKeys } from './task-names.js';
 export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>> {
   readonly all?: boolean;
   readonly task?: readonly string[];
+  readonly find?: string;
   readonly state?: readonly JobState[];
   readonly since?: Date;
 }
@@ -36,6 +38,8 @@ export interface JobFilter {
   readonly onlyWarns?: boolean | undefined;
   /** Task keys, in place of `tasks`. */
   readonly keys?: readonly string[] | undefined;
+  /** A part of the job's name. */
+  readonly find?: string | undefined;
   readonly states?: readonly JobState[] | undefined;
   /** Unix milliseconds. With a final state the job's end counts, otherwise its submission. */
   readonly since?: number | undefined;
@@ -64,7 +68,12 @@ export const OWN_SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
 
 export function filterOf(flags: FilterFlags): JobFilter {
   const states = STATES.filter((state) => flags[state] === true || flags.state?.includes(state));
-  return { tasks: flags.task, states: states.length === 0 ? undefined : states, since: flags.since?.getTime() };
+  return {
+    tasks: flags.task,
+    find: flags.find,
+    states: states.length === 0 ? undefined : states,
+    since: flags.since?.getTime(),
+  };
 }
 
 /**
@@ -80,7 +89,10 @@ export function actionFilter(
   const isFiltered = flags.all === true || Object.values(filter).some((value) => value !== undefined);
   if (isFiltered === ids.length > 0) {
     const shortForm = taken.includes('waiting') ? '--waiting' : '--failed';
-    throw new CommandError(ExitCode.usage, `give either ids of jobs or a filter: --task NAME, ${shortForm} or --all`);
+    throw new CommandError(
+      ExitCode.usage,
+      `give either ids of jobs or a filter: --task NAME, --find TEXT, ${shortForm} or --all`,
+    );
   }
   const wrong = filter.states?.find((state) => !taken.includes(state));
   if (wrong !== undefined)
@@ -119,12 +131,16 @@ export function remarkOnForeign(foreign: number): void {
 async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean, limit: number): Promise<JobEntry[]> {
   const { since = 0, states } = filter;
   const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns, filter.onlyWarns) : filter.keys;
-  if (states === undefined) return [...(await readHistory(client, { limit, since, tasks })).jobs];
+  const hasName = nameSearch(client, filter.find);
+  const query = { limit, since, tasks, isWanted: hasName };
+  if (states === undefined) return [...(await readHistory(client, query)).jobs];
   const found = new Map<string, JobEntry>();
   // Without a host nothing runs, although the journal says so.
   const shownState = ({ state }: JobEntry): JobState => (state === 'running' && !hostRuns ? 'waiting' : state);
   const keep = (entries: readonly JobEntry[]): number => {
-    const matches = entries.filter((job) => states.includes(shownState(job)) && tasks?.includes(job.task) !== false);
+    const matches = entries.filter(
+      (job) => states.includes(shownState(job)) && tasks?.includes(job.task) !== false && hasName(job),
+    );
     for (const job of matches) found.set(job.id, job);
     return matches.length;
   };
@@ -136,7 +152,7 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
   for (const state of lists) {
     if (state === 'failed') {
       // A session is among these if any of its ops has failed.
-      for (const job of (await readHistory(client, { limit, since, tasks, failed: true })).jobs) found.set(job.id, job);
+      for (const job of (await readHistory(client, { ...query, failed: true })).jobs) found.set(job.id, job);
       continue;
     }
     let missing = limit;

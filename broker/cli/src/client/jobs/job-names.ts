@@ -1,5 +1,6 @@
 /** How a job is named in `jobs`, `status` and `top`. */
 import { hasCommandOrder, readOrderedEnvironment } from '@reelhost/daemon/internal';
+import { plain } from '../../terminal/terminal.js';
 import type { JobEntry } from './history.js';
 
 type Named = Pick<JobEntry, 'from' | 'what' | 'name' | 'org'>;
@@ -21,6 +22,11 @@ export function stepName(path: readonly string[]): string {
 /** The name, after "[gateway]" or "[bencher]" for a remote job. */
 export function markedName(job: Named, envNames?: readonly string[]): string {
   return `${job.from === 'local' ? '' : `[${job.from}] `}${jobName(job, envNames)}`;
+}
+
+/** The name in the list of `jobs`, before a terminal's width cuts it. */
+export function listedName(job: JobEntry, stateDir: string | undefined): string {
+  return plain(markedName(job, stateDir === undefined ? [] : envNamesOf(stateDir, job.id)));
 }
 
 /** The variables that a job got with `--env`. Their values may be secrets, and are never shown. */

@@ -1,0 +1,19 @@
+/** Decides which jobs `--find` selects. It searches only the name, because an id or an error would match by chance. */
+import { stateDirOf } from '@reelhost/daemon/internal';
+import { plain } from '../../terminal/terminal.js';
+import type { Broker } from '../connect/connection.js';
+import type { JobEntry } from './history.js';
+import { listedName } from './job-names.js';
+
+/** Tests whether a job's name in `jobs` contains `text`. Without a text, every job passes. */
+export function nameSearch(client: Broker, text: string | undefined): (job: JobEntry) => boolean {
+  if (text === undefined) return () => true;
+  const stateDir = stateDirOf(client.terms);
+  const wanted = searchForm(plain(text));
+  return (job) => searchForm(listedName(job, stateDir)).includes(wanted);
+}
+
+/** Upper case comes last, because the lower case of a sigma depends on its position. NFC keeps "e" from matching "é". */
+function searchForm(text: string): string {
+  return text.normalize('NFD').toLowerCase().toUpperCase().normalize('NFC');
+}
