@@ -1,8 +1,10 @@
 /** `reelhost priority`: changes the order of waiting jobs, and of the steps that a running job has yet to start. */
 
+import { outageIn } from '@reelhost/daemon/internal';
 import { MAX_PRIORITY } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
+import { inspect } from '../client/connect/connection.js';
 import { olderHostError } from '../client/connect/older-host.js';
 import { inBatches, type JobEntry } from '../client/jobs/history.js';
 import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/jobs/job-filter.js';
@@ -22,13 +24,15 @@ export interface PriorityOptions extends PathOptions, FilterFlags {
 export async function changePriority(words: readonly string[], options: PriorityOptions): Promise<number> {
   const { priority, ids } = readOperands(words);
   const filter = actionFilter(ids, options, ['waiting']);
-  const { jobs, foreign, refusals } = await withBroker(options, async (client, { runs }) => {
+  const { jobs, foreign, refusals, sent } = await withBroker(options, async (client, { runs }) => {
     const found = filter
       ? await selectJobs(client, { ...filter, states: ['waiting'] }, runs)
       : { jobs: await findJobs(client, ids), foreign: 0 };
     // Raise the oldest first, or a later job could start before an earlier one has its new priority.
     const jobs = filter && priority > 0 ? found.jobs.toReversed() : found.jobs;
-    return { ...found, jobs, refusals: await inBatches(jobs, (job) => change(client, job, priority)) };
+    const refusals = await inBatches(jobs, (job) => change(client, job, priority));
+    const running = filter ? (await selectJobs(client, { ...filter, states: ['running'] }, runs)).jobs : [];
+    return { ...found, jobs, refusals, sent: await waitingAtGateway(client, running) };
   });
   const changed = jobs.filter((_, at) => refusals[at] === undefined);
   for (const { id } of changed) {
@@ -42,6 +46,8 @@ export async function changePriority(words: readonly string[], options: Priority
     if (refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
   } else if (changed.length === 0) remark('no waiting job to change');
   else (options.json === true ? remark : print)(`set priority ${priority} for ${count(changed.length, 'job')}`);
+  if (sent.length > 0)
+    remark(`left out: ${count(sent.length, 'job')} waiting at a gateway; ${resubmitAdvice('ID', priority)}`);
   remarkOnForeign(foreign);
   return ExitCode.done;
 }
@@ -69,9 +75,28 @@ async function change(client: BrokerClient, job: JobEntry, priority: number): Pr
     return undefined;
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
-    if (error.code === 'priority_rejected')
-      return error.details.reason === 'running' ? 'it is already running' : 'it has already ended';
-    if (error.code !== 'unknown_message') throw error;
-    throw olderHostError('changing a priority');
+    if (error.code === 'unknown_message') throw olderHostError('changing a priority');
+    if (error.code !== 'priority_rejected') throw error;
+    if (error.details.reason !== 'running') return 'it has already ended';
+    const isSent = (await waitingAtGateway(client, [job])).length > 0;
+    return isSent ? `it waits at a gateway; ${resubmitAdvice(shortId(job), priority)}` : 'it is already running';
   }
+}
+
+/**
+ * The jobs of a task with `gateway` that no runner has taken yet. The broker counts them as running. During an outage a
+ * runner may be at work on such a job, and a cancel would waste that work.
+ */
+async function waitingAtGateway(client: BrokerClient, jobs: readonly JobEntry[]): Promise<JobEntry[]> {
+  const waiting = jobs.filter(({ ops }) => {
+    const progress = ops.at(-1)?.progress;
+    return progress?.stage === 'waiting' && outageIn(progress) === undefined;
+  });
+  if (waiting.length === 0) return [];
+  const executors = (await inspect(client, 'runtimes')).data;
+  return waiting.filter(({ task }) => executors.some(({ tasks }) => tasks[task]?.attributes['sentTo'] !== undefined));
+}
+
+function resubmitAdvice(id: string, priority: number): string {
+  return `run "reelhost cancel ${id}", and submit it again with "reelhost submit --priority ${priority}"`;
 }
