@@ -92,15 +92,16 @@ export function declareHostCommands(maker: CommandMaker): void {
     .hostCommand(
       'logs',
       'Print the log of the host, even if it is stopped.',
-      '  $ reelhost logs -f\n  $ reelhost logs --job c4915e20\n  $ reelhost logs --since 2h --json',
+      '  $ reelhost logs -f\n  $ reelhost logs stt\n  $ reelhost logs --job c4915e20\n  $ reelhost logs --since 2h --json',
     )
+    .argument('[name]', 'only lines about this executor, task or other component')
     .option('-f, --follow', 'keep printing until interrupted, or until the --job ends')
     .option('--job <id>', 'only lines about this job (an id or a prefix)')
     .option('--since <when>', 'only lines after this: 2h, today, yesterday, 08:30, 2026-12-16', parsePast)
     .option('-n, --lines <number>', 'how many past lines (default: 200; all with --job or --since)', parseCount)
     .option('--json', 'print JSON lines')
-    .action(async (options: Places & LogsFlags) => {
-      maker.end(await (await import('../logs/logs.js')).logs({ ...options, color: maker.color }));
+    .action(async (name: string | undefined, options: Places & LogsFlags) => {
+      maker.end(await (await import('../logs/logs.js')).logs({ ...options, name, color: maker.color }));
     });
 
   maker

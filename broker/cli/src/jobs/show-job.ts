@@ -150,7 +150,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   }
   if (output !== undefined) print('', colors.dim(`Its whole output: reelhost follow ${formatId(job)}`));
   else if (isWhole && !stdout && lines.length + iterations.length === 0 && !ofOps.some((op) => op?.stderr))
-    print('', 'this job has no log');
+    print('', 'this job has no log; for what an executor has printed: reelhost logs NAME');
   if (job.state !== 'failed') return ExitCode.done;
   if (details === undefined && !isWhole) print('', colors.dim(`Its log: reelhost jobs ${formatId(job)} --log`));
   if (details === undefined || cause === undefined || job.from !== 'local') return ExitCode.done;

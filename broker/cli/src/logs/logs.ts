@@ -18,6 +18,7 @@ import type { LoggedEvent } from '../core/narration.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
 import { namesJob } from './job-log.js';
+import { partFilter } from './part-log.js';
 
 /** Lines that are shown when nobody asks for a number. */
 const SHOWN = 200;
@@ -28,6 +29,8 @@ const ASK_JOURNAL_EVERY_MS = 5_000;
 
 /** The options of `logs`. */
 export interface LogsOptions extends PathOptions {
+  /** A component, as `restart` takes it. */
+  readonly name?: string | undefined;
   readonly follow?: boolean;
   /** The first characters of an id suffice. */
   readonly job?: string;
@@ -44,6 +47,7 @@ export async function logs(options: LogsOptions): Promise<number> {
     const advice = hint ?? '"reelhost up" and "reelhost run" keep one; a daemon that runs alone logs to its stderr';
     throw new CommandError(ExitCode.notRunning, `there is no log in ${stateDir}: ${advice}`);
   }
+  const isOfPart = options.name === undefined ? undefined : await partFilter(stateDir, options.name);
   if (options.job !== undefined && options.json !== true) await remarkOnStep(options.job, options);
   const colors = colorsFor(process.stdout, options.color);
   const show = (event: LoggedEvent): void => {
@@ -71,16 +75,16 @@ export async function logs(options: LogsOptions): Promise<number> {
     if (line === null) showPast();
     else if (line !== '') {
       const event = readLine(line);
-      if (!isWanted(event, options)) continue;
+      if (!isWanted(event, options) || isOfPart?.(event) === false) continue;
       if (past === null) show(event);
       else past.push(event);
       if (past !== null && past.length > 2 * most) past = past.slice(-most);
     }
   }
   if (past?.length === 0 && options.job !== undefined && options.json !== true) {
-    print(
-      `no line names the job ${options.job}; what its programs wrote: reelhost jobs ${shellWord(options.job)} --log`,
-    );
+    const line = options.name === undefined ? 'line' : `line of ${options.name}`;
+    const advice = `what its programs wrote: reelhost jobs ${shellWord(options.job)} --log`;
+    print(`no ${line} names the job ${options.job}; ${advice}`);
   }
   showPast();
   return ExitCode.done;

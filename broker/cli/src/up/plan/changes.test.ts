@@ -57,6 +57,8 @@ it('finds the parts that a name stands for', () => {
   expect(partsNamed('stt.2', parts)).toEqual(['executor stt 2']);
   expect(partsNamed('sum', parts)).toEqual(['task sum']);
   expect(partsNamed('task both', parts)).toEqual(['task both']);
+  for (const { name, executor } of parts.filter((part) => part.executor !== undefined && part.executor !== 'both'))
+    expect(partsNamed(executor, parts)).toEqual([name]);
   expect(() => partsNamed('both', parts)).toThrow('name "executor both" or "task both"');
   expect(() => partsNamed('brokr', parts)).toThrow('did you mean broker?');
 });

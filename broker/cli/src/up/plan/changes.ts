@@ -1,8 +1,8 @@
 /** Decides what `reelhost reload` and `reelhost restart` touch, or refuses. Changes nothing. */
 import { isDeepStrictEqual } from 'node:util';
-import { nearest } from '@reelhost/daemon/nearest';
 import type { UpChanges } from '../../client/host/requests.js';
 import type { PartPlan } from '../../config/part.js';
+import { findParts, unknownPartError } from '../../config/part-names.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { changesBetween, type HostPlan } from './host-plan.js';
 import { requireStartable } from './part-check.js';
@@ -66,24 +66,10 @@ function differing(before: Settings, after: Settings): string[] {
   return Object.keys(after).filter((key) => !isDeepStrictEqual(before[key], after[key]));
 }
 
-/**
- * The parts that a name stands for: `stt` for all processes of that executor, `stt.2` for one, or a full name such as
- * `task transcribe`. @throws CommandError usage if it is unknown or ambiguous
- */
+/** The parts that a name stands for. @throws CommandError usage if it is unknown or ambiguous */
 export function partsNamed(wanted: string, parts: readonly PartPlan[]): string[] {
-  const blockOf = ({ name, kind }: PartPlan): string =>
-    kind === 'executor' && name.startsWith('executor ') ? name.split(' ', 2).join(' ') : name;
-  const shortName = (part: PartPlan): string => blockOf(part).replace(/^(?:executor|task|watch) /, '');
-  const exact = parts.filter((part) => part.name === wanted || blockOf(part) === wanted);
-  const found =
-    exact.length > 0 ? exact : parts.filter((part) => shortName(part) === wanted || part.executor === wanted);
-  const blocks = [...new Set(found.map(blockOf))];
-  if (blocks.length === 1) return found.map(({ name }) => name);
-  if (blocks.length > 1) {
-    throw new CommandError(ExitCode.usage, `"${wanted}" is ambiguous; name "${blocks.join('" or "')}"`);
-  }
-  const known = [...new Set(parts.map(shortName))];
-  const meant = nearest(wanted, known);
-  const advice = meant === undefined ? 'to start a new one: reelhost reload' : `did you mean ${meant}?`;
-  throw new CommandError(ExitCode.usage, `this host has no "${wanted}", only ${known.join(', ')}; ${advice}`);
+  const names = parts.map(({ name }) => name);
+  const isWanted = findParts(wanted, names);
+  if (isWanted === undefined) throw unknownPartError(wanted, names, 'this host', 'to start a new one: reelhost reload');
+  return names.filter(isWanted);
 }

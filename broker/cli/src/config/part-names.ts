@@ -1,0 +1,59 @@
+/** The names by which `restart` and `logs` take a component. They follow from its full name, which is all that the log keeps. */
+import { COMMAND_TASKS } from '@reelhost/daemon/internal';
+import { nearest } from '@reelhost/daemon/nearest';
+import { CommandError, ExitCode } from '../exit-codes.js';
+import { COMMAND_PARTS, OFFER_PARTS } from './part.js';
+
+/** Tests the full name of a part, such as `executor stt 2`. */
+export type PartTest = (name: string) => boolean;
+
+/** The broker's names of the executors that no block of the configuration names. */
+const IMPLIED_EXECUTORS: ReadonlyMap<string, string> = new Map([
+  [COMMAND_PARTS.plain, `task:${COMMAND_TASKS.plain}`],
+  [COMMAND_PARTS.withUses, `task:${COMMAND_TASKS.withUses}`],
+  ...Object.entries(OFFER_PARTS),
+]);
+
+/**
+ * Finds what `wanted` stands for among `names`: `stt` for all processes of that executor, `stt.2` for one, or a full
+ * name such as `task transcribe`. The test also passes processes of the same executor that are not among `names`.
+ * @returns undefined for an unknown name @throws CommandError usage for an ambiguous one
+ */
+export function findParts(wanted: string, names: readonly string[]): PartTest | undefined {
+  const isFull: PartTest = (name) => name === wanted || blockOf(name) === wanted;
+  const isShort: PartTest = (name) => shortName(name) === wanted || executorOf(name) === wanted;
+  const isNamed = names.some(isFull) ? isFull : isShort;
+  const blocks = [...new Set(names.filter(isNamed).map(blockOf))];
+  if (blocks.length > 1)
+    throw new CommandError(ExitCode.usage, `"${wanted}" is ambiguous; name "${blocks.join('" or "')}"`);
+  return blocks.length === 0 ? undefined : (name) => isNamed(name) && blockOf(name) === blocks[0];
+}
+
+/** The error for a name that {@link findParts} does not know. `advice` is shown if no name is similar. */
+export function unknownPartError(
+  wanted: string,
+  names: readonly string[],
+  subject: string,
+  advice: string,
+): CommandError {
+  const known = [...new Set(names.map(shortName))];
+  const meant = nearest(wanted, known);
+  const others = known.length === 0 ? '' : `, only ${known.join(', ')}`;
+  const next = meant === undefined ? advice : `did you mean ${meant}?`;
+  return new CommandError(ExitCode.usage, `${subject} has no "${wanted}"${others}; ${next}`);
+}
+
+/** The name without its kind, and without the number of an executor's process. */
+export function shortName(name: string): string {
+  return blockOf(name).replace(/^(?:executor|task|watch) /, '');
+}
+
+function blockOf(name: string): string {
+  return name.startsWith('executor ') ? name.split(' ', 2).join(' ') : name;
+}
+
+/** The name by which the broker knows the part. Undefined if it is no executor. */
+function executorOf(name: string): string | undefined {
+  if (name.startsWith('executor ')) return name.split(' ').slice(1).join('.');
+  return name.startsWith('task ') ? name.replace(' ', ':') : IMPLIED_EXECUTORS.get(name);
+}

@@ -1,0 +1,37 @@
+/** Finds the lines of one component in the host's log: its own, and those of `up` about it. */
+import { readHostLog } from '../client/state-dir/host-log.js';
+import { readLine } from '../client/state-dir/log-line.js';
+import { readUpStatus } from '../client/state-dir/status-file.js';
+import { findParts, type PartTest, unknownPartError } from '../config/part-names.js';
+import { listOf, textOf } from '../core/json-fields.js';
+import type { LoggedEvent } from '../core/narration.js';
+
+/** The fields in which a line of `up` lists several components. */
+const PART_LISTS = ['parts', 'applied', 'stopped', 'restarted', 'started'];
+
+/**
+ * Returns the test for the lines of the component `wanted`. The host's components come first, so that the name means
+ * what it means to `restart`. @throws CommandError usage if the name is unknown or ambiguous
+ */
+export async function partFilter(stateDir: string, wanted: string): Promise<(event: LoggedEvent) => boolean> {
+  const current = readUpStatus(stateDir)?.parts.map(({ name }) => name) ?? [];
+  const isWanted = findParts(wanted, current) ?? (await findLoggedParts(stateDir, wanted, current));
+  return (event) => partsOf(event).some(isWanted);
+}
+
+async function findLoggedParts(stateDir: string, wanted: string, current: readonly string[]): Promise<PartTest> {
+  const names = new Set(current);
+  for await (const line of readHostLog(stateDir)) {
+    const part = line ? textOf(readLine(line)['part']) : null;
+    if (part !== null) names.add(part);
+  }
+  const isWanted = findParts(wanted, [...names]);
+  if (isWanted !== undefined) return isWanted;
+  throw unknownPartError(wanted, [...names], 'the log', 'for the lines of a job: reelhost logs --job ID');
+}
+
+/** Every line of a component has `part`, so its other fields cannot pass for a list of `up`. */
+function partsOf(event: LoggedEvent): string[] {
+  const part = textOf(event['part']);
+  return part === null ? PART_LISTS.flatMap((field) => listOf(event[field]).map(String)) : [part];
+}
