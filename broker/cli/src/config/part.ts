@@ -37,6 +37,8 @@ export interface PartPlan {
         readonly among: number | readonly string[] | undefined;
       }[]
     | undefined;
+  /** The folder that a watch takes its files from. */
+  readonly folder?: string;
   /** Missing: that of `up`. */
   readonly cpuPriority?: 'normal' | 'low' | 'lowest';
   /** The name by which the broker knows an executor. */

@@ -3,16 +3,18 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { COMMAND_TASKS } from '@reelhost/daemon/internal';
 import type { ExecutorStatus } from '../client/health/broker-status.js';
 import { BRIDGES, type BridgeName, type BridgeStatus, GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
+import type { UpPartStatus } from '../client/state-dir/status-file.js';
 import { describeGate } from '../client/state-dir/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { COMMAND_PARTS, OFFER_PARTS } from '../config/part.js';
+import { shortName } from '../config/part-names.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { listOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';
-import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
+import { type Colors, canRedraw, colorsFor, plain, print, printJson } from '../terminal/terminal.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
 import { modelLines } from './model-relay.js';
@@ -120,6 +122,7 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
     for (const wall of walls) lines.push(`          ${wall}`);
   }
   if (up?.alive === true) {
+    lines.push(...watchLines(up.parts, colors));
     const restarts = up.parts.filter((part) => part.restarts > 0).map((part) => `${part.name} ${part.restarts}×`);
     lines.push(
       '',
@@ -141,6 +144,13 @@ function nameOf({ name, software, runtimeId }: ExecutorStatus): string {
 function loadOf({ standby, inFlight, maxConcurrency }: ExecutorStatus): string {
   if (standby === undefined) return `${inFlight} of ${maxConcurrency} busy`;
   return standby === 'starting' ? 'starting' : 'standby, starts with its next job';
+}
+
+/** A watch that has crashed is among the problems at the top. */
+function watchLines(parts: readonly UpPartStatus[], colors: Colors): string[] {
+  return parts
+    .filter(({ name, phase }) => name.startsWith('watch ') && phase === 'running')
+    .map(({ name, folder }) => `${colors.bold('watch')}     ${shortName(name)}${folder ? `, ${plain(folder)}` : ''}`);
 }
 
 function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string[] {

@@ -15,6 +15,8 @@ export interface UpPartStatus {
   readonly name: string;
   /** The name by which the broker knows it, if it is an executor. */
   readonly executor?: string | undefined;
+  /** The watched folder, if it is a `[[watch]]`. Missing up to 0.14.0. */
+  readonly folder?: string | undefined;
   readonly variables?: readonly PartVariable[] | undefined;
   /** An executor's `stop_sec`. Missing before 0.6.0. */
   readonly stopSec?: number | undefined;
@@ -163,11 +165,12 @@ export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
 
 /** What the supervisor knows of a part. */
 export function describePart(part: PartView): Omit<UpPartStatus, 'lastError'> {
-  const { name, executor, variables, stopSec, stopSignal, state } = part;
+  const { name, executor, folder, variables, stopSec, stopSignal, state } = part;
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;
   return {
     name,
     executor,
+    folder,
     variables,
     stopSec,
     stopSignal,

@@ -55,6 +55,7 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       ...daemon,
       name: `watch ${basename(watch.folder)}`,
       kind: 'watch',
+      folder: watch.folder,
       env: { ...inherited, ...(watch.token_file !== undefined && { [TOKEN_FILE_VARIABLE]: watch.token_file }) },
       args: [COMMAND_FILE, 'watch', ...places, '--state-dir', config.stateDir, '--attached', ...watchWords(watch)],
       stopWithinMs: STOP_WITHIN_MS,
