@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { StallWatch } from '@reelhost/daemon/internal/network-limits';
+import { answeredPart } from '@reelhost/media/internal';
 import { FileDiffers, StoreFailed } from '../errors.js';
 import { sleep, textOf, throwIfCancelled } from '../gateway/gateway-api.js';
 import { StoreTries, startOf } from './store-tries.js';
@@ -132,15 +133,21 @@ export async function* download(
   let isSeen = false;
   const isMissing = (): boolean => done < expected.bytes || (done === 0 && !isSeen);
   const tries = new StoreTries(signal);
+  let asksForRest = true;
   while (isMissing()) {
-    const answer = await tries.request(await url(), done === 0 ? {} : { headers: { range: `bytes=${done}-` } });
+    const from: number = asksForRest ? done : 0;
+    const answer = await tries.request(await url(), from === 0 ? {} : { headers: { range: `bytes=${from}-` } });
     let problem: Response | Error =
       answer instanceof Response && answer.ok ? new Error('the connection broke') : answer;
     if (answer instanceof Response && answer.ok && answer.body !== null) {
+      const part = from === 0 ? 'whole' : answeredPart(answer.status, answer.headers.get('content-range'), from);
+      // A store that has sent the wrong part would send it again, so the next try asks for the whole object.
+      asksForRest = part !== 'other';
       // Some stores know no ranges and begin again.
-      let known = answer.status === 206 ? 0 : done;
+      let known = part === 'rest' ? 0 : done;
       const reader = answer.body.getReader();
       try {
+        if (part === 'other') throw new Error('it did not send the rest of the object');
         for (;;) {
           const { value, done: isEnd } = await reader.read();
           isSeen ||= isEnd;

@@ -13,6 +13,7 @@
  * A transfer needs a few MiB of memory, whatever the size of the object. The op flushes the file, not the download.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { answeredPart } from '@reelhost/media/internal';
 import { TaskError } from '@reelhost/sdk';
 import { forbidsKeeping } from '../cache/cache-rules.js';
 import type { CachedSource } from '../cache/cached-source.js';
@@ -27,6 +28,7 @@ import { parseObjectUrl, type Transport } from './transport.js';
 
 /** Answers of a store that may only dislike If-None-Match, for example as a header that was not signed. */
 const MAY_REFUSE_CONDITION: ReadonlySet<number | undefined> = new Set([400, 403, 412, 501]);
+const ANSWERS_TO_RANGE: ReadonlySet<number> = new Set([200, 206, 416]);
 /** How many other downloads of the object may end without an entry before this one stops waiting. */
 const MAX_WAITS = 3;
 
@@ -131,10 +133,12 @@ class Download {
     } finally {
       await cached?.close();
     }
-    const isRest = kept !== undefined && (response.statusCode === 206 || response.statusCode === 416);
-    if (!isRest && response.statusCode !== 200) throw await refusal(this.url, response, this.clock);
+    const { statusCode: status = 0 } = response;
+    if (!(kept ? ANSWERS_TO_RANGE.has(status) : status === 200)) throw await refusal(this.url, response, this.clock);
     try {
-      return await (isRest ? this.#resume(kept, response) : this.#begin(response));
+      if (kept === undefined) return await this.#begin(response);
+      const part = status === 416 ? 'other' : answeredPart(status, response.headers['content-range'], kept.bytes);
+      return await (part === 'whole' ? this.#begin(response) : this.#resume(kept, response, part === 'rest'));
     } catch (error) {
       response.destroy();
       throw error;
@@ -257,12 +261,13 @@ class Download {
     return this.#checkDisk();
   }
 
-  async #resume(file: PartialFile, response: IncomingMessage): Promise<TransferResult> {
+  async #resume(file: PartialFile, response: IncomingMessage, isRest: boolean): Promise<TransferResult> {
+    const from = file.bytes;
     const { etag = this.#etag, 'content-range': range = '' } = response.headers;
-    const [, from, total] = /^bytes (\d{1,15})-\d{1,15}\/(\d{1,15})$/.exec(range)?.map(Number) ?? [];
+    const [, total] = /^bytes \d{1,15}-\d{1,15}\/(\d{1,15})$/.exec(range)?.map(Number) ?? [];
     // Some stores ignore If-Range.
     const isSameObject = etag === (this.#etag ?? etag) && total === (file.totalBytes ?? total);
-    if (response.statusCode !== 206 || from !== file.bytes || !isSameObject) {
+    if (!isRest || total === undefined || !isSameObject) {
       await this.close();
       throw new TransferError('failed', `the store did not send the rest of ${redactUrl(this.url)}`, { again: true });
     }
