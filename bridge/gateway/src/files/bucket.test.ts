@@ -93,6 +93,17 @@ test.each([
   expect(error.message).toContain('AWS_ACCESS_KEY_ID');
 });
 
+test.each([
+  ['repeats its token', 'same', 2],
+  ['names no token', '', 1],
+])('a listing ends at an empty, truncated page that %s', async (_name, token, pages) => {
+  const { url, server, tokens } = await store();
+  server.on('request', (_request, response) =>
+    response.end(`<IsTruncated>true</IsTruncated><NextContinuationToken>${token}</NextContinuationToken>`),
+  );
+  expect([await openBucket(bucketOptions(url, KEYS)).list(''), tokens.length]).toEqual([[], pages]);
+});
+
 test('a key is sent as SigV4 signs it: only unreserved characters stay unescaped', async () => {
   const { url, server } = await store([200], [204]);
   const sent: unknown[] = [];

@@ -18,6 +18,8 @@ const COPY_TIMEOUT_FACTOR = 20;
 const RETRY_PAUSES_MS = [500, 2_000, 5_000];
 /** Work with an `executionId` ends by removing one object for each of its ops. */
 const DELETES_AT_ONCE = 20;
+/** Each may stand for 1,000 deleted objects. The limit ends a listing that would never end. */
+const MAX_EMPTY_PAGES = 1_000;
 const MAX_MESSAGE_CHARS = 300;
 /** Faults of the configuration, by the store's code. */
 const FIX_BY_CODE = new Map([
@@ -55,6 +57,9 @@ function refusal(method: string, { status, text, code }: Reply): FileError {
   const fix = FIX_BY_CODE.get(code) ?? (status === 401 || status === 403 ? FIX_OF_DENIAL : undefined);
   if (fix !== undefined) return new BucketMisconfigured('store_failed', `${said} (${fix})`);
   if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
+  // A 400 without an S3 code may come from a proxy, which says nothing about the store.
+  const isLasting = status === 501 || (status === 400 && code !== '' && !isTransientStoreAnswer(status, text));
+  if (isLasting) return new FileError('store_refused', said);
   return isStoreAway(status) ? new BucketAway('store_failed', said) : new FileError('store_failed', said);
 }
 
@@ -113,16 +118,26 @@ export function openBucket(options: BucketOptions): FileStore {
     for (let at = 0; at < keys.length; at += DELETES_AT_ONCE)
       await Promise.all(keys.slice(at, at + DELETES_AT_ONCE).map(async (key) => call('DELETE', urlOf(key))));
   };
+
+  /** A store may send an empty page before the end, but a client takes an empty page for the end. */
+  const list = async (prefix: string, after = ''): Promise<StoredFile[]> => {
+    const query = new URLSearchParams({ 'list-type': '2', prefix });
+    if (after !== '') query.set('start-after', after);
+    for (let pages = 0; pages < MAX_EMPTY_PAGES; pages += 1) {
+      const xml = await call('GET', `${root}?${query}`);
+      const [files, token] = [listed(xml), continuationOf(xml)];
+      if (files.length > 0 || token === undefined || token === query.get('continuation-token')) return files;
+      query.set('continuation-token', token);
+    }
+    throw new FileError('store_failed', `the object store sent ${MAX_EMPTY_PAGES} empty pages of one listing`);
+  };
+
   return {
     remove,
+    list,
     presign: async ({ method, key }) => {
       const url = `${urlOf(key)}?X-Amz-Expires=${URL_LIFE_SEC[method]}`;
       return (await sign({ method, url, signQuery: true })).url.href;
-    },
-    list: async (prefix, after = '') => {
-      const query = new URLSearchParams({ 'list-type': '2', prefix });
-      if (after !== '') query.set('start-after', after);
-      return listed(await call('GET', `${root}?${query}`));
     },
     move: async (from, to) => {
       const source = `/${encodeURIComponent(options.bucket)}/${keyPath(checkKey(from))}`;
@@ -142,6 +157,12 @@ function listed(xml: string): StoredFile[] {
       bytes: Number(/<Size>(\d+)</.exec(part)?.[1]),
       sha256: null,
     }));
+}
+
+/** The token for the next page, if this one is truncated. */
+function continuationOf(xml: string): string | undefined {
+  const token = /<NextContinuationToken>([^<]+)</.exec(xml)?.[1];
+  return token !== undefined && xml.includes('<IsTruncated>true<') ? plain(token) : undefined;
 }
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };

@@ -39,9 +39,9 @@ export interface Usage {
 export interface FileStore {
   /** Returns a bearer secret. Never log or store it. */
   presign(order: UrlOrder): Promise<string>;
-  /** At most 1,000 files whose keys begin with `prefix`, in ordinal order, after the key `after`. */
+  /** At most 1,000 files whose keys begin with `prefix`, in ordinal order, after the key `after`. Only the last page is empty. */
   list(prefix: string, after?: string): Promise<readonly StoredFile[]>;
-  /** Gives an object its final key. Whatever had that key is replaced. @throws FileError no_such_file */
+  /** Gives an object its final key. Whatever had that key is replaced. @throws FileError no_such_file, store_refused */
   move(from: string, to: string): Promise<void>;
   /** Removes objects. Missing ones are no error. */
   remove(keys: readonly string[]): Promise<void>;
@@ -95,6 +95,7 @@ const STATUS = {
   length_required: 411,
   file_too_large: 413,
   range_not_satisfiable: 416,
+  store_refused: 424,
   store_failed: 502,
   too_many_readers: 503,
   store_full: 507,

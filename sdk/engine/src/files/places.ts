@@ -31,6 +31,8 @@ export const OP_LOGS = 'op-logs/';
 /** The files of one execution. `folder` is its place in the store, with a slash at the end. */
 export class Places {
   readonly #keys: string[] = [];
+  /** Objects of this execution that the store could not move into its folder. */
+  readonly #unmoved: string[] = [];
   readonly #spools: string[] = [];
   readonly #leftovers = new Leftovers();
 
@@ -111,11 +113,17 @@ export class Places {
     return readVersion(() => this.store.presign({ method: 'GET', key }), this.signal).catch(() => randomUUID());
   }
 
-  /** Moves an object among the files of this execution. @returns its new key */
+  /** Moves an object among the files of this execution. @returns its new key, or `key` if the bucket cannot copy */
   async keep(key: string, bytes: number): Promise<string> {
     const kept = this.newKey();
-    await this.#move(key, kept, bytes);
-    return kept;
+    try {
+      await this.#move(key, kept, bytes);
+      return kept;
+    } catch (error) {
+      if (!isLastingRefusal(error)) throw error;
+      this.#unmoved.push(key);
+      return key;
+    }
   }
 
   async #move(from: string, to: string, bytes: number, hasContent = async () => true): Promise<void> {
@@ -136,6 +144,7 @@ export class Places {
    */
   async clean(store: FileStore, isRestart = false): Promise<void> {
     if (this.#keys.length > 0 || isRestart) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
+    if (this.#unmoved.length > 0) await store.remove(this.#unmoved).catch(() => undefined);
     await this.#removeSpools();
   }
 
@@ -173,9 +182,18 @@ async function hasDigest(path: string, { bytes, sha256 }: Digest): Promise<boole
   return hash.digest('hex') === sha256;
 }
 
-/** The gateway's store and a bucket throw different classes. */
 export function isMissingObject(error: unknown): boolean {
-  return error instanceof Error && 'status' in error && error.status === 404;
+  return hasStatus(error, 404);
+}
+
+/** Whether the bucket has refused a call, and would refuse it again. */
+export function isLastingRefusal(error: unknown): boolean {
+  return hasStatus(error, 424);
+}
+
+/** The gateway's store and a bucket throw different classes. */
+function hasStatus(error: unknown, status: number): boolean {
+  return error instanceof Error && 'status' in error && error.status === status;
 }
 
 /** A pipeline destroys its stream at an error. A missing object is published again, so it must leave the stream open. */

@@ -3,7 +3,14 @@ import { randomUUID } from 'node:crypto';
 import { basename } from 'node:path';
 import { FileDiffers, OpFailed, ResultsDiffer } from '../errors.js';
 import { Input } from '../files/input.js';
-import { type Brought, type Destination, isMissingObject, type Places, type Source } from '../files/places.js';
+import {
+  type Brought,
+  type Destination,
+  isLastingRefusal,
+  isMissingObject,
+  type Places,
+  type Source,
+} from '../files/places.js';
 import { SharedInput, type Uploader } from '../files/shared-input.js';
 import type { Digest } from '../files/transfer.js';
 import type { Json } from '../gateway/gateway-api.js';
@@ -179,7 +186,8 @@ export abstract class TransferSession extends Session {
       return digest;
     } catch (error) {
       // Nobody will take this object. A bucket would keep it for ever.
-      if (error instanceof FileDiffers) await this.places.store.remove([key]).catch(() => undefined);
+      if (error instanceof FileDiffers || isLastingRefusal(error))
+        await this.places.store.remove([key]).catch(() => undefined);
       throw error;
     }
   }
