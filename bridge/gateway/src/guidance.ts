@@ -10,12 +10,17 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 /**
  * Writes `worker.toml`: the configuration for `reelhost up` on this computer. The port may change at each start.
  * @param caFile the gateway's own authority, if it has one
+ * @param bucketUrl the bucket that holds the files, if there is one
  */
-export function writeWorkerConfig(url: string, stateDir: string, caFile: string | undefined): void {
+export function writeWorkerConfig(url: string, stateDir: string, caFile: string | undefined, bucketUrl?: string): void {
   const isPlain = url.startsWith('http:');
+  const stores =
+    bucketUrl === undefined
+      ? `[${JSON.stringify(url)}]   # the gateway serves the files itself`
+      : `[${JSON.stringify(url)}, ${JSON.stringify(new URL(bucketUrl).origin)}]   # the gateway and its bucket`;
   const lines = [
     '# Makes this computer a worker of the gateway beside it. The gateway writes this file at each start.',
-    `allow_stores = [${JSON.stringify(url)}]   # the gateway serves the files itself`,
+    `allow_stores = ${stores}`,
     '',
     '[bridge]',
     `gateway = ${JSON.stringify(url.replace(/^http/, 'ws'))}`,

@@ -24,7 +24,7 @@ import { authorityKey, createAuthority } from './auth/authority.js';
 import { followCertificate } from './auth/certificate-files.js';
 import { DAY_MS } from './core/limits.js';
 import { BucketMisconfigured } from './files/bucket.js';
-import { bucketOptions, type FileStore, openBucket, openLocalFiles } from './files/index.js';
+import { bucketOptions, FileError, type FileStore, openBucket, openLocalFiles } from './files/index.js';
 import { type Flags, readFlags } from './flags.js';
 import { type Gateway, startGateway } from './gateway.js';
 import { guidance, writeWorkerConfig } from './guidance.js';
@@ -142,7 +142,7 @@ async function start(flags: Flags, log: EventLog): Promise<{ gateway: Gateway; s
     await database.close();
     throw error;
   }
-  writeWorkerConfig(gateway.publicUrl, stateDir, ownAuthority(flags));
+  writeWorkerConfig(gateway.publicUrl, stateDir, ownAuthority(flags), flags.bucket);
   const stopFollowing =
     tlsCert === undefined || tlsKey === undefined || tls === undefined
       ? undefined
@@ -175,9 +175,11 @@ async function openDatabase({ stateDir, database, databaseSchema }: Flags): Prom
 async function checkedBucket(url: string, flags: Flags, log: EventLog): Promise<FileStore> {
   const options = bucketOptions(url, process.env, flags.bucketCredentialsFile);
   await openBucket({ ...options, timeoutMs: BUCKET_CHECK_MS })
-    .list('staging/')
+    // A policy may allow only the prefixes that the clients use.
+    .list('runner-staging/')
     .catch((error: Error) => {
-      if (error instanceof BucketMisconfigured) throw error;
+      const isRefused = error instanceof FileError && error.code === 'store_refused';
+      if (isRefused || error instanceof BucketMisconfigured) throw error;
       log('warn', 'bucket.unchecked', { reason: error.message });
     });
   return openBucket(options);
