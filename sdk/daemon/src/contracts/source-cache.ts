@@ -36,7 +36,10 @@ const ABANDONED_MS = 10 * 60_000;
 /** A listing reads every entry. Small entries are limited by number, so that they cannot evict the large ones. */
 const MAX_SMALL_ENTRIES = 1_000;
 const SMALL_BYTES = 1024 ** 2;
-/** A large folder is listed again once it has grown by this part, so the cost of a new entry does not depend on its size. */
+/**
+ * A large folder is listed again once it has grown by this part, so the cost of a new entry does not depend on its size.
+ * Each further executor that fills the cache at the same time can therefore exceed the limit by this part.
+ */
 const GROWTH_PER_LISTING = 0.01;
 /** What programs can write between two looks at the disk. A small disk keeps an eighth of its size. */
 const MAX_HEADROOM_BYTES = 2 * 1024 ** 3;

@@ -38,7 +38,10 @@ export interface OtherDownload {
 }
 
 const FOLLOW_MS = 25;
-/** The disk is looked at again before a program that writes this fast has used up the slack. */
+/**
+ * The disk is looked at again before a program that writes this fast has used up the slack.
+ * A faster program can still get ENOSPC, and so can one that writes while every entry is pinned and the looks are rare.
+ */
 const FASTEST_BYTES_PER_MS = 4e6;
 const LOOK_MS = { least: 10, most: 500 };
 const MAX_DOUBTED = 1_000;
