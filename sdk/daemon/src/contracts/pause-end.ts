@@ -1,6 +1,7 @@
 /**
  * When a timed pause ends, whatever happens to the wall clock. It ends at the earlier of two times: `until`, and an uptime.
  * The broker then records the end, so that not even a reboot with an earlier clock revives the pause.
+ * Under WSL 2 the uptime misses a sleep, so a pause ends late there if the clock is set back and the host then sleeps.
  */
 import { readFileSync } from 'node:fs';
 import { uptime } from 'node:os';

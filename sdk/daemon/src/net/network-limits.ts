@@ -6,6 +6,8 @@
 /**
  * Options of every outgoing connection. Node abandons each address of a name but the last after this time, and its own
  * default is shorter than a busy line's round trip. A dead route must still leave the bridge's redial of 5 s its time.
+ * So a dead IPv6 route delays each new connection by this time, and a host without IPv6 needs a shorter round trip to
+ * reach a name that has both kinds of address.
  */
 export const DIAL_OPTIONS = { autoSelectFamilyAttemptTimeout: 2_000 } as const;
 /**
