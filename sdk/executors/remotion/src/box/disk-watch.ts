@@ -2,6 +2,7 @@
  * Watches what a command writes. Walking the workspace is slow and asking for the disk's free space is not, so the walk
  * runs when the disk has lost more than the quota has left, and now and then, because others may free space meanwhile.
  * A loss that the walk cannot explain is somebody else's, or lies in files that the command has deleted and keeps open.
+ * Space that a project hides on purpose, as in deleted files that are only mapped, counts against the reserve alone.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Disk, Usage } from './agent/protocol.js';

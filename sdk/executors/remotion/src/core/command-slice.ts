@@ -1,4 +1,7 @@
-/** Decides whether a command's container competes for the CPU directly with the owner's programs, and so yields to them. */
+/**
+ * Decides whether a command's container competes for the CPU directly with the owner's programs, and so yields to them.
+ * Since runc 1.3.2, and in newer versions of crun, the same setting gives a container a higher weight on cgroup v2.
+ */
 
 export type CpuPriority = 'low' | 'lowest';
 
