@@ -90,6 +90,7 @@ function textsOf(files: BenchmarkIteration['files']): Output {
 /**
  * Writes the metrics in Bencher Metric Format. They have the same names as with Bencher's own runner, so that a
  * benchmark's history continues.
+ * A job of an unknown version of that format still runs. It gets version 0, which the server may refuse.
  */
 function metricsOf(
   { exitCode, durationMs, files }: BenchmarkIteration,
