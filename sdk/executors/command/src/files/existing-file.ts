@@ -59,7 +59,11 @@ export function stemOf(path: string, rules: ReplaceRules): string {
   return (inputsExtendedBy(path, rules).at(-1) ?? rules.out).slice(nameAt) || path.slice(nameAt);
 }
 
-/** The mode of an output, without the rights that the replaced file denied to its group and to others. */
+/**
+ * The mode of an output, without the rights that the replaced file denied to its group and to others.
+ * Only modes count. With a POSIX ACL, the group bits are its mask, and the output inherits the default ACL of its
+ * folder.
+ */
 export function narrowedMode(mode: number, replaced: number, isSameGroup: boolean): number {
   // With another group, any user may change from one of the two classes to the other.
   const rights = isSameGroup ? replaced & 0o077 : ((replaced >> 3) & replaced & 0o7) * 0o011;

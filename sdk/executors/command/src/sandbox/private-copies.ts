@@ -2,6 +2,7 @@
  * Copies the small entries of a covered folder into its stand-in, so that a program can change them as it would by hand.
  * A copy never has the name of an output, so it never leaves the sandbox. Others may write to the real folder, so no
  * link is followed. docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this is no overlay.
+ * A file whose writer pauses during the copy looks unchanged, and so is copied unfinished.
  */
 import type { Stats } from 'node:fs';
 import { chmod, constants, copyFile, lstat, mkdir, readdir, readlink, statfs, utimes } from 'node:fs/promises';

@@ -54,7 +54,10 @@ export function sandboxVariables(
   return { TMPDIR: '/tmp', ...Object.fromEntries(kept) };
 }
 
-/** Undefined where the calls of the architecture are not known. */
+/**
+ * Undefined where the calls of the architecture are not known.
+ * Without a filter, a job can create user namespaces if bubblewrap is older than 0.8.
+ */
 export function taskFilter(architecture: string, { disableUserns }: BubblewrapOptions): Uint8Array | undefined {
   return callFilter(architecture, ({ numbers, socketpair, clone, unshare }) => [
     ...refusals(REFUSED_CALLS.flatMap((call) => numbers[call] ?? [])),
