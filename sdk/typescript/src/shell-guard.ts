@@ -76,6 +76,8 @@ export interface ShellGuard {
  * Starts a shell that reads a pipe from this process, and kills the program if that ends before `stop`. Call it before
  * the program starts. Until `watch`, the guard finds the program and its group by the marker. In an image without a
  * shell, programs run unguarded.
+ * Where daemons are kept, a command under `timeout` whose parent a cancel has ended looks like a daemon, and survives.
+ * In Go, so does one whose program is `timeout` itself.
  */
 export function startGuard(marker: string): ShellGuard {
   const shell = spawn('/bin/sh', ['-c', GUARD_SCRIPT, 'reelhost-guard'], {
