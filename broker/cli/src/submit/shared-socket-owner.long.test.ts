@@ -1,7 +1,17 @@
 /** On a shared socket, the owner's programs that know nothing of `PATH.me` count as the owner, and nobody else does. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requires, SharedBuild } from '@reelhost/fixtures/harness';
@@ -86,6 +96,7 @@ async function startHost(configOf, prefix = asUser(OWNER), ownerId = OWNER) {
   start(['sh', '-c', 'umask 077; exec "$@"', 'sh', ...prefix, build.node, build.reelhost, 'up']);
   await eventually(() => expect(existsSync(socket)).toBe(true));
   return {
+    dir,
     socket,
     cli,
     ask,
@@ -224,4 +235,38 @@ test.runIf(canRun)("another user cannot send the owner's files to a gateway", as
   };
   expect(await failureOf(STRANGER)).toContain('owner_only');
   expect(await failureOf(OWNER)).toContain('token_missing');
+});
+
+const REFUSED = { error: { reason: 'owner_only' } };
+
+test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the owner's encode", async () => {
+  const host = await startHost(
+    () => `${SHARED}[[executor]]\nname = "ffmpeg"\n[[task]]\nname = "gate"\ncommand = ["false"]\n`,
+  );
+  const asStranger = (request) => host.ask(asUser(STRANGER), request);
+  const retry = (job_id) => asStranger({ type: 'retry', job_id });
+  const enqueue = async (user, task) => (await host.ask(user, { type: 'enqueue', task, args: {}, options: {} })).job_id;
+  const encode = async (...flags) =>
+    (await host.cli('run', '--detach', ...flags, '--', '-y', '-f', 'lavfi', '-i', 'sine=d=0.1', 'out.wav')).out;
+  const output = join(host.dir, 'out.wav');
+
+  await host.cli('pause');
+  const [cancelled, cancelledByStranger] = [await encode(), await encode()];
+  const gate = await enqueue(asUser(OWNER), 'gate');
+  const dependent = await encode('--after', gate);
+  const [ofTask, theirs] = [await enqueue(asUser(OWNER), 'gate'), await enqueue(asUser(STRANGER), 'reelhost.run.v1')];
+  await host.cli('cancel', cancelled, gate, ofTask);
+  for (const job_id of [cancelledByStranger, theirs]) await asStranger({ type: 'cancel', job_id });
+  writeFileSync(output, 'newer');
+  chownSync(output, OWNER, OWNER);
+  await host.cli('resume');
+
+  for (const id of [cancelled, cancelledByStranger]) expect(await retry(id)).toMatchObject(REFUSED);
+  expect(await retry(gate)).toMatchObject({
+    error: { reason: 'owner_only', message: expect.stringContaining(dependent) },
+  });
+  for (const id of [ofTask, theirs]) expect(await retry(id)).toMatchObject({ type: 'retried' });
+  expect(readFileSync(output, 'utf8')).toBe('newer');
+  expect(await host.cli('retry', cancelled, '--wait')).toMatchObject({ code: 0 });
+  expect(readFileSync(output, 'latin1')).toMatch(/^RIFF/);
 });

@@ -3,7 +3,7 @@
  * finished job's record never changes, so a new one replaces it, in memory and in the journal.
  */
 
-import { hasCommandOrder } from '@reelhost/protocol/internal';
+import { hasCommandOrder, LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import { applyTransition, SKIPPED } from '../dispatch/settlement.js';
 import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { isUnreported } from '../jobs/holds.js';
@@ -30,7 +30,7 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const fault = retryFault(core, old) ?? cleanupFault(core, id);
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
-  const jobWithOrder = peer.isForeign ? firstWithOrder(core, id) : undefined;
+  const jobWithOrder = peer.isForeign ? firstWithOrder(core, old) : undefined;
   // The owner's CLI of 0.3.0 uses the shared socket, so it may look like another user. It proves that it acts for the
   // owner by writing a file, which `takeClaim` consumes.
   if (jobWithOrder !== undefined && !core.world.takeClaim(id)) {
@@ -77,17 +77,22 @@ function retryFault(core: Core, job: Job): RetryFault | null {
 }
 
 /**
- * Returns the id of the first job with an order (a stored request of the host's owner) among job `rootId` and the
- * dependents that failed because of it. Such a job runs the owner's command or uses the owner's environment variables.
+ * Returns the id of the first job with an order (a stored request of the host's owner) among `root` and the dependents
+ * that failed because of it. Such a job runs the owner's command or encode, or uses the owner's environment variables.
  */
-function firstWithOrder(core: Core, rootId: string): string | undefined {
+function firstWithOrder(core: Core, root: Job): string | undefined {
   const dependentsOf = dependentsFinder(core);
-  const ids = new Set([rootId]);
-  for (const id of ids) {
-    if (hasCommandOrder(id)) return id;
-    for (const job of dependentsOf(id)) if (job.error?.type === 'dependency_failed') ids.add(job.id);
+  const jobs = new Map([[root.id, root]]);
+  for (const [id, job] of jobs) {
+    if (hasCommandOrder(id) || isOwnersEncode(job)) return id;
+    for (const each of dependentsOf(id)) if (each.error?.type === 'dependency_failed') jobs.set(each.id, each);
   }
   return undefined;
+}
+
+/** Whether the owner has submitted this job with `run` or a watch. It has an order, although its id has no mark. */
+function isOwnersEncode({ definition, foreign }: Job): boolean {
+  return definition.task === LOCAL_RUN_TASK && foreign !== 'submitted';
 }
 
 function reviveDependents(core: Core, rootId: string, script: string | null): string[] {
