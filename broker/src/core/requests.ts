@@ -27,6 +27,7 @@ import {
   reportUnusable,
 } from './peers/reports.js';
 import { failStoppedTooOften } from './peers/unannounced-stops.js';
+import { runSchedule } from './schedules/schedule-jobs.js';
 import { cancelSchedule, declareSchedule } from './schedules/schedules.js';
 import { listSchedules, scheduleStatus } from './schedules/views.js';
 import { closeSession, openSession } from './sessions/sessions.js';
@@ -104,6 +105,7 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
   cancel: cancelJob,
   schedule: declareSchedule,
   cancel_schedule: cancelSchedule,
+  run_schedule: runSchedule,
   schedules: listSchedules,
   schedule_status: scheduleStatus,
   started: reportStarted,

@@ -21,6 +21,7 @@ import {
 import { reportedFacts } from './progress-facts.js';
 import { INSPECTABLE, type Inspect, type ProgressReport, SESSION_ID } from './request-messages.js';
 import { accept, type RequestResult, refuse, reportIds } from './request-result.js';
+import { readRunSchedule } from './schedule-reader.js';
 
 /** Reads an extension request; the caller has seen that its type is one. */
 export function readExtensionRequest(envelope: Envelope, limits: RequestLimits = REQUEST_LIMITS): RequestResult {
@@ -38,6 +39,7 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       | 'retry'
       | 'set_priority'
       | 'remove'
+      | 'run_schedule'
       | 'watch_ends'
       | 'reload_policy'
       | 'executor_exited'
@@ -81,6 +83,8 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       const job_id = envelope.value('job_id');
       return isJobId(job_id) ? accept({ type: 'remove', request_id, job_id }) : refuse('invalid_job_id', BAD_JOB_ID);
     }
+    case 'run_schedule':
+      return readRunSchedule(envelope);
     case 'watch_ends': {
       const since = envelope.value('since') ?? undefined;
       const missed_since = envelope.value('missed_since') ?? undefined;

@@ -294,6 +294,8 @@ export type Request =
   | (Base<'retry'> & { readonly job_id: string })
   | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
   | (Base<'remove'> & { readonly job_id: string })
+  /** The same `submission_id` again creates no second job. */
+  | (Base<'run_schedule'> & { readonly schedule_id: string; readonly submission_id: string | undefined })
   /** `since`, in UTC ms, adds the jobs that have ended from then on and are still in the broker's memory. */
   | (Base<'watch_ends'> & { readonly since: number | undefined; readonly missed_since?: number | undefined })
   | Base<'reload_policy'>

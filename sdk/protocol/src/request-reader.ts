@@ -46,6 +46,7 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'retry',
   'set_priority',
   'remove',
+  'run_schedule',
   'watch_ends',
   'reload_policy',
   'executor_exited',
@@ -146,6 +147,7 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     case 'retry':
     case 'set_priority':
     case 'remove':
+    case 'run_schedule':
     case 'watch_ends':
     case 'reload_policy':
     case 'executor_exited':

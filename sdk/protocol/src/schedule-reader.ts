@@ -79,6 +79,17 @@ function readFiringOptions(value: JsonValue | undefined, limits: RequestLimits, 
   return options;
 }
 
+/** Reads `run_schedule`. */
+export function readRunSchedule(envelope: Envelope): RequestResult {
+  const schedule_id = envelope.value('schedule_id');
+  const submission_id = envelope.value('submission_id') ?? undefined;
+  if (!isBoundedText(schedule_id, MAX_ID_BYTES))
+    return refuse('invalid_schedule_id', `schedule_id must have 1 to ${MAX_ID_BYTES} bytes without NUL`);
+  if (submission_id !== undefined && !isBoundedText(submission_id, MAX_ID_BYTES))
+    return refuse('invalid_request', `submission_id must have 1 to ${MAX_ID_BYTES} bytes without NUL`);
+  return accept({ type: 'run_schedule', request_id: envelope.requestId, schedule_id, submission_id });
+}
+
 /** Reads `schedules`, which asks for a page of them. */
 export function readSchedulesPage(envelope: Envelope): RequestResult {
   const limit = envelope.value('limit') ?? DEFAULT_PAGE;

@@ -152,3 +152,6 @@ export function scheduleFields(request: ScheduleRequest): MessageFields {
     options: { retries, timeout_ms: finite(timeoutMs), queue, ...termFields(request) },
   };
 }
+
+/** The key of the client's method for `run_schedule`, which only reelhost's own packages use. */
+export const RUN_SCHEDULE: unique symbol = Symbol.for('reelhost.sdk.runSchedule');

@@ -21,6 +21,7 @@ import {
   type EnqueueRequest,
   enqueueFields,
   hasTerms,
+  RUN_SCHEDULE,
   type ScheduleRequest,
   scheduleFields,
 } from './client-requests.js';
@@ -316,6 +317,16 @@ export class BrokerClient implements ConnectionOwner {
    */
   async remove(jobId: string): Promise<void> {
     await this.#extended('remove', { job_id: jobId });
+  }
+
+  /**
+   * Queues one job of a schedule now, and returns its id. The same `submissionId` again returns the same job.
+   * @throws BrokerError `run_rejected` with a reason, `schedule_not_found`; `unknown_message` from a broker before 0.15.0
+   * @internal
+   */
+  async [RUN_SCHEDULE](scheduleId: string, submissionId: string): Promise<string> {
+    const reply = await this.#extended('run_schedule', { schedule_id: scheduleId, submission_id: submissionId });
+    return String(reply.value('job_id'));
   }
 
   /**

@@ -1,3 +1,5 @@
 /** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+
 export type { ReplyPatience } from './client-connection.js';
+export { RUN_SCHEDULE } from './client-requests.js';
 export { endedByStopSignal, interruptIfStopping } from './interruption.js';

@@ -9,7 +9,7 @@ const GROUPS: readonly Group[] = [
       ['submit', 'Queue a command, or a job of a task'],
       ['run', 'Encode with ffmpeg or a preset, as a durable job'],
       ['watch', 'Process each file that arrives in a folder'],
-      ['schedules', 'List, add and remove recurring jobs'],
+      ['schedules', 'List, add, try and remove recurring jobs'],
       ['presets', 'List the encoding presets'],
     ],
   ],

@@ -4,6 +4,7 @@ import type { PriorityOptions } from '../job-control/priority.js';
 import type { RemoveOptions } from '../job-control/remove.js';
 import type { RerunOptions } from '../job-control/rerun.js';
 import type { RetryOptions } from '../job-control/retry.js';
+import type { RunScheduleOptions } from '../schedules/run-schedule.js';
 import type { ScheduleOptions } from '../schedules/schedules.js';
 import type { SubmitOptions } from '../submit/submit.js';
 import { parseDelay, parseDurationMs, parseStart, parseTimeout } from '../terminal/flag-values.js';
@@ -167,14 +168,14 @@ function declareSchedules(maker: CommandMaker): void {
   const schedules = maker
     .hostCommand(
       'schedules',
-      'List, add and remove recurring jobs.',
-      `  $ reelhost schedules add --every 1h -- make\n  $ reelhost schedules add backup --cron '0 3 * * *' --timezone Europe/Berlin\n  $ reelhost schedules remove backup`,
+      'List, add, try and remove recurring jobs.',
+      `  $ reelhost schedules add --every 1h -- make\n  $ reelhost schedules add backup --cron '0 3 * * *' --timezone Europe/Berlin\n  $ reelhost schedules run backup --wait\n  $ reelhost schedules remove backup`,
     )
     .option('--json', 'print JSON')
     .configureHelp({ showGlobalOptions: true });
   schedules
     .command('list', { isDefault: true })
-    .description('List the schedules and when each is due.')
+    .description('List the schedules, when each is due, and the state of its last job.')
     .action(async () => {
       maker.end(await (await import('../schedules/schedules.js')).listSchedules(schedules.opts()));
     });
@@ -208,6 +209,15 @@ function declareSchedules(maker: CommandMaker): void {
       await (await import('../schedules/schedules.js')).addSchedule(words, isAfterSeparator(maker, words), options),
     );
   });
+  const run = schedules
+    .command('run')
+    .description("Queue one job of a schedule now, and print its id. The schedule's times stay.")
+    .argument('<name>', 'as in the list')
+    .option('--wait', 'show progress, print the result as JSON, exit 1 on failure; Ctrl-C cancels')
+    .action(async (name: string) => {
+      const options = run.optsWithGlobals<RunScheduleOptions>();
+      maker.end(await (await import('../schedules/run-schedule.js')).runSchedule(name, options));
+    });
   schedules
     .command('remove')
     .alias('rm')

@@ -1,11 +1,11 @@
-/** `reelhost schedules`: list, add and remove. */
+/** `reelhost schedules`: list, add and remove. `run` is in run-schedule.ts. */
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { isZoneName, shellWord } from '@reelhost/protocol/internal';
-import type { BrokerClient } from '@reelhost/sdk';
 import { serviceStart } from '../client/caller/own-service.js';
 import { withBroker } from '../client/connect/broker-access.js';
 import { requireStateDir } from '../client/connect/connection.js';
+import { inBatches } from '../client/jobs/history.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { jobOptions, nameIfSupported } from '../client/jobs/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/jobs/schedule-list.js';
@@ -19,6 +19,7 @@ import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { numericCron } from './cron-text.js';
+import { type LastJob, lastJobText, readLastJob } from './last-job.js';
 import { readScheduledWork, withCommand } from './scheduled-work.js';
 
 const ARGS_SHOWN = 60;
@@ -39,7 +40,11 @@ export interface ScheduleOptions extends PathOptions, CommandFlags {
 /** Also those that programs declared through an SDK. */
 export async function listSchedules(options: ScheduleOptions): Promise<number> {
   const { schedules, runs } = await withBroker(options, async (client, { runs, stateDir }) => ({
-    schedules: (await readSchedules(client)).map((each) => withCommand(each, stateDir)),
+    schedules: await inBatches(await readSchedules(client), async (each) => ({
+      ...withCommand(each, stateDir),
+      /** The job `lastJobId`. Null if there is none, or it is no longer kept. */
+      lastJob: await readLastJob(client, each),
+    })),
     runs,
   })).catch((error: unknown) => {
     const isNew =
@@ -52,7 +57,7 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
   else {
     const rows = schedules.map((each) => [
       ...[each.id, isCommandTask(each.task) ? 'command' : each.task, whenText(each), nextText(each)],
-      shortId({ id: each.lastJobId ?? '' }),
+      lastJobText(each.lastJobId, each.lastJob),
       cut(each.command ?? JSON.stringify(each.args), process.stdout.isTTY ? ARGS_SHOWN : Number.POSITIVE_INFINITY),
     ]);
     const lines = table(['name', 'task', 'when', 'next', 'last job', 'arguments'], rows, Number.POSITIVE_INFINITY);
@@ -97,31 +102,36 @@ export async function addSchedule(
       overlap,
       catchUp,
     };
+    const declaredAt = Date.now();
     await work.declare(declaration, before);
     if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
     const added = await find();
     if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
-    if (added !== undefined) await remarkOnEarlierJob(client, added);
+    const lastJob = added === undefined ? null : await readLastJob(client, added);
+    if (added !== undefined) remarkOnEarlierJob(added, lastJob);
     if (options.json === true)
       printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, requireStateDir(client))) });
     else {
       print(name);
-      if (added) remark(`${before ? 'saved' : 'added'}: ${whenText(added)}; next: ${nextText(added)} (local time)`);
+      if (added) remark(`${before ? 'saved' : 'added'}: ${whenText(added)}; ${dueText(added, lastJob, declaredAt)}`);
     }
     return ExitCode.done;
   });
 }
 
 /** The name makes it the same schedule, also after a removal, so `--overlap` counts the job from before. */
-async function remarkOnEarlierJob(
-  client: BrokerClient,
-  { id, lastAt, lastJobId, overlap }: ScheduleEntry,
-): Promise<void> {
-  if (lastAt !== null || lastJobId === null || overlap === 'allow') return;
-  const job = await client.status(lastJobId).catch(() => undefined);
-  if (job?.completedAt !== null) return;
+function remarkOnEarlierJob({ id, lastAt, lastJobId, overlap }: ScheduleEntry, lastJob: LastJob | null): void {
+  if (lastAt !== null || lastJobId === null || overlap === 'allow' || lastJob?.endedAt !== null) return;
   const effect = overlap === 'skip' ? 'skips its times' : 'waits';
   remark(`note: ${id} ${effect} until its earlier job ${shortId({ id: lastJobId })} has ended (see --overlap)`);
+}
+
+/** The broker may have fired since the declaration, and `nextAt` is then the time of the second job. */
+function dueText(schedule: ScheduleEntry, lastJob: LastJob | null, declaredAt: number): string {
+  const { nextAt, lastAt } = schedule;
+  const hasFired = lastAt !== null && lastJob !== null && Date.parse(lastJob.createdAt) >= declaredAt;
+  const isDue = hasFired || (nextAt !== null && Date.parse(nextAt) <= Date.now());
+  return isDue ? 'due now' : `next: ${nextText(schedule)} (local time)`;
 }
 
 function requireHostZone(): string {
@@ -141,15 +151,10 @@ async function remarkOnZone(zone: string): Promise<void> {
 
 /** An unknown name removes nothing. */
 export async function removeSchedules(names: readonly string[], options: ScheduleOptions): Promise<number> {
-  let known: string[] | undefined;
+  let known: ScheduleEntry[] | undefined;
   await withBroker(options, async (client) => {
-    known ??= (await readSchedules(client)).map(({ id }) => id);
-    const unknown = names.find((name) => !known?.includes(name));
-    if (unknown !== undefined) {
-      const meant = nearest(unknown, known);
-      const advice = meant === undefined ? 'see: reelhost schedules' : `did you mean ${meant}?`;
-      throw new CommandError(ExitCode.usage, `there is no schedule "${unknown}"; ${advice}`);
-    }
+    known ??= await readSchedules(client);
+    for (const name of names) requireSchedule(name, known);
     for (const name of names) await client.cancelSchedule(name);
   });
   if (options.json === true)
@@ -160,6 +165,16 @@ export async function removeSchedules(names: readonly string[], options: Schedul
     });
   else print(...names.map((name) => `${name} is removed`));
   return ExitCode.done;
+}
+
+/** @throws CommandError usage, with the nearest name, if none of `schedules` has this one */
+export function requireSchedule(name: string, schedules: readonly ScheduleEntry[]): ScheduleEntry {
+  const schedule = schedules.find(({ id }) => id === name);
+  if (schedule !== undefined) return schedule;
+  const names = schedules.map(({ id }) => id);
+  const meant = nearest(name, names);
+  const advice = meant === undefined ? 'see: reelhost schedules' : `did you mean ${meant}?`;
+  throw new CommandError(ExitCode.usage, `there is no schedule "${name}"; ${advice}`);
 }
 
 function whenText({ cron, everyMs, timezone }: ScheduleEntry): string {

@@ -8,23 +8,15 @@
  */
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
-import {
-  assumedSubmitter,
-  labelsOf,
-  scheduleOrderId,
-  scheduleSubmitterOf,
-  withOrderMark,
-} from '@reelhost/protocol/internal';
-import { admit, createJob } from '../handlers/submission.js';
-import { withTaskRetries } from '../jobs/task-retries.js';
+import { scheduleOrderId, scheduleSubmitterOf } from '@reelhost/protocol/internal';
 import { findJob } from '../lookup.js';
-import { definitionOf } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule, sameTimes } from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { cronAtOrAfter, cronAtOrBefore, parseCron } from './cron.js';
+import { enqueueScheduledJob, scheduledJobId } from './schedule-jobs.js';
 import { activeJobIds, scheduleText } from './views.js';
 import { zonedAtOrAfter, zonedAtOrBefore } from './zoned-cron.js';
 
@@ -36,10 +28,6 @@ const MINUTE_MS = 60_000;
  * A clock that is off by a time zone, as after a dual boot, stays within the margin.
  */
 const FAR_BEHIND_MS = 86_400_000;
-/**
- * How many unfinished jobs a schedule with overlap `allow` remembers, in case it is redeclared with a stricter rule.
- */
-const MAX_EARLIER_JOBS = 100;
 const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
 
 export function declareSchedule(core: Core, peer: Peer, request: Declared): void {
@@ -310,21 +298,9 @@ function latestSlot(definition: ScheduleDefinition, due: number, wall: number): 
 }
 
 function fire(core: Core, schedule: Schedule, dueAt: number): void {
-  const { task, options, args } = schedule.definition;
-  const orderId = scheduleOrderId(args);
-  const plainId = occurrenceJobId(schedule.id, dueAt);
-  const id = orderId === undefined ? plainId : withOrderMark(plainId);
+  const id = scheduledJobId(schedule, occurrenceJobId(schedule.id, dueAt));
   schedule.lastAt = dueAt;
-  if (findJob(core, id) !== null) return;
-  schedule.earlierJobIds = activeJobIds(core, schedule).slice(-MAX_EARLIER_JOBS);
-  schedule.lastJobId = id;
-  core.counters.enqueued++;
-  if (orderId !== undefined) core.world.copyOrder(orderId, id);
-  const definition = withTaskRetries(core, definitionOf(task, options, null), options);
-  const submitter = schedule.definition.submitter ?? assumedSubmitter(id, task, definition.cwd);
-  const job = createJob(core, id, definition, { submitter, ...labelsOf(options) }, orderId === undefined ? args : '{}');
-  if (schedule.definition.isForeign) job.foreign = 'submitted';
-  admit(core, job);
+  if (findJob(core, id) === null) enqueueScheduledJob(core, schedule, id);
 }
 
 /** Plans the next firing. With `catchUp: 'all'`, each missed time fires in turn. `latest` skips the missed times. */
