@@ -270,3 +270,37 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the 
   expect(await host.cli('retry', cancelled, '--wait')).toMatchObject({ code: 0 });
   expect(readFileSync(output, 'latin1')).toMatch(/^RIFF/);
 });
+
+test.runIf(canRun)("another user cannot replace, rename or run the owner's scheduled command", async () => {
+  const host = await startHost(() => `${SHARED}[[task]]\nname = "note"\ncommand = ["true"]\n`);
+  const asStranger = (request) => host.ask(asUser(STRANGER), request);
+  const cron = `0 0 1 ${((new Date().getMonth() + 6) % 12) + 1} *`;
+  const add = (name, ...words) =>
+    host.cli('schedules', 'add', '--name', name, '--cron', cron, '--timezone', 'UTC', ...words);
+  const viewOf = async (schedule_id) => (await asStranger({ type: 'schedule_status', schedule_id })).schedule;
+  const jobOfRun = async (name) => {
+    const { id } = JSON.parse((await host.cli('schedules', 'run', name, '--wait', '--json')).out);
+    return (await asStranger({ type: 'inspect', what: 'job', id })).data;
+  };
+  await add('backup', '--', 'true');
+  const before = await viewOf('backup');
+  const { task, args, options } = before;
+  const equal = { type: 'schedule', declaration_id: 'backup', cron, task, args, options };
+  const other = { ...equal, task: 'note', args: {} };
+
+  for (const request of [other, { ...other, keep_times: true }, { ...equal, options: { ...options, name: 'theirs' } }])
+    expect(await asStranger(request)).toMatchObject({ error: { code: 'invalid_schedule' } });
+  for (const request of [equal, { ...equal, options: { ...options, name: undefined } }])
+    expect(await asStranger(request)).toMatchObject({ type: 'scheduled' });
+  expect(await asStranger({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
+  expect(await viewOf('backup')).toEqual(before);
+  const job = await jobOfRun('backup');
+  expect([job.state, job.name, job.submitter, job.foreign]).toEqual(['completed', 'backup', 'schedule', undefined]);
+
+  // The owner can replace any schedule, and anybody can replace one without an order.
+  expect(await add('backup', 'note')).toMatchObject({ code: 0 });
+  expect(await asStranger({ ...other, args: { by: 'stranger' } })).toMatchObject({ type: 'scheduled' });
+  expect(await asStranger({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
+  expect(await jobOfRun('backup')).toMatchObject({ state: 'completed', foreign: 'submitted' });
+  expect(await add('backup', '--', 'true')).toMatchObject({ code: 0 });
+});

@@ -61,6 +61,14 @@ export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): bool
   return JSON.stringify(parts(a)) === JSON.stringify(parts(b));
 }
 
+/** Whether `declared` has a label, such as the name of its jobs, that `known` lacks or has with another value. */
+export function changesLabels(known: ScheduleDefinition, declared: ScheduleDefinition): boolean {
+  const labels = new Map(Object.entries(labelsOf(known.options)));
+  return Object.entries(labelsOf(declared.options)).some(
+    ([key, value]) => value !== undefined && value !== labels.get(key),
+  );
+}
+
 /** Whether two schedules have the same interval, or the same cron expression and time zone. */
 export function sameTimes(a: ScheduleDefinition, b: ScheduleDefinition): boolean {
   return a.cron === b.cron && a.everyMs === b.everyMs && (a.zone ?? a.offsetMinutes) === (b.zone ?? b.offsetMinutes);

@@ -11,7 +11,14 @@ import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost
 import { scheduleOrderId, scheduleSubmitterOf } from '@reelhost/protocol/internal';
 import { findJob } from '../lookup.js';
 import type { Peer } from '../model/peer.js';
-import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule, sameTimes } from '../model/schedule.js';
+import {
+  changesLabels,
+  recentJobIds,
+  Schedule,
+  type ScheduleDefinition,
+  sameSchedule,
+  sameTimes,
+} from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
@@ -29,6 +36,7 @@ const MINUTE_MS = 60_000;
  */
 const FAR_BEHIND_MS = 86_400_000;
 const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
+const OWNERS_SCHEDULE = "only the host's owner can change this schedule, because it runs the owner's command";
 
 export function declareSchedule(core: Core, peer: Peer, request: Declared): void {
   const submitter = scheduleSubmitterOf(peer.software);
@@ -38,12 +46,16 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   }
   const id = request.declaration_id ?? core.entropy.token();
   const known = core.schedules.get(id);
+  const isProtected =
+    peer.isForeign && known?.cancelledAt === null && scheduleOrderId(known.definition.args) !== undefined;
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
+    if (isProtected && changesLabels(known.definition, definition))
+      return refuse(core, peer, request, 'invalid_schedule', OWNERS_SCHEDULE);
     // A schedule no longer counts as another user's once the host's owner has declared it too.
     const isForeign = known.definition.isForeign && definition.isForeign;
     const hasOtherOptions = JSON.stringify(known.definition.options) !== JSON.stringify(request.options);
     const hasOtherDeclarer = isForeign !== known.definition.isForeign || submitter !== known.definition.submitter;
-    if (hasOtherOptions || hasOtherDeclarer) {
+    if (!isProtected && (hasOtherOptions || hasOtherDeclarer)) {
       known.definition = { ...definition, isForeign, startsAtOnce: known.definition.startsAtOnce };
       core.records.schedules.add(known);
     }
@@ -62,6 +74,7 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   // id is no proof: any user can read it in the list of schedules, and could then reschedule the command.
   if (orderId !== undefined && !core.world.takeClaim(orderId))
     return refuse(core, peer, request, 'invalid_schedule', OWNER_ONLY);
+  if (orderId === undefined && isProtected) return refuse(core, peer, request, 'invalid_schedule', OWNERS_SCHEDULE);
   if (request.keep_times === true && !isNew && sameTimes(known.definition, definition)) {
     replaceWork(core, known, definition);
     return answer(core, peer, 'scheduled', request.request_id, known);
