@@ -8,11 +8,11 @@
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
-import { LifeLock, LockedError, type OpenLockDatabase } from '@reelhost/daemon/life-lock';
-import { NativeModuleError } from '@reelhost/daemon/native-module';
+import { LifeLock, LockedError } from '@reelhost/daemon/life-lock';
 import { processMark } from '@reelhost/daemon/processes';
 import { askToStop } from '../../client/host/requests.js';
 import type { UpLog } from '../../client/state-dir/host-log.js';
+import { loadSqlite } from '../../client/state-dir/lock-database.js';
 import { isUpAlive, isUpIdentified, readUpStatus, type UpStatus } from '../../client/state-dir/status-file.js';
 import type { UpConfig } from '../../config/config.js';
 import { LOCAL_HOST } from '../../config/local-host-config.js';
@@ -60,16 +60,6 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
       // Another host is starting. Its status file will say whether it must make way.
       if (file === LOCAL_HOST || Date.now() > until) throw running(error.pid);
     }
-  }
-}
-
-async function loadSqlite(): Promise<OpenLockDatabase> {
-  try {
-    const { default: SQLite } = await import('better-sqlite3');
-    new SQLite(':memory:').close();
-    return (path) => new SQLite(path, { timeout: 0, fileMustExist: true });
-  } catch (cause) {
-    throw new CommandError(ExitCode.badConfig, new NativeModuleError(cause).message, { cause });
   }
 }
 

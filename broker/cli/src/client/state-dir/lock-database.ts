@@ -1,0 +1,15 @@
+/** Loads SQLite, whose file locks the kernel releases however their process ends. */
+import type { OpenLockDatabase } from '@reelhost/daemon/life-lock';
+import { NativeModuleError } from '@reelhost/daemon/native-module';
+import { CommandError, ExitCode } from '../../exit-codes.js';
+
+/** @throws CommandError badConfig if the native module cannot be loaded */
+export async function loadSqlite(): Promise<OpenLockDatabase> {
+  try {
+    const { default: SQLite } = await import('better-sqlite3');
+    new SQLite(':memory:').close();
+    return (path) => new SQLite(path, { timeout: 0, fileMustExist: true });
+  } catch (cause) {
+    throw new CommandError(ExitCode.badConfig, new NativeModuleError(cause).message, { cause });
+  }
+}
