@@ -64,7 +64,7 @@ export function withDistributionFlags(command: Command): Command {
       '--chunk <duration>',
       'encode in resumable chunks of this length, or off (presets: 60s for over 10 minutes)',
     ).argParser(parseChunkSec),
-    new Option('--gateway <url>', "encode on this gateway's runners").conflicts(['unchecked', 'dryRun']),
+    new Option('--gateway <url>', "encode on this gateway's runners").conflicts('unchecked'),
     new Option('--token-file <file>', 'with --gateway: its token (default: REELHOST_TOKEN, else that of "join")'),
     new Option('--ca-file <file>', 'with --gateway: the certificate of its private CA'),
     new Option('--org <name>', "with --gateway: use this organisation's runners"),

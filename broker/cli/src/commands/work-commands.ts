@@ -1,8 +1,10 @@
 /** The commands about work: what runs, what ran, and its end. */
 import { Option } from 'commander';
+import { usage } from '../exit-codes.js';
 import type { CancelOptions } from '../job-control/cancel.js';
 import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
+import { addExtensions, addPattern } from '../terminal/name-flags.js';
 import type { WatchOptions } from '../watch/setup.js';
 import type { CommandMaker, Places } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
@@ -20,7 +22,9 @@ export function declareWorkCommands(maker: CommandMaker): void {
     )
     .argument('[args...]', 'after "--": the command; the word ffmpeg is optional')
     .option('--preset <name>', 'use a preset (see: reelhost presets): --preset web-1080p in.mov [out.mp4]')
-    .addOption(new Option('--dry-run', 'with a preset: print the plan and encode nothing').conflicts('detach'))
+    .addOption(
+      new Option('--dry-run', 'with a preset: print the plan and encode nothing').conflicts(['detach', 'gateway']),
+    )
     .option('--allow-damaged', 'encode the readable part of a damaged input')
     .option('-y, --replace', 'overwrite an existing output')
     .option('--detach', 'print the id of the job and do not wait')
@@ -38,7 +42,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .hostCommand(
       'watch',
       'Encode each video that arrives in a folder, or run a task for each file.',
-      '  $ reelhost watch ~/inbox --out ~/done --preset web-1080p\n  $ reelhost watch ~/inbox --out ~/done -- -i {in} -c:v libx265 {out}.mkv\n  $ reelhost watch ~/inbox --task transcribe --ext wav,mp3',
+      '  $ reelhost watch ~/inbox --out ~/done --preset web-1080p\n  $ reelhost watch ~/inbox --out ~/done -- -i {in} -c:v libx265 {out}.mkv\n  $ reelhost watch ~/inbox --task transcribe --ext wav,mp3\n  $ reelhost watch /mnt/new/inbox --out /mnt/new/done --preset web-1080p --mark-done',
     )
     .argument('<folder>', 'the folder to watch')
     .argument('[args...]', 'after "--": an ffmpeg command; {in} is the video, {out} the result without extension')
@@ -50,17 +54,26 @@ export function declareWorkCommands(maker: CommandMaker): void {
       'only these extensions, such as pdf,txt (default: video and audio; with --task all)',
       addExtensions,
     )
+    .option('--exclude <pattern>', 'skip files and folders of this name, with * and ?; may be repeated', addPattern)
     .option('--preset <name>', 'use a preset (see: reelhost presets)')
     .option('--allow-damaged', 'encode the readable part of a damaged input')
     .option('--subfolders', 'include subfolders, and mirror them in the output')
     .option('--once', 'process the files that are there now, then exit')
     .option('--retry', 'try failed files again')
+    .option(
+      '--mark-done',
+      'record the files as done, run nothing and exit; with only a folder, for each [[watch]] of it',
+    )
+    .option('--dry-run', 'with --mark-done: list the files and mark none')
     .option('--no-backup', 'keep no backup of the old result when a file name returns')
     .option('--at-once <number>', 'how many files to process at once', parseCount, 1)
     .option('--settle <duration>', 'how long a file must stay unchanged (5s; network folders 60s)', parseDurationMs)
     .option('--json', 'print JSON lines; the default when the output is not a terminal')
     .addOption(new Option('--attached', 'use the host that runs, start none').hideHelp())
     .action(async (folder: string, words: string[], options: WatchOptions) => {
+      if (options.markDone === true)
+        return maker.end(await (await import('../watch/mark-done.js')).markDone({ folder, words, options }));
+      if (options.dryRun === true) throw usage('--dry-run needs --mark-done');
       maker.end(await (await import('../watch/watch.js')).watch(folder, words, options));
     });
   withJobFlags(withDistributionFlags(watch));
@@ -99,16 +112,4 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .action(async (ids: string[], options: CancelOptions) => {
       maker.end(await (await import('../job-control/cancel.js')).cancel(ids, options));
     });
-}
-
-function addExtensions(list: string, before: readonly string[] = []): string[] {
-  return [
-    ...before,
-    ...list.split(',').map((each) =>
-      each
-        .trim()
-        .toLowerCase()
-        .replace(/^\*?\./, ''),
-    ),
-  ];
 }

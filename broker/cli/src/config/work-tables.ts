@@ -4,6 +4,7 @@ import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { readStdinPlaceholder, STDIN_RULE, TASK_STOP_SIGNALS } from '@reelhost/daemon/internal';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
+import { patternProblem } from '../core/name-patterns.js';
 import { parseChunkSec } from '../terminal/flag-values.js';
 import { executorProblems, InputLimitKeys, Inputs, Labels, taskProblems } from './fleet-keys.js';
 import { EXECUTOR_NAMES } from './handover.js';
@@ -210,6 +211,11 @@ export const Commands = z.strictObject({
   cpu_priority: Process.shape.cpu_priority,
 });
 
+const NamePattern = Argument.superRefine((pattern, context) => {
+  const problem = patternProblem(pattern);
+  if (problem !== undefined) refuse(context, [], problem);
+});
+
 export const Watch = z
   .strictObject({
     folder: Argument.min(1),
@@ -221,6 +227,7 @@ export const Watch = z
     /** The task's arguments. */
     args: z.record(z.string(), z.unknown(), 'must be a table, such as { file = "{in}" }').optional(),
     ext: z.array(Argument.min(1)).min(1).optional(),
+    exclude: z.array(NamePattern, 'must be a list of patterns, such as ["Extras", "*-trailer.*"]').optional(),
     allow_damaged: z.boolean().default(false),
     chunk: z.string(CHUNK).refine(isChunk, CHUNK).optional(),
     ...Gateway.shape,

@@ -1,5 +1,4 @@
 /** Tracks which files of a watched folder need a job, and records how their jobs have ended. */
-import { join } from 'node:path';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { runningHost } from '../config/paths.js';
@@ -9,26 +8,16 @@ import { endOf } from '../wait/job-end.js';
 import { afterTaskFailure, type NextStep } from './after-failure.js';
 import { CurrentJobs } from './current-job.js';
 import { EncodeAttempts } from './encode-attempts.js';
-import { FileIdentities } from './file-identities.js';
-import {
-  isAsListed,
-  isFat,
-  isRemote,
-  SettleTracker,
-  scanFolder,
-  statFile,
-  type WatchedFile,
-  writtenNow,
-} from './folder.js';
-import { commandKey } from './identity.js';
+import type { FileIdentities } from './file-identities.js';
+import { isAsListed, SettleTracker, statFile, type WatchedFile, writtenNow } from './folder.js';
 import { outdatedCheck } from './listing-age.js';
-import { type Edit, type Memo, triesBefore, WatchMemory } from './memory.js';
-import { OldResults } from './old-results.js';
-import { OutNames, stemOf } from './out-names.js';
+import { type Edit, type Memo, triesBefore, type WatchMemory } from './memory.js';
+import type { OldResults } from './old-results.js';
+import { stemOf } from './out-names.js';
+import { Records } from './records.js';
 import { fingerprintsAfter, outputsOf, resultFingerprints } from './result-fingerprints.js';
 import { cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
-import { stateFilesOf } from './watch-state.js';
 
 export type Attempt = Omit<Memo, 'state'>;
 
@@ -60,8 +49,8 @@ export class Backlog {
   readonly currentJobs: CurrentJobs;
   readonly #settleTracker: SettleTracker;
   readonly #stateDir: string;
+  readonly #records: Records;
   readonly #memory: WatchMemory;
-  readonly #outNames: OutNames | undefined;
   readonly #identities: FileIdentities;
   readonly #encodes: EncodeAttempts;
   /** When a file may be tried again. The key identifies the file's version, see identity.ts. */
@@ -81,18 +70,20 @@ export class Backlog {
     private readonly setup: Setup,
     private readonly hold: (reason: string) => void,
   ) {
-    const { folder, out, feed, options } = setup;
+    const { options } = setup;
     this.#settleTracker = new SettleTracker(options.settle);
     this.#stateDir = runningHost(options).stateDir;
-    const { memory, outNames } = stateFilesOf(setup);
-    this.#memory = new WatchMemory(memory, options.retry === true);
-    this.#identities = new FileIdentities(commandKey(folder, out, feed.key), this.#memory);
+    this.#records = new Records(setup);
+    this.#memory = this.#records.memory;
+    this.#identities = this.#records.identities;
+    this.oldResults = this.#records.oldResults;
     this.#encodes = new EncodeAttempts(setup, this.#memory);
-    this.#outNames = feed.overwrites ? new OutNames(outNames) : undefined;
-    this.#outNames?.adopt(this.#memory.names().map((name) => ({ file: join(folder, name), name })));
-    this.oldResults = new OldResults(setup, this.#memory, this.#outNames, (file) => this.#identities.of(file));
     this.currentJobs = new CurrentJobs(setup, this.#memory, this.oldResults, this.#stateDir);
     this.oldResults.noteStart();
+  }
+
+  get hasRecords(): boolean {
+    return !this.#memory.isEmpty;
   }
 
   /** The time until the next scan is allowed. Scans are spaced out to limit their cost, see scan-pace.ts. */
@@ -182,16 +173,11 @@ export class Backlog {
    * @returns the milliseconds that the listing spent waiting for a CPU, see {@link cpuWait}
    */
   async #list(running: ReadonlySet<string>, slots: number): Promise<number> {
-    const { folder, out, options, reporter } = this.setup;
-    const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
+    const { options, reporter } = this.setup;
     this.#isOutdated = undefined;
     const listedAt = Date.now();
-    const found = scanFolder(folder, out, options.subfolders === true, extensions);
-    const { files, links, unnamed, skipped } = found;
-    // Check the file system at each listing, because a disk may be mounted on the folder or removed at any time.
-    const isShare = isRemote(folder);
-    this.#identities.noteListing(files, !isShare && !isFat(folder));
-    this.oldResults.noteListing(files, running);
+    const found = this.#records.list(running);
+    const { files, links, unnamed, skipped, isShare } = found;
     const advice = options.attached === true ? 'touch it to try again' : 'add --retry';
     const earlier = files
       .filter((file) => this.#memory.failedEarlier(file.name) && this.#isSettled(file))
@@ -222,7 +208,7 @@ export class Backlog {
 
   /** Returns the file's `{out}`, relative to the output folder. If a task uses `{out}`, this reserves the name. */
   outNameOf({ path, name, birth }: WatchedFile): string {
-    return this.#outNames?.claim(path, name, birth) ?? stemOf(name);
+    return this.#records.outNames?.claim(path, name, birth) ?? stemOf(name);
   }
 
   attemptAt(file: WatchedFile): Attempt {

@@ -17,6 +17,7 @@ import { dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { systemProgram } from '@reelhost/daemon/internal';
 import { markOf } from '@reelhost/daemon/local-run';
+import { nameMatcher } from '../core/name-patterns.js';
 import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
@@ -47,7 +48,7 @@ export interface Scan {
   readonly unnamed: readonly string[];
   /**
    * The entries that are skipped for any other reason, which the watch reports. It does not list those that are ignored
-   * silently: the output folder, sidecars (`isSidecar`) and system files (`isHousekeeping`).
+   * silently: the output folder, excluded names, sidecars (`isSidecar`) and system files (`isHousekeeping`).
    */
   readonly skipped: readonly Skipped[];
   /**
@@ -87,13 +88,19 @@ export function isFat(folder: string): boolean {
   return process.platform === 'linux' && FAT.has(statfsSync(folder).type);
 }
 
-/** Lists the watched folder. `except` is the output folder, which is left out if it lies inside. */
+/**
+ * Lists the watched folder.
+ * @param except the output folder, which is left out if it lies inside
+ * @param exclude the patterns of `--exclude`
+ */
 export function scanFolder(
   folder: string,
   except: string,
   withSubfolders: boolean,
   extensions?: readonly string[],
+  exclude: readonly string[] = [],
 ): Scan {
+  const isExcluded = nameMatcher(exclude);
   const files: WatchedFile[] = [];
   const links: string[] = [];
   const unnamed: string[] = [];
@@ -126,6 +133,7 @@ export function scanFolder(
   };
   const visit = (within: string, depth: number): void => {
     const found = readdirSync(join(folder, within), { withFileTypes: true });
+    // Include the excluded files here, so that their sidecars are still recognised.
     const stems = new Set(
       found
         .map(({ name }) => name)
@@ -135,7 +143,7 @@ export function scanFolder(
     const fileNames = new Set(found.filter((entry) => entry.isFile()).map(({ name }) => name));
     for (const entry of found) {
       const file = join(within, entry.name);
-      if (isHousekeeping(entry.name, entry.isDirectory())) continue;
+      if (isHousekeeping(entry.name, entry.isDirectory()) || isExcluded(entry.name)) continue;
       if (!entry.isDirectory() && isSidecar(entry.name, stems) && !hasExtension(entry.name, extensions ?? [])) continue;
       try {
         const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, fileNames, stems);

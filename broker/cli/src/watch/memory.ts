@@ -69,8 +69,15 @@ export interface Memo {
    *
    * Since 0.12.0, the watch stores false for a job that does not exist yet. A restarted watch would otherwise mistake
    * that job's success for one from before the file came back.
+   *
+   * `--mark-done` stores true if the name has gone, because the outputs may then belong to the file that has left.
    */
   readonly wasDone?: boolean | undefined;
+  /**
+   * True if `--mark-done` has recorded the file, and no job has run for its name. Such a record does not show whether the
+   * task edits its files. Since 0.15.0.
+   */
+  readonly neverRan?: boolean | undefined;
 }
 
 /** How often the file was tried since it last changed. */
@@ -117,11 +124,12 @@ export class WatchMemory {
 
   /**
    * @param retries whether failed files get another attempt
+   * @param isDryRun keeps all changes in memory, so that no file is written
    * @throws CommandError if the state has the format of a newer release
    */
-  constructor(file: string, retries: boolean) {
-    makePrivateFolder(dirname(file));
-    this.#file = new StateFile(file);
+  constructor(file: string, retries: boolean, isDryRun = false) {
+    if (!isDryRun) makePrivateFolder(dirname(file));
+    this.#file = new StateFile(file, isDryRun);
     const lines = this.#file.readLines();
     for (const line of lines) {
       const memo = parse(line);
@@ -153,6 +161,10 @@ export class WatchMemory {
   /** Whether any job has succeeded and left its file as it was. */
   get hasLeftAlone(): boolean {
     return this.#hasLeftAlone;
+  }
+
+  get isEmpty(): boolean {
+    return this.#memos.size === 0;
   }
 
   /** The latest record for this file name. */
@@ -218,7 +230,7 @@ export class WatchMemory {
     this.#memos.delete(memo.name);
     this.#memos.set(memo.name, memo);
     this.#hasOwnEdit ||= memo.edit?.isOwn === true;
-    this.#hasLeftAlone ||= memo.edit?.isUnusual ?? memo.state === 'done';
+    this.#hasLeftAlone ||= memo.edit?.isUnusual ?? (memo.state === 'done' && memo.neverRan !== true);
   }
 }
 

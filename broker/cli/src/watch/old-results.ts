@@ -110,7 +110,8 @@ export class OldResults {
     if (!knowsResults(this.setup)) return;
     const { folder } = this.setup;
     const listed = new Map(files.map((file) => [file.name, file]));
-    // Check an unlisted file with `stat`, because a listing omits files that are briefly empty or excluded by `--ext`.
+    // Check an unlisted file with `stat`, because a listing omits files that are briefly empty, or that `--ext` or
+    // `--exclude` leaves out.
     const hasLeft = (name: string): boolean => {
       const file = listed.get(name) ?? statFile(folder, name);
       // A file that is unreadable through a disk error counts as gone, which costs at most a needless backup.

@@ -73,7 +73,7 @@ function readRecord(file: string): string {
   }
 }
 
-function isEmptyFolder(path: string): boolean {
+export function isEmptyFolder(path: string): boolean {
   try {
     const folder = opendirSync(path);
     try {

@@ -10,7 +10,10 @@ import { extname, join } from 'node:path';
 import { appendDurably, fileErrorMessage } from '@reelhost/daemon/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** Assigns an `{out}` to a watched file. The path `file` is absolute, and `out` is relative to the output folder. */
+/**
+ * Assigns an `{out}` to a watched file. The path `file` is absolute, except in a {@link reservation}, and `out` is
+ * relative to the output folder.
+ */
 export interface Claim {
   readonly file: string;
   readonly out: string;
@@ -23,8 +26,12 @@ export class OutNames {
   readonly #taken = new Set<string>();
   #readBytes = 0;
 
-  constructor(private readonly claims: string) {
-    this.#readNewClaims();
+  /** @param isDryRun keeps new claims in memory, so that no file is written */
+  constructor(
+    private readonly claims: string,
+    private readonly isDryRun = false,
+  ) {
+    this.refresh();
   }
 
   /**
@@ -33,13 +40,10 @@ export class OutNames {
    */
   claim(file: string, name: string, birth?: string): string {
     for (;;) {
-      this.#readNewClaims();
+      this.refresh();
       const known = this.#byFile.get(file);
       if (known !== undefined) return known.out;
-      const stem = stemOf(name);
-      const longer = extname(name).length > 1 ? `${stem}-${extname(name).slice(1)}` : stem;
-      let out = this.#taken.has(keyOf(stem)) ? longer : stem;
-      for (let number = 2; this.#taken.has(keyOf(out)); number++) out = `${longer}-${number}`;
+      const out = firstFreeName(name, (each) => !this.isTaken(each));
       // Another watch may claim the name first, so the next iteration reads the claims to learn who won.
       this.#append([{ file, out, birth }]);
     }
@@ -50,9 +54,23 @@ export class OutNames {
    * several files would get the same `{out}`, only the first does.
    */
   adopt(files: readonly { readonly file: string; readonly name: string }[]): void {
-    this.#readNewClaims();
+    this.refresh();
     const claims = files.map(({ file, name }) => ({ file, out: stemOf(name) })).filter((claim) => this.#isFree(claim));
     if (claims.length > 0) this.#append(claims);
+  }
+
+  /** Stores several claims with one flush. Some may lose to another watch's, which `outOf` then shows. */
+  addAll(claims: readonly Claim[]): void {
+    this.#append(claims);
+    this.refresh();
+  }
+
+  outOf(file: string): string | undefined {
+    return this.#byFile.get(file)?.out;
+  }
+
+  isTaken(out: string): boolean {
+    return this.#taken.has(keyOf(out));
   }
 
   /** Lists the files within `folder` that have been given an `{out}`. The paths are relative to `folder`. */
@@ -66,11 +84,20 @@ export class OutNames {
   }
 
   #isFree({ file, out }: Claim): boolean {
-    return !this.#byFile.has(file) && !this.#taken.has(keyOf(out));
+    return !this.#byFile.has(file) && !this.isTaken(out);
+  }
+
+  #take(claims: readonly (Claim | undefined)[]): void {
+    for (const claim of claims) {
+      if (claim === undefined || !this.#isFree(claim)) continue;
+      this.#byFile.set(claim.file, claim);
+      this.#taken.add(keyOf(claim.out));
+    }
   }
 
   /** Begins each claim with a line break, because a kill may have truncated the last line. */
   #append(claims: readonly Claim[]): void {
+    if (this.isDryRun) return this.#take(claims);
     try {
       appendDurably(this.claims, claims.map((claim) => `\n${JSON.stringify(claim)}`).join(''));
     } catch (cause) {
@@ -78,7 +105,8 @@ export class OutNames {
     }
   }
 
-  #readNewClaims(): void {
+  /** Reads the claims that were stored since the last call, also by other watches. */
+  refresh(): void {
     if (!existsSync(this.claims)) return;
     const descriptor = openSync(this.claims, 'r');
     try {
@@ -88,11 +116,7 @@ export class OutNames {
       readSync(descriptor, bytes, 0, bytes.length, from);
       // The last line is read again next time, because it may be incomplete.
       this.#readBytes = from + Math.max(0, bytes.lastIndexOf('\n'));
-      for (const claim of bytes.toString().split('\n').map(parse)) {
-        if (claim === undefined || !this.#isFree(claim)) continue;
-        this.#byFile.set(claim.file, claim);
-        this.#taken.add(keyOf(claim.out));
-      }
+      this.#take(bytes.toString().split('\n').map(parse));
     } finally {
       closeSync(descriptor);
     }
@@ -103,8 +127,26 @@ export function stemOf(name: string): string {
   return name.slice(0, name.length - extname(name).length);
 }
 
+/** Returns `a-docx` for `a.docx`, and the name itself if it has no extension. */
+export function longerNameOf(name: string): string {
+  return extname(name).length > 1 ? `${stemOf(name)}-${extname(name).slice(1)}` : stemOf(name);
+}
+
+/** Returns the first free one of `a`, `a-docx`, `a-docx-2` and so on for `a.docx`. */
+export function firstFreeName(name: string, isFree: (out: string) => boolean): string {
+  const longer = longerNameOf(name);
+  let out = isFree(stemOf(name)) ? stemOf(name) : longer;
+  for (let number = 2; !isFree(out); number++) out = `${longer}-${number}`;
+  return out;
+}
+
+/** Returns a claim that keeps an `{out}` from every file. Its `file` is not absolute, so no watched file has it. */
+export function reservation(out: string): Claim {
+  return { file: `reserved:${out}`, out };
+}
+
 /** Normalises an `{out}` for comparison, because some file systems ignore case and Unicode normalisation. */
-function keyOf(out: string): string {
+export function keyOf(out: string): string {
   return out.normalize('NFC').toLowerCase();
 }
 

@@ -44,7 +44,27 @@ export type WatchEvent =
       readonly againInMs: number;
     }
   | { readonly event: 'idle'; readonly done: number; readonly failed: number; readonly skipped: number }
-  | { readonly event: 'ends'; readonly running: number };
+  | { readonly event: 'ends'; readonly running: number }
+  | { readonly event: 'markable'; readonly file: string }
+  | {
+      readonly event: 'marked';
+      readonly folder: string;
+      readonly out: string;
+      readonly command: string;
+      /** How many files `--mark-done` has recorded as done, or would with `dryRun`. */
+      readonly marked: number;
+      readonly skipped: number;
+      readonly dryRun: boolean;
+    };
+
+/** The events that a terminal shows without a timestamp. */
+const UNTIMED: ReadonlySet<WatchEvent['event']> = new Set(['watching', 'ends', 'markable', 'marked']);
+
+/** Returns the reporter that suits these flags and the standard output. */
+export function reporterFor({ attached, json }: { readonly attached?: boolean; readonly json?: boolean }): Reporter {
+  if (attached === true) return new Reporter('up');
+  return new Reporter(process.stdout.isTTY === true && json !== true ? 'terminal' : 'program');
+}
 
 export class Reporter {
   #line: ProgressLine | undefined;
@@ -62,7 +82,7 @@ export class Reporter {
     }
     this.#line?.clear();
     const text = formatEvent(event, this.listener === 'up');
-    if (this.listener === 'up' || event.event === 'watching' || event.event === 'ends') print(text);
+    if (this.listener === 'up' || UNTIMED.has(event.event)) print(text);
     else print(`${new Date().toTimeString().slice(0, 5)}  ${text}`);
     if (!('notices' in event)) return;
     for (const { message } of event.notices)
@@ -136,5 +156,12 @@ function formatEvent(event: WatchEvent, isOfHost: boolean): string {
     }
     case 'ends':
       return event.running === 0 ? 'stopped watching' : 'stopped watching; running jobs continue: reelhost jobs';
+    case 'markable':
+      return event.file;
+    case 'marked': {
+      const files = `${event.marked} ${event.marked === 1 ? 'file' : 'files'}`;
+      const skipped = event.skipped === 0 ? '' : `, ${event.skipped} skipped`;
+      return `${event.dryRun ? 'would mark' : 'marked'} ${files} as done${skipped}: ${event.folder}, ${event.command}`;
+    }
   }
 }

@@ -7,21 +7,30 @@ import { isSameFile } from '@reelhost/chunked/internal';
 import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Feed, FeedFlags } from './feed.js';
-import { FolderPresence } from './folder-presence.js';
+import { FolderPresence, type WatchPaths } from './folder-presence.js';
 import type { Reporter } from './reporter.js';
 import { noteAllGone } from './watch-state.js';
 
 /** The options of `watch`. */
 export interface WatchOptions extends FeedFlags {
   readonly ext?: readonly string[];
+  readonly exclude?: readonly string[];
   readonly subfolders?: boolean;
   readonly once?: boolean;
   readonly retry?: boolean;
+  readonly markDone?: boolean;
   readonly backup?: boolean;
   readonly atOnce: number;
   readonly settle?: number;
   readonly attached?: boolean;
   readonly json?: boolean;
+}
+
+/** A command line of `watch`. `words` is an ffmpeg command, or empty. */
+export interface WatchArguments {
+  readonly folder: string;
+  readonly words: readonly string[];
+  readonly options: WatchOptions;
 }
 
 /** The folders, options and dependencies of a watch. */
@@ -52,12 +61,9 @@ const MAX_LINKS = 40;
 export async function resolvePaths(
   folder: string,
   { feed, options, reporter }: Omit<Setup, 'folder' | 'out'>,
-): Promise<{ folder: string; out: string }> {
+): Promise<WatchPaths> {
   const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
-  const currentPaths = (): { folder: string; out: string } => ({
-    folder: expectedPath(from),
-    out: options.out === undefined ? '' : expectedPath(to),
-  });
+  const currentPaths = (): WatchPaths => expectedPaths(folder, options);
   const presence = new FolderPresence(options);
   let wasMissing = false;
   for (let reported = ''; ; await wait(RETRY_MS)) {
@@ -76,17 +82,26 @@ export async function resolvePaths(
   // Record again that all watched files were missing. The state file is named after the folders' real paths, which a
   // symbolic link on the newly mounted disk may have changed.
   if (wasMissing) noteAllGone({ ...paths, feed, options });
-  if (paths.out !== '' && isSameFile(paths.folder, paths.out)) {
-    throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
-  }
+  requireOwnOut(paths);
   return paths;
+}
+
+/** @throws CommandError usage */
+export function requireOwnOut({ folder, out }: WatchPaths): void {
+  if (out !== '' && isSameFile(folder, out))
+    throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
+}
+
+/** Returns the real paths of both folders, whether or not they exist. Creates and records nothing. */
+export function expectedPaths(folder: string, { out }: Pick<WatchOptions, 'out'>): WatchPaths {
+  return { folder: expectedPath(expandHome(folder)), out: out === undefined ? '' : expectedPath(expandHome(out)) };
 }
 
 /**
  * Returns the real path that the folder has, or will have once it exists. Dangling symbolic links are followed too,
  * because they may lead to a disk that is not mounted yet.
  */
-function expectedPath(path: string): string {
+export function expectedPath(path: string): string {
   let [existing, rest, links] = [path, '', 0];
   while (!existsSync(existing)) {
     const target = links < MAX_LINKS ? linkTarget(existing) : undefined;

@@ -17,7 +17,11 @@ export class StateFile {
    */
   #expected: Fingerprint | undefined;
 
-  constructor(private readonly path: string) {
+  /** @param isDryRun whether writes are dropped */
+  constructor(
+    private readonly path: string,
+    private readonly isDryRun = false,
+  ) {
     this.#expected = this.#fingerprint();
   }
 
@@ -33,6 +37,7 @@ export class StateFile {
   }
 
   append(text: string): void {
+    if (this.isDryRun) return;
     const before = this.hasOnlyOwnChanges() ? this.#expected : undefined;
     this.#expected = undefined;
     appendDurably(this.path, text);
@@ -44,6 +49,7 @@ export class StateFile {
   }
 
   replace(text: string): void {
+    if (this.isDryRun) return;
     this.#expected = undefined;
     writeWhole(this.path, text);
     const after = this.#fingerprint();

@@ -15,10 +15,12 @@ interface Watch {
   readonly options: PathOptions;
 }
 
-export function stateFilesOf({ folder, out, feed, options }: Watch): { memory: string; outNames: string } {
+export function stateFilesOf({ folder, out, feed, options }: Watch): Record<'memory' | 'lock' | 'outNames', string> {
   const state = stateFolderOf(options);
+  const own = join(state, digest(commandKey(folder, out, feed.key)));
   return {
-    memory: join(state, `${digest(commandKey(folder, out, feed.key))}.jsonl`),
+    memory: `${own}.jsonl`,
+    lock: `${own}.lock`,
     outNames: join(state, `${digest(out)}.names`),
   };
 }

@@ -31,13 +31,15 @@ import { type Attempt, Backlog, type Work } from './backlog.js';
 import { UnrecordedJobError } from './current-job.js';
 import { type Arrival, feedOf } from './feed.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce, wasDone } from './file-job.js';
+import { printFirstRunHint } from './first-run-hint.js';
 import type { WatchedFile } from './folder.js';
 import { FolderPresence } from './folder-presence.js';
 import { jobIdOf } from './identity.js';
 import { mountPoints } from './out-mount.js';
 import { stemOf } from './out-names.js';
-import { Reporter } from './reporter.js';
+import { reporterFor } from './reporter.js';
 import { RETRY_MS, resolvePaths, type Setup, type WatchOptions } from './setup.js';
+import { lockForWatch } from './watch-lock.js';
 
 const POLL_MS = 2_000;
 /** How long all files wait after a failure that the file did not cause. */
@@ -53,15 +55,16 @@ const UNCONFINED = '/sandbox';
  */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const feed = feedOf(words, { ...options, wait: options.once });
-  const isSeen = process.stdout.isTTY === true && options.json !== true;
-  const reporter = new Reporter(options.attached === true ? 'up' : isSeen ? 'terminal' : 'program');
+  const reporter = reporterFor(options);
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
   const paths = await resolvePaths(folder, { feed, options, reporter });
-  const watcher = new Watcher({ ...paths, feed, options, reporter });
+  const setup = { ...paths, feed, options, reporter };
+  const unlock = await lockForWatch(setup);
+  const watcher = new Watcher(setup);
   const endSignals = onStopSignal(() => watcher.stop());
   reporter.report({ event: 'watching', ...paths, command: feed.title });
-  return watcher.run().finally(endSignals);
+  return watcher.run().finally(endSignals).finally(unlock);
 }
 
 class Watcher {
@@ -76,6 +79,7 @@ class Watcher {
   #isStopped = false;
   readonly #stopping = new AbortController();
   #isOpening = false;
+  #hasBegun = false;
   /**
    * The error that ends a deadlocked watch, which is detected only under `--once`. A deadlock occurs if the watch runs
    * inside a job, and a file's job cannot start until that outer job ends. The file's job stays queued.
@@ -201,6 +205,8 @@ class Watcher {
         if (!(await this.#backUp(client, memo, arrival))) return;
         memo = { ...memo, displaces: undefined };
       }
+      if (!this.#hasBegun && !this.#backlog.hasRecords) printFirstRunHint(this.setup);
+      this.#hasBegun = true;
       await this.#backlog.currentJobs.expect(client, memo, retried?.jobId ?? id);
       const job = retried ?? (await submitOnce(client, feed, arrival));
       reporter.forget(HELD);

@@ -78,6 +78,14 @@ it('settle_sec is the --settle of a watch', () => {
     expect(() => checkConfig(text + wrong, places)).toThrow('watch[0].settle_sec');
 });
 
+it('exclude gives a watch its patterns, and refuses one that could never match', () => {
+  const text = '[[watch]]\nfolder = "in"\nout = "/o"\npreset = "audio"\nexclude = ';
+  const plan = planParts(checkConfig(`${text}["a,b", "-*"]`, places), 'info', {}).at(-1);
+  expect(plan?.args).toEqual(expect.arrayContaining(['--exclude=a,b', '--exclude=-*']));
+  for (const wrong of ['[""]', '["a/b"]', '"Extras"'])
+    expect(() => checkConfig(text + wrong, places)).toThrow('watch[0].exclude');
+});
+
 it('backup = false turns off the backups of a watch, and the replace of its task does not', () => {
   const task = '[[task]]\nname = "t"\ncommand = ["cp", "{file}", "{out}"]\nsandbox = true\nreplace = true\n';
   const isOff = (key: string) =>

@@ -80,6 +80,7 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
   return withOwnNames(parts);
 }
 
+/** A key that chooses files or identifies the watch also belongs in watch/configured-watches.ts. */
 function watchWords(watch: WatchConfig): string[] {
   return [
     ...flag('--out', watch.out),
@@ -98,6 +99,8 @@ function watchWords(watch: WatchConfig): string[] {
     ...flag('--task', watch.task),
     ...flag('--args', watch.args && JSON.stringify(watch.args)),
     ...flag('--ext', watch.ext?.join(',')),
+    // A pattern may begin with a dash, so it is joined to its flag.
+    ...(watch.exclude ?? []).map((pattern) => `--exclude=${pattern}`),
     ...flag('--priority', watch.priority),
     ...Object.entries(watch.uses).flatMap(([name, count]) => flag('--uses', `${name}=${count}`)),
     '--',

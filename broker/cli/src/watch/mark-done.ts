@@ -1,0 +1,147 @@
+/**
+ * Runs `reelhost watch --mark-done`, which records as done each file that the watch would take. It starts no host, and
+ * changes no watched file and no result.
+ *
+ * Order of events: all watches are locked → each listing records the files that have gone or were exchanged → the files
+ * of tasks get their `{out}` → the marks are stored. So a killed run can be repeated, and leaves no mark without the
+ * records that protect other files' results.
+ */
+import { fileErrorMessage } from '@reelhost/daemon/internal';
+import { isFolder } from '../config/paths.js';
+import { CommandError, ExitCode, usage } from '../exit-codes.js';
+import { remark } from '../terminal/terminal.js';
+import { configuredWatches } from './configured-watches.js';
+import { feedOf } from './feed.js';
+import type { WatchedFile } from './folder.js';
+import { claimForMarks, longerResults } from './marked-names.js';
+import type { Memo } from './memory.js';
+import { stemOf } from './out-names.js';
+import { Records } from './records.js';
+import { reporterFor } from './reporter.js';
+import { ResultNames } from './result-names.js';
+import { expectedPaths, knowsResults, requireOwnOut, resolvePaths, type Setup, type WatchArguments } from './setup.js';
+import { lockForMarks, type Release } from './watch-lock.js';
+import { stateFilesOf } from './watch-state.js';
+
+/** The flags that describe a watch. Without any of them, the folder's `[[watch]]` tables do. */
+const WATCH_FLAGS = ['out', 'preset', 'task', 'args', 'ext', 'exclude', 'subfolders'] as const;
+
+/** What is to be marked for one watch. */
+interface Plan {
+  readonly setup: Setup;
+  readonly records: Records;
+  readonly results: ResultNames;
+  readonly files: readonly WatchedFile[];
+  /** The files whose record shows a failed or unfinished job. */
+  readonly skipped: readonly WatchedFile[];
+}
+
+/** @throws CommandError */
+export async function markDone({
+  folder,
+  words,
+  options: { dryRun = false, ...flags },
+}: WatchArguments): Promise<number> {
+  // `--retry` is for the watch that follows. Here it would turn the records of failed jobs into unfinished ones.
+  const options = { ...flags, retry: false, attached: false };
+  const isDescribed = words.length > 0 || WATCH_FLAGS.some((flag) => options[flag] !== undefined);
+  const watches = isDescribed ? [{ folder, words, options }] : await configuredWatches(folder, options);
+  const setups: Setup[] = [];
+  for (const each of watches) setups.push(await setupOf(each, dryRun));
+  const locks = new Map<string, Release>();
+  try {
+    for (const setup of dryRun ? [] : setups) {
+      const { lock } = stateFilesOf(setup);
+      if (!locks.has(lock)) locks.set(lock, await lockForMarks(setup));
+    }
+    const plans = setups.map((setup) => planOf(setup, dryRun));
+    for (const plan of plans) claimOutNames(plan, plans);
+    for (const plan of plans) mark(plan, dryRun);
+  } finally {
+    for (const release of locks.values()) release();
+  }
+  return ExitCode.done;
+}
+
+async function setupOf({ folder, words, options }: WatchArguments, isDryRun: boolean): Promise<Setup> {
+  const parts = { feed: feedOf(words, options), options, reporter: reporterFor(options) };
+  if (!isDryRun) return { ...parts, ...(await resolvePaths(folder, parts)) };
+  // A dry run must neither create the output folder nor record that the watched folder is missing.
+  const paths = expectedPaths(folder, options);
+  if (!isFolder(paths.folder)) throw usage(`${paths.folder} is not a folder; create it first`);
+  requireOwnOut(paths);
+  return { ...parts, ...paths };
+}
+
+function planOf(setup: Setup, isDryRun: boolean): Plan {
+  const records = new Records(setup, isDryRun);
+  const files: WatchedFile[] = [];
+  const skipped: WatchedFile[] = [];
+  for (const file of records.list([]).files.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const memo = records.memory.of(file.name);
+    if (memo !== undefined && memo.state !== 'done') skipped.push(file);
+    else if (memo?.identity !== records.identities.of(file)) files.push(file);
+  }
+  return { setup, records, results: new ResultNames(setup.out), files, skipped };
+}
+
+/** Includes the files of the other tasks with this output folder, because they compete for the same names. */
+function claimOutNames({ setup, records: { outNames }, results }: Plan, all: readonly Plan[]): void {
+  if (outNames === undefined) return;
+  const files = all.flatMap((plan) => (plan.setup.feed.overwrites && plan.setup.out === setup.out ? plan.files : []));
+  outNames.refresh();
+  claimForMarks(files, outNames, results);
+}
+
+function mark(plan: Plan, dryRun: boolean): void {
+  const { setup, records, files, skipped } = plan;
+  const { folder, out, feed, reporter } = setup;
+  const remarks = [
+    ...(knowsResults(setup) ? files.flatMap(({ name, path }) => missingResultWarning(name, path, plan) ?? []) : []),
+    ...skipped.map(({ name }) => `note: ${name} is not marked, because its last job has failed or is unfinished`),
+  ];
+  try {
+    if (files.length > 0) records.memory.addAll(files.map((file) => memoOf(file, records)));
+  } catch (cause) {
+    const problem = `cannot write ${stateFilesOf(setup).memory}: ${fileErrorMessage(cause)}`;
+    throw new CommandError(ExitCode.unhealthy, `${problem}; check that disk, and mark again`, { cause });
+  }
+  for (const { name } of dryRun ? files : []) reporter.report({ event: 'markable', file: name });
+  for (const line of remarks) remark(line);
+  const counts = { marked: files.length, skipped: skipped.length };
+  reporter.report({ event: 'marked', folder, out, command: feed.title, ...counts, dryRun });
+}
+
+function missingResultWarning(name: string, path: string, { setup, records, results }: Plan): string | undefined {
+  const outName = records.outNames?.outOf(path) ?? stemOf(name);
+  if (results.has(outName)) return undefined;
+  const isInDoubt = outName !== stemOf(name) && (results.has(stemOf(name)) || longerResults(name, results).length > 0);
+  return isInDoubt
+    ? `warning: ${name} has no result under its {out}, ${outName}; those with a similar name may be another file's, and stay`
+    : `warning: ${name} has no result in ${setup.out}; once it is marked, it gets a job only if you save or touch it`;
+}
+
+/** Keeps what the file's earlier record knows about its results and about the task. */
+function memoOf(file: WatchedFile, { memory, identities }: Records): Memo {
+  const { name, birth, inode, mark } = file;
+  const known = memory.of(name);
+  const now = Date.now();
+  return {
+    name,
+    identity: identities.of(file),
+    birth,
+    inode,
+    mark,
+    begunAt: now,
+    state: 'done',
+    attempt: 0,
+    // All existing jobs are for earlier versions, so a version that is restored later must not find its old job.
+    supersededUpTo: Math.max(now, known?.supersededUpTo ?? 0),
+    results: known?.results ?? [],
+    inherited: known?.inherited,
+    edit: known?.edit,
+    // No job has replaced the results of the file that has gone, so their backup stays due.
+    wasDone: memory.hasGone(name) ? true : undefined,
+    neverRan: known === undefined ? true : known.neverRan,
+  };
+}
