@@ -78,7 +78,8 @@ it('counts a batch of ends in one push, without ops, parts and earlier jobs', ()
   h.ask('cancel', { job_id: h.submit('unserved', {}, { session_id: 's' }) });
   h.pass(250);
   const ends = h.take(watcher, 'jobs_ended');
-  expect(ends).toMatchObject({ done: 0, failed: 100, cancelled: 1, job_ids: { length: 32 }, session_ids: [] });
+  expect(ends).toMatchObject({ done: 0, failed: 100, cancelled: 1, job_ids: { length: 33 }, session_ids: [] });
+  expect(ends.job_ids).toContain(root);
   h.pass(60_000);
   expect(h.has(watcher, 'jobs_ended')).toBe(false);
 });

@@ -46,7 +46,7 @@ export interface EndedJobs {
   readonly done: number;
   readonly failed: number;
   readonly cancelled: number;
-  /** The first of these jobs, and the first that failed. */
+  /** The first 32 jobs of each of these counts. Up to 0.14.0: the first 32 of all, and the first that failed. */
   readonly job_ids: readonly string[];
   /** Closed sessions. The numbers do not include them. */
   readonly session_ids: readonly string[];

@@ -9,6 +9,7 @@ import type { Session } from '../model/session.js';
 import { type Core, push, type RequestOf, reply } from '../state.js';
 
 const PUSH_INTERVAL_MS = 250;
+/** For each outcome, so that many successes do not hide the ids of a few failures. */
 const MAX_LISTED_JOBS = 32;
 const MAX_LISTED_SESSIONS = 1_024;
 /**
@@ -61,7 +62,7 @@ function countJob(core: Core, peer: Peer, job: Job): void {
   if (definition.sessionId !== null || wholeOfQueue(definition.queue) !== undefined) return;
   const ends = openTally(core, peer);
   const outcome = state === 'cancelled' ? state : failure === null ? 'done' : 'failed';
-  if (ends.job_ids.length < MAX_LISTED_JOBS || (outcome === 'failed' && ends.failed === 0)) ends.job_ids.push(id);
+  if (ends[outcome] < MAX_LISTED_JOBS) ends.job_ids.push(id);
   ends[outcome]++;
   if (isSkipped(job)) ends.skipped++;
   ends.last_ended_at = Math.max(ends.last_ended_at, completedAt ?? 0);
