@@ -23,6 +23,7 @@ import type { Reply, UpChanges, UpRequest } from '../broker/cli/src/client/host/
 import type { UpStatus } from '../broker/cli/src/client/state-dir/status-file.js';
 import type { PairingRecord } from '../broker/cli/src/join/pairing-record.js';
 import type { AnnouncedEnds } from '../broker/cli/src/up/notify/announced-ends.js';
+import type { CountedEnds } from '../broker/cli/src/up/notify/counted-ends.js';
 import type { StoredLine } from '../broker/cli/src/watch/memory.js';
 import type { Claim } from '../broker/cli/src/watch/out-names.js';
 import type { Hold, JobError, Schedule, Session, StepRecord, StoredExecution } from '../broker/src/core/index.js';
@@ -93,6 +94,7 @@ export interface StoredTypes {
   'up/policy': HostPolicy;
   'up/guest': GuestStatusFile;
   'up/announced': AnnouncedEnds;
+  'up/counted': CountedEnds;
   'cli/pairing': PairingRecord;
 
   'chunks/finished': ChunkRecord;

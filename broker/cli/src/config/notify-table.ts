@@ -1,9 +1,18 @@
-/** The table `[notify]`: a program that runs when a job ends. docs/reference/configuration.md, Notifications */
+/** The table `[notify]`: a program that announces what has happened. docs/reference/configuration.md, Notifications */
 import { nearest } from '@reelhost/daemon/nearest';
 import { z } from 'zod';
+import { END_STATES, NOTICE_STATES } from '../core/notices.js';
 
 const NAMES = ['id', 'state', 'what'];
 const EXAMPLE = 'must be a list of words, such as ["notify-send", "{state}", "{what}"]';
+const ON_EXAMPLE = 'must be a list, such as ["failed", "idle"]';
+
+const NoticeState = z.enum(NOTICE_STATES, {
+  error: ({ input }) => {
+    const meant = typeof input === 'string' ? nearest(input.toLowerCase(), NOTICE_STATES) : undefined;
+    return `must be one of ${NOTICE_STATES.join(', ')}${meant === undefined ? '' : `; did you mean "${meant}"?`}`;
+  },
+});
 
 export const NotifyTable = z.strictObject({
   command: z
@@ -21,6 +30,7 @@ export const NotifyTable = z.strictObject({
           add(`{${name}} is not a placeholder; write {${meant}}`);
       }
     }),
+  on: z.array(NoticeState, { error: ON_EXAMPLE }).default([...END_STATES]),
   /** Notifications that may follow each other at once. */
   burst: z.int().min(1).max(30).default(5),
   /** After a burst, the time until the next one is allowed. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { commandName, encodeName, NoticeQueue, noticeArguments } from './notices.js';
+import { commandName, encodeName, NoticeQueue, nextWanted, noticeArguments, wantedEnds } from './notices.js';
 
 const end = (id, state = 'done') => ({ id, state, what: 'make' });
 
@@ -30,6 +30,30 @@ it('announces every end exactly once, within its rate', () => {
     expect(announced).toBe(ended);
   });
   fc.assert(property, { seed: 1 });
+});
+
+it('forgets the waiting ends that a new `on` leaves out', () => {
+  const queue = new NoticeQueue({ burst: 3, intervalMs: 1_000 });
+  queue.add([end('a'), end('b', 'failed')], { done: 500, failed: 0, cancelled: 0 });
+  queue.keep(['failed', 'idle']);
+  expect([queue.take(0), queue.take(0)]).toEqual([end('b', 'failed'), undefined]);
+});
+
+it('leaves out an end that `on` lacked when it happened, but no end after the clock was set back', () => {
+  const wanted = nextWanted(nextWanted(undefined, ['failed', 'cancelled'], 10), ['done', 'failed', 'idle'], 100);
+  expect(wanted).toEqual({ done: 100, failed: 0 });
+  const [early, late, failed] = [
+    { ...end('a'), endedAt: 99 },
+    { ...end('b'), endedAt: 100 },
+    { ...end('c', 'failed'), endedAt: 5 },
+  ];
+  const unlisted = { done: 7, failed: 8, cancelled: 9 };
+  expect(wantedEnds({ notices: [early, late, failed, end('d', 'cancelled')], unlisted }, wanted, 200)).toEqual({
+    notices: [late, failed],
+    unlisted: { done: 0, failed: 8, cancelled: 0 },
+  });
+  expect(wantedEnds({ notices: [late], unlisted }, wanted, 200).unlisted.done).toBe(7);
+  expect(wantedEnds({ notices: [early], unlisted }, wanted, 99).notices).toEqual([early]);
 });
 
 it.each([

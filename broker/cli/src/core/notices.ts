@@ -3,17 +3,46 @@
  * their own become one summary. It holds a bounded number of ends, however many jobs finish.
  */
 
-export type EndState = 'done' | 'failed' | 'cancelled';
+export const END_STATES = ['done', 'failed', 'cancelled'] as const;
+/** The words of `on`, and the values of `{state}`. */
+export const NOTICE_STATES = [...END_STATES, 'idle', 'unhealthy'] as const;
+
+export type EndState = (typeof END_STATES)[number];
+export type NoticeState = (typeof NOTICE_STATES)[number];
 export type EndCounts = Readonly<Record<EndState, number>>;
 
 /** The values of the placeholders. */
 export interface Notice {
   readonly id: string;
-  readonly state: EndState;
+  readonly state: NoticeState;
   readonly what: string;
+}
+
+/** The notice of one job's end, or a summary of several. */
+export interface EndNotice extends Notice {
+  readonly state: EndState;
   /** Tells this end from another one of a retried job. A summary has none. */
   readonly key?: string;
+  /** UTC ms. A summary has none. */
+  readonly endedAt?: number;
 }
+
+/** The ends that the broker has reported at once. */
+export interface Ends {
+  readonly notices: readonly EndNotice[];
+  /** Counts further ends, of which nothing else is known. */
+  readonly unlisted: EndCounts;
+}
+
+/** All that a summary needs to know of any number of ends. */
+export interface EndTally {
+  readonly counts: EndCounts;
+  /** The first job in each state. */
+  readonly firstIds: Readonly<Partial<Record<EndState, string>>>;
+}
+
+/** Since when, in UTC ms, `on` has had each state without a break. A state that `on` lacks is absent. */
+export type WantedSince = Readonly<Partial<Record<EndState, number>>>;
 
 export interface NoticeLimits {
   readonly burst: number;
@@ -24,12 +53,12 @@ export interface NoticeLimits {
 const WORST_FIRST: readonly EndState[] = ['failed', 'cancelled', 'done'];
 const MAX_VALUE_CHARS = 120;
 
+export const NO_ENDS: EndTally = { counts: { done: 0, failed: 0, cancelled: 0 }, firstIds: {} };
+
 export class NoticeQueue {
   /** The oldest ends. */
-  #listed: Notice[] = [];
-  #counts = { done: 0, failed: 0, cancelled: 0 };
-  /** The first job in each state. */
-  #firstIds: Partial<Record<EndState, string>> = {};
+  #listed: EndNotice[] = [];
+  #tally = NO_ENDS;
   /** When the bucket is full again. */
   #fullAt = Number.NEGATIVE_INFINITY;
 
@@ -43,55 +72,98 @@ export class NoticeQueue {
   }
 
   /** `unlisted` counts further ends, of which nothing else is known. */
-  add(notices: readonly Notice[], unlisted?: EndCounts): void {
-    for (const notice of notices) {
-      if (this.#listed.length < this.limits.burst) this.#listed.push(notice);
-      this.#counts[notice.state] += 1;
-      this.#firstIds[notice.state] ??= notice.id;
-    }
-    for (const state of WORST_FIRST) this.#counts[state] += unlisted?.[state] ?? 0;
+  add(notices: readonly EndNotice[], unlisted: EndCounts = NO_ENDS.counts): void {
+    for (const notice of notices) if (this.#listed.length < this.limits.burst) this.#listed.push(notice);
+    this.#tally = withEnds(this.#tally, { notices, unlisted });
+  }
+
+  /** Forgets the waiting ends of all other states. */
+  keep(states: readonly NoticeState[]): void {
+    const { counts, firstIds } = this.#tally;
+    this.#listed = this.#listed.filter(({ state }) => states.includes(state));
+    this.#tally = {
+      counts: countsOf((state) => (states.includes(state) ? counts[state] : 0)),
+      firstIds: Object.fromEntries(Object.entries(firstIds).filter(([name]) => states.some((state) => state === name))),
+    };
   }
 
   /** Milliseconds until {@link take} is due. Null: nothing waits. */
   dueIn(now: number): number | null {
     const { burst, intervalMs } = this.limits;
-    return this.#total === 0 ? null : Math.max(0, this.#fullAt - (burst - 1) * intervalMs - now);
+    return totalOf(this.#tally) === 0 ? null : Math.max(0, this.#fullAt - (burst - 1) * intervalMs - now);
   }
 
   /** The next notice, or a summary of all if the tokens do not suffice for each. */
-  take(now: number): Notice | undefined {
+  take(now: number): EndNotice | undefined {
     const { burst, intervalMs } = this.limits;
-    const total = this.#total;
+    const total = totalOf(this.#tally);
     if (total === 0) return undefined;
     const tokens = Math.max(1, Math.floor(burst - Math.max(0, this.#fullAt - now) / intervalMs));
     this.#fullAt = Math.max(this.#fullAt, now) + intervalMs;
     const [first, ...rest] = this.#listed;
     const isSingle = total <= tokens && total === this.#listed.length;
-    const notice = isSingle ? first : this.#summary();
+    const notice = isSingle ? first : summaryOf(this.#tally);
     this.clear();
     if (isSingle) this.add(rest);
     return notice;
   }
 
   clear(): void {
-    [this.#listed, this.#counts, this.#firstIds] = [[], { done: 0, failed: 0, cancelled: 0 }, {}];
+    [this.#listed, this.#tally] = [[], NO_ENDS];
   }
 
   /** Makes the next {@link take} return all that waits. */
   exhaust(now: number): void {
     this.#fullAt = now + this.limits.burst * this.limits.intervalMs;
   }
+}
 
-  get #total(): number {
-    return this.#counts.done + this.#counts.failed + this.#counts.cancelled;
-  }
+export function countsOf(count: (state: EndState) => number): EndCounts {
+  return { done: count('done'), failed: count('failed'), cancelled: count('cancelled') };
+}
 
-  #summary(): Notice {
-    const state = WORST_FIRST.find((each) => this.#counts[each] > 0) ?? 'done';
-    const parts = Object.entries(this.#counts).flatMap(([name, count]) => (count === 0 ? [] : `${count} ${name}`));
-    const id = this.#firstIds[state] ?? this.#listed[0]?.id ?? 'unknown';
-    return { id, state, what: `${this.#total} ${this.#total === 1 ? 'job' : 'jobs'}: ${parts.join(', ')}` };
+export function withEnds(tally: EndTally, { notices, unlisted }: Ends): EndTally {
+  const counts = { ...countsOf((state) => tally.counts[state] + unlisted[state]) };
+  const firstIds = { ...tally.firstIds };
+  for (const { id, state } of notices) {
+    counts[state] += 1;
+    firstIds[state] ??= id;
   }
+  return { counts, firstIds };
+}
+
+export function totalOf({ counts }: EndTally): number {
+  return counts.done + counts.failed + counts.cancelled;
+}
+
+export function summaryOf(tally: EndTally): EndNotice {
+  const { counts, firstIds } = tally;
+  const total = totalOf(tally);
+  const state = WORST_FIRST.find((each) => counts[each] > 0) ?? 'done';
+  const parts = END_STATES.flatMap((each) => (counts[each] === 0 ? [] : `${counts[each]} ${each}`));
+  const id = firstIds[state] ?? Object.values(firstIds)[0] ?? 'unknown';
+  return { id, state, what: `${total} ${total === 1 ? 'job' : 'jobs'}: ${parts.join(', ')}` };
+}
+
+/** Applies a new `on` at `now` (UTC ms). Without `before`, no end has been left out so far. */
+export function nextWanted(before: WantedSince | undefined, on: readonly NoticeState[], now: number): WantedSince {
+  const states = END_STATES.filter((state) => on.includes(state));
+  return Object.fromEntries(states.map((state) => [state, before === undefined ? 0 : (before[state] ?? now)]));
+}
+
+/** Leaves out the ends whose state `on` lacks, or lacked when they happened. `now` is in UTC ms. */
+export function wantedEnds({ notices, unlisted }: Ends, wanted: WantedSince, now: number): Ends {
+  const isLeftOut = ({ state, endedAt = now }: EndNotice): boolean => {
+    const since = wanted[state];
+    // A time in the future means that the clock was set back, which must not silence new ends.
+    return since === undefined || (endedAt < since && since <= now);
+  };
+  // Unlisted ends have no time, so they share the fate of the listed ones of their state.
+  const leftOut = new Set(notices.filter(isLeftOut).map(({ state }) => state));
+  return {
+    notices: notices.filter((notice) => !isLeftOut(notice)),
+    unlisted: countsOf((state) => (wanted[state] === undefined || leftOut.has(state) ? 0 : unlisted[state])),
+  };
 }
 
 /** Fills the placeholders in one pass. */

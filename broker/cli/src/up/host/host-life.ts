@@ -49,7 +49,8 @@ export async function runHost(
     },
     onExecutorExit: (executor, exit, stderr) => broker.reportExit(executor, exit, stderr, limits.noteExit(executor)),
     onStandby: () => watches.followBroker(),
-    onGivenUp: (part) => (part.vital ? stop.beginAfterFailure(part) : host.updatePolicy()),
+    onGivenUp: (part) =>
+      part.vital ? stop.beginAfterFailure(part, watches.noteGivenUp(part.name)) : host.updatePolicy(),
   });
   const replan = (): HostPlan => planOf(host.plan.config);
   const host: HostParts = new HostParts(first, {

@@ -68,10 +68,12 @@ export class HostStop {
     void tellWaits(host.plan, { why, patience }, log, host.stop(patience)).then(this.#finish);
   }
 
-  /** For a vital part that was given up. */
-  beginAfterFailure({ name, state }: PartView): void {
+  /** For a vital part that was given up. `after` delays the stop, which would change what it still reads. */
+  beginAfterFailure({ name, state }: PartView, after?: Promise<void>): void {
     this.exitCode = state.lastExit?.code ?? ExitCode.unexpected;
-    this.begin(`${name} failed and was not restarted`, 'none');
+    const begin = (): void => this.begin(`${name} failed and was not restarted`, 'none');
+    if (after === undefined) begin();
+    else void after.then(begin);
   }
 
   end(): void {

@@ -29,7 +29,7 @@ export class HostWatches {
     };
     this.#pieces = pieces;
     this.#guest = guest;
-    this.#notifier = new Notifier(socket, stateDir, log);
+    this.#notifier = new Notifier({ socket, stateDir, log, isStopping: () => host.isStopping });
     this.#standby = broker.enabled ? new StandbyWatch(socket, around) : undefined;
   }
 
@@ -53,6 +53,11 @@ export class HostWatches {
   followBroker(): void {
     const { host, supervisor } = this.#pieces;
     if (this.#standby !== undefined) host.wake(followStandby(this.#standby, host.plan, supervisor));
+  }
+
+  /** Call it when a vital part is given up. If it returns a promise, the stop must not begin before that resolves. */
+  noteGivenUp(name: string): Promise<void> | undefined {
+    return this.#notifier.noteGivenUp(name);
   }
 
   async end(): Promise<void> {

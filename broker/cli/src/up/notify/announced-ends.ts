@@ -2,15 +2,18 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeWhole } from '@reelhost/daemon/whole-file';
-import { fieldsOf, listOf, numberOf } from '../../core/json-fields.js';
+import { fieldsOf, isFields, listOf, numberOf } from '../../core/json-fields.js';
+import { END_STATES, type WantedSince } from '../../core/notices.js';
 
 const FILE = 'notify.json';
 
 export interface AnnouncedEnds {
-  /** UTC ms. All ends up to then are announced, or came before `[notify]`. */
+  /** UTC ms. All ends up to then are announced, were left out by `on`, or came before `[notify]`. */
   readonly through: number;
   /** The keys of later ends that are announced too. */
   readonly later: readonly string[];
+  /** Tells which later ends were left out. Releases up to 0.14.0 lack it, and wanted every end. */
+  readonly wantedSince: WantedSince;
 }
 
 /** Undefined if the file is missing or damaged. */
@@ -19,7 +22,12 @@ export function readAnnounced(stateDir: string): AnnouncedEnds | undefined {
     const stored = fieldsOf(JSON.parse(readFileSync(join(stateDir, FILE), 'utf8')));
     const through = numberOf(stored['through']);
     if (through === null || !Number.isSafeInteger(through)) return undefined;
-    return { through, later: listOf(stored['later']).map(String) };
+    const times = stored['wantedSince'];
+    const wanted = END_STATES.flatMap((state) => {
+      const since = isFields(times) ? numberOf(times[state]) : 0;
+      return since === null ? [] : [[state, since] as const];
+    });
+    return { through, later: listOf(stored['later']).map(String), wantedSince: Object.fromEntries(wanted) };
   } catch {
     return undefined;
   }

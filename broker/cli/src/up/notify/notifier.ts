@@ -1,129 +1,129 @@
 /**
- * Runs the command of `[notify]` when jobs end. It is a client of the broker in the process of `up`, so it cannot delay
- * or fail a job. The broker pushes the ends, and no timer runs while nothing waits. Without the table it does nothing.
+ * Runs the command of `[notify]`. It is a client of the broker in the process of `up`, so it cannot delay or fail a job.
+ * The broker pushes the ends, and only `unhealthy` needs a timer while nothing waits. Without the table it does nothing.
  *
- * An end is stored as announced before its command starts, so a crash never repeats a notification. Each subscription
- * asks for the ends that have not been received yet.
+ * An end is stored as announced before its command starts, so a crash never repeats a notification.
  */
-import { setTimeout as wait } from 'node:timers/promises';
-import type { EndedJobs } from '@reelhost/protocol/internal';
-import type { BrokerClient } from '@reelhost/sdk';
-import { codeOf, connect } from '../../client/connect/connection.js';
-import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { NotifyConfig } from '../../config/notify-table.js';
-import { NoticeQueue, noticeArguments } from '../../core/notices.js';
+import { type Ends, type Notice, NoticeQueue, nextWanted, noticeArguments, wantedEnds } from '../../core/notices.js';
 import { type AnnouncedEnds, readAnnounced, storeAnnounced } from './announced-ends.js';
-import { readNotices } from './ended-jobs.js';
+import { storeCounted } from './counted-ends.js';
+import { EndFeed } from './end-feed.js';
+import { HealthWatch } from './health-watch.js';
+import { IdleWatch } from './idle-watch.js';
+import { type NotifyHost, tryToStore } from './notify-host.js';
 import { runNotifyProgram } from './notify-program.js';
 
-/** How long the last notification may delay the end of the host. */
+/** How long the last notifications may delay the end of the host. */
 const LAST_NOTICE_MS = 2_000;
-const CONNECT_AGAIN_MS = 500;
-const MAX_CONNECT_AGAIN_MS = 10_000;
+/** The same for the notice of a part that was given up, which no later start repeats. */
+const GIVEN_UP_NOTICE_MS = 10_000;
 /** Only a queue that never empties collects so many. */
 const MAX_LATER_KEYS = 1_000;
 
 export class Notifier {
   readonly #queue = new NoticeQueue({ burst: 1, intervalMs: 1 });
+  /** `idle` and `unhealthy`, which wait only for a command that runs. */
+  #urgent: Notice[] = [];
+  #givenUp: Promise<Notice | undefined> | undefined;
   readonly #stop = new AbortController();
   #config: NotifyConfig | undefined;
-  /** Ends the subscription. */
-  #subscription: AbortController | undefined;
+  #feed: EndFeed | undefined;
+  #idle: IdleWatch | undefined;
+  #health: HealthWatch | undefined;
   #timer: NodeJS.Timeout | undefined;
   #running: Promise<void> | undefined;
-  #announced: AnnouncedEnds = { through: 0, later: [] };
-  /** UTC ms of the latest end that is announced or in the queue. It never follows a clock that is set back. */
-  #receivedThrough = 0;
+  #announced: AnnouncedEnds = { through: 0, later: [], wantedSince: {} };
 
-  constructor(
-    private readonly socket: string,
-    private readonly stateDir: string,
-    private readonly log: UpLog,
-  ) {}
+  constructor(private readonly host: NotifyHost) {}
 
   /** Call it at the start and after each reload. Jobs that ended before it had a table are not announced. */
   configure(config: NotifyConfig | undefined): void {
+    const on = config?.on ?? [];
     this.#config = config;
-    if (config === undefined) {
-      this.#subscription?.abort();
-      this.#subscription = undefined;
-      this.#queue.clear();
-      this.#store(undefined);
-    } else {
-      this.#queue.setLimits({ burst: config.burst, intervalMs: config.interval_sec * 1_000 });
-      if (this.#subscription === undefined) {
-        const stored = readAnnounced(this.stateDir);
-        this.#announced = stored ?? { through: Date.now() - 1, later: [] };
-        this.#receivedThrough = this.#announced.through;
-        if (stored === undefined) this.#store(this.#announced);
-        this.#subscription = new AbortController();
-        void this.#subscribe(this.#subscription.signal);
-      }
-    }
+    this.#queue.keep(on);
+    this.#urgent = this.#urgent.filter(({ state }) => on.includes(state));
+    this.#watchEnds(config);
+    this.#watchHost(on);
     this.#advance();
   }
 
-  /** Announces what still waits, as one summary. */
+  /** Reads the troubles of a host that is about to end because of this part. Undefined: there is nothing to read. */
+  noteGivenUp(name: string): Promise<void> | undefined {
+    if (!this.host.isStopping()) this.#givenUp ??= this.#health?.lastNotice(name);
+    return this.#givenUp?.then(() => undefined);
+  }
+
+  /** Announces what still waits, the ends as one summary. */
   async end(): Promise<void> {
-    this.#subscription?.abort();
+    this.#feed?.close();
+    this.#idle?.end();
+    this.#health?.end();
     const config = this.#config;
     this.#config = undefined;
     clearTimeout(this.#timer);
     const deadline = setTimeout(() => this.#stop.abort(), LAST_NOTICE_MS);
     await this.#running;
     this.#queue.exhaust(performance.now());
-    if (config !== undefined && !this.#stop.signal.aborted) await this.#announce(config);
+    while (config !== undefined && !this.#stop.signal.aborted && this.#dueIn() !== null) await this.#announce(config);
     clearTimeout(deadline);
+    if (config === undefined) return;
+    // Otherwise each start would read the ends that were left out again.
+    if (this.#feed?.through !== this.#announced.through) this.#store();
+    const givenUp = await this.#givenUp;
+    if (givenUp !== undefined) await this.#run(config, givenUp, AbortSignal.timeout(GIVEN_UP_NOTICE_MS));
   }
 
-  async #subscribe(signal: AbortSignal): Promise<void> {
-    let since = Date.now();
-    for (let pauseMs = CONNECT_AGAIN_MS; !signal.aborted; pauseMs = Math.min(1.5 * pauseMs, MAX_CONNECT_AGAIN_MS)) {
-      let lose = (): void => undefined;
-      const lost = new Promise<void>((resolve) => {
-        lose = resolve;
-      });
-      signal.addEventListener('abort', lose);
-      let client: BrokerClient | undefined;
-      // In the order of the pushes, so that `#receivedThrough` passes no end that is still being read.
-      let reading = Promise.resolve();
-      try {
-        const onEvent = (event: string): unknown => event === 'client.disconnected' && lose();
-        const connected = await connect(this.socket, 'notify', { reconnect: false, onEvent });
-        client = connected;
-        const onEnds = (ended: EndedJobs): void => {
-          reading = reading.then(() => this.#received(connected, ended, signal));
-        };
-        await client.watchEnds(since, onEnds, this.#receivedThrough + 1);
-        await lost;
-        [since, pauseMs] = [Date.now(), CONNECT_AGAIN_MS];
-      } catch (error) {
-        if (codeOf(error) === 'unknown_message')
-          return this.log('warn', 'notify.failed', { reason: 'it needs a broker of 0.4.0 or later' });
-      } finally {
-        signal.removeEventListener('abort', lose);
-        await client?.close();
-        await reading;
-      }
-      await wait(pauseMs, undefined, { signal }).catch(() => undefined);
+  #watchEnds(config: NotifyConfig | undefined): void {
+    const { stateDir } = this.host;
+    if (config === undefined) {
+      this.#feed?.close();
+      this.#feed = undefined;
+      tryToStore(this.host, () => storeAnnounced(stateDir, undefined));
+      return;
+    }
+    this.#queue.setLimits({ burst: config.burst, intervalMs: config.interval_sec * 1_000 });
+    const before = this.#feed === undefined ? readAnnounced(stateDir) : this.#announced;
+    const wantedSince = nextWanted(before?.wantedSince, config.on, Date.now());
+    this.#announced = { through: Date.now() - 1, later: [], ...before, wantedSince };
+    this.#feed ??= new EndFeed(this.host, this.#announced.through, (ends) => this.#received(ends));
+    if (JSON.stringify(wantedSince) !== JSON.stringify(before?.wantedSince)) this.#store();
+  }
+
+  #watchHost(on: NotifyConfig['on']): void {
+    const announce = (notice: Notice): void => {
+      this.#urgent.push(notice);
+      this.#advance();
+    };
+    if (on.includes('idle')) this.#idle ??= new IdleWatch(this.host, announce);
+    else {
+      this.#idle?.end();
+      this.#idle = undefined;
+      tryToStore(this.host, () => storeCounted(this.host.stateDir, undefined));
+    }
+    if (on.includes('unhealthy')) this.#health ??= new HealthWatch(this.host, announce);
+    else {
+      this.#health?.end();
+      this.#health = undefined;
     }
   }
 
-  async #received(client: BrokerClient, ended: EndedJobs, signal: AbortSignal): Promise<void> {
-    const { notices, unlisted } = await readNotices(client, ended);
-    // Without a connection the jobs may not have been read. The next subscription reports them again.
-    if (signal.aborted || !client.isConnected) return;
-    const { later } = this.#announced;
+  #received(ends: Ends): void {
+    const { later, wantedSince } = this.#announced;
+    const { notices, unlisted } = wantedEnds(ends, wantedSince, Date.now());
     const fresh = notices.filter(({ key = '' }) => !later.includes(key));
     this.#queue.add(fresh, unlisted);
-    this.#receivedThrough = Math.max(this.#receivedThrough, ended.last_ended_at ?? Date.now());
     this.#advance();
+  }
+
+  #dueIn(): number | null {
+    return this.#urgent.length > 0 ? 0 : this.#queue.dueIn(performance.now());
   }
 
   /** Starts the next notification, or sets the timer for it. One runs at a time. */
   #advance(): void {
     clearTimeout(this.#timer);
-    const dueInMs = this.#queue.dueIn(performance.now());
+    const dueInMs = this.#dueIn();
     if (this.#config === undefined || this.#running !== undefined || dueInMs === null) return;
     if (dueInMs > 0) this.#timer = setTimeout(() => this.#advance(), dueInMs);
     else
@@ -133,25 +133,30 @@ export class Notifier {
       });
   }
 
-  async #announce({ command, timeout_sec }: NotifyConfig): Promise<void> {
-    const notice = this.#queue.take(performance.now());
-    if (notice === undefined) return;
-    const { through, later } = this.#announced;
-    this.#announced =
-      this.#queue.dueIn(performance.now()) === null
-        ? { through: this.#receivedThrough, later: [] }
-        : { through, later: [...later, notice.key ?? ''].slice(-MAX_LATER_KEYS) };
-    this.#store(this.#announced);
-    const reason = await runNotifyProgram(noticeArguments(command, notice), timeout_sec * 1_000, this.#stop.signal);
-    if (reason !== undefined) this.log('warn', 'notify.failed', { reason });
+  async #announce(config: NotifyConfig): Promise<void> {
+    const notice = this.#urgent.shift() ?? this.#takeEnd();
+    if (notice !== undefined) await this.#run(config, notice, this.#stop.signal);
   }
 
-  /** A full disk must not silence the notifications, which may be about just that. */
-  #store(announced: AnnouncedEnds | undefined): void {
-    try {
-      storeAnnounced(this.stateDir, announced);
-    } catch (error) {
-      this.log('warn', 'notify.failed', { reason: `cannot store what was announced: ${(error as Error).message}` });
-    }
+  #takeEnd(): Notice | undefined {
+    const notice = this.#queue.take(performance.now());
+    if (notice === undefined) return undefined;
+    const later = [...this.#announced.later, notice.key ?? ''].slice(-MAX_LATER_KEYS);
+    this.#announced = { ...this.#announced, later };
+    this.#store();
+    return notice;
+  }
+
+  async #run({ command, timeout_sec }: NotifyConfig, notice: Notice, stop: AbortSignal): Promise<void> {
+    const reason = await runNotifyProgram(noticeArguments(command, notice), timeout_sec * 1_000, stop);
+    if (reason !== undefined) this.host.log('warn', 'notify.failed', { reason });
+  }
+
+  /** While no end waits, one time stands for all the ends that were received. */
+  #store(): void {
+    const through = this.#feed?.through ?? 0;
+    if (this.#queue.dueIn(performance.now()) === null && through > this.#announced.through)
+      this.#announced = { ...this.#announced, through, later: [] };
+    tryToStore(this.host, () => storeAnnounced(this.host.stateDir, this.#announced));
   }
 }

@@ -1,0 +1,30 @@
+/** Names a job for a notification or a script's log. The name omits arguments, because they may be secrets. */
+import { isCommandTask, stateDirOf } from '@reelhost/daemon/internal';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
+import { redactLine } from '@reelhost/sdk';
+import { commandName, encodeName } from '../../core/notices.js';
+import type { Broker } from '../connect/connection.js';
+import type { JobEntry } from './history.js';
+import { jobName } from './job-names.js';
+import { queuedCommand } from './queued-command.js';
+
+const MAX_TITLE_CHARS = 70;
+
+/** "python3 train.py", or "talk.mov, step text" if a step has failed. */
+export function discreetName(client: Broker, job: JobEntry): string {
+  if (job.failedStep === undefined) return titleOf(client, job);
+  // A notice is cut at its end, and a long name must not take the step's place.
+  const title = [...titleOf(client, job)].slice(0, MAX_TITLE_CHARS).join('');
+  return `${title}, step ${redactLine(job.failedStep.stepPath.join('/'))}`;
+}
+
+function titleOf(client: Broker, job: JobEntry): string {
+  const { id, task, what } = job;
+  if (job.from === 'local' && job.name !== undefined) return redactLine(job.name);
+  if (task === LOCAL_RUN_TASK) return encodeName(what);
+  if (job.failedRun) return `${redactLine(jobName(job))}, ${job.reason}`;
+  if (!isCommandTask(task)) return `${redactLine(jobName(job))}${job.handedBack ? ', handed back' : ''}`;
+  const stateDir = stateDirOf(client.terms);
+  const command = stateDir === undefined ? null : queuedCommand(stateDir, task, id);
+  return commandName(command?.argv ?? ['command']);
+}

@@ -1,0 +1,33 @@
+/** Stores the ends since the last `idle`, so that its summary covers a batch across restarts. */
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeWhole } from '@reelhost/daemon/whole-file';
+import { fieldsOf, numberOf } from '../../core/json-fields.js';
+import { countsOf, type EndTally } from '../../core/notices.js';
+
+const FILE = 'notify-idle.json';
+
+export interface CountedEnds extends EndTally {
+  /** UTC ms. The broker reports later ends again at the next start. */
+  readonly through: number;
+}
+
+/** Undefined if the file is missing or damaged. */
+export function readCounted(stateDir: string): CountedEnds | undefined {
+  try {
+    const stored = fieldsOf(JSON.parse(readFileSync(join(stateDir, FILE), 'utf8')));
+    const through = numberOf(stored['through']);
+    if (through === null || !Number.isSafeInteger(through)) return undefined;
+    const counts = countsOf((state) => numberOf(fieldsOf(stored['counts'])[state]) ?? 0);
+    const ids = Object.entries(fieldsOf(stored['firstIds'])).map(([state, id]) => [state, String(id)]);
+    return { through, counts, firstIds: Object.fromEntries(ids) };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Undefined removes the file. @throws the error of the file system */
+export function storeCounted(stateDir: string, counted: CountedEnds | undefined): void {
+  if (counted === undefined) rmSync(join(stateDir, FILE), { force: true });
+  else writeWhole(join(stateDir, FILE), JSON.stringify(counted));
+}

@@ -1,0 +1,81 @@
+/** Receives the ends of jobs that the broker pushes. After a reconnect it asks for those that it has not received yet. */
+import { setTimeout as wait } from 'node:timers/promises';
+import type { EndedJobs } from '@reelhost/protocol/internal';
+import type { BrokerClient } from '@reelhost/sdk';
+import { codeOf, connect } from '../../client/connect/connection.js';
+import type { Ends } from '../../core/notices.js';
+import { readNotices } from './ended-jobs.js';
+import type { NotifyHost } from './notify-host.js';
+
+const CONNECT_AGAIN_MS = 500;
+const MAX_CONNECT_AGAIN_MS = 10_000;
+
+export class EndFeed {
+  readonly #closed = new AbortController();
+  /** Set while it is subscribed. */
+  #client: BrokerClient | undefined;
+  /** In the order of the pushes, so that `through` passes no end that is still being read. */
+  #reading = Promise.resolve();
+
+  /** @param through UTC ms of the latest end that it has received. It never follows a clock that is set back. */
+  constructor(
+    private readonly host: NotifyHost,
+    public through: number,
+    private readonly onEnds: (ends: Ends) => void,
+  ) {
+    void this.#subscribe(this.#closed.signal);
+  }
+
+  /** Never rejects. Undefined if the broker is away, or if an end has come meanwhile and outdates the answer. */
+  async ask<Answer>(question: (client: BrokerClient) => Promise<Answer>): Promise<Answer | undefined> {
+    const reading = this.#reading;
+    await reading;
+    const answer = this.#client && (await question(this.#client).catch(() => undefined));
+    return reading === this.#reading ? answer : undefined;
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  async #subscribe(signal: AbortSignal): Promise<void> {
+    let since = Date.now();
+    for (let pauseMs = CONNECT_AGAIN_MS; !signal.aborted; pauseMs = Math.min(1.5 * pauseMs, MAX_CONNECT_AGAIN_MS)) {
+      let lose = (): void => undefined;
+      const lost = new Promise<void>((resolve) => {
+        lose = resolve;
+      });
+      signal.addEventListener('abort', lose);
+      let client: BrokerClient | undefined;
+      try {
+        const onEvent = (event: string): unknown => event === 'client.disconnected' && lose();
+        const connected = await connect(this.host.socket, 'notify', { reconnect: false, onEvent });
+        client = connected;
+        const onEnds = (ended: EndedJobs): void => {
+          this.#reading = this.#reading.then(() => this.#received(connected, ended));
+        };
+        await client.watchEnds(since, onEnds, this.through + 1);
+        this.#client = client;
+        await lost;
+        [since, pauseMs] = [Date.now(), CONNECT_AGAIN_MS];
+      } catch (error) {
+        if (codeOf(error) === 'unknown_message')
+          return this.host.log('warn', 'notify.failed', { reason: 'it needs a broker of 0.4.0 or later' });
+      } finally {
+        this.#client = undefined;
+        signal.removeEventListener('abort', lose);
+        await client?.close();
+        await this.#reading;
+      }
+      await wait(pauseMs, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  async #received(client: BrokerClient, ended: EndedJobs): Promise<void> {
+    const ends = await readNotices(client, ended);
+    // Without a connection the jobs may not have been read. The next subscription reports them again.
+    if (this.#closed.signal.aborted || !client.isConnected) return;
+    this.through = Math.max(this.through, ended.last_ended_at ?? Date.now());
+    this.onEnds(ends);
+  }
+}

@@ -1,0 +1,53 @@
+/** Finds the moment for `unhealthy`, by asking regularly what `reelhost health` asks. */
+import { redactLine } from '@reelhost/sdk';
+import type { Trouble } from '../../client/health/trouble.js';
+import { HealthRule, unhealthyNotice } from '../../core/host-notices.js';
+import type { Notice } from '../../core/notices.js';
+import type { NotifyHost } from './notify-host.js';
+
+const LOOK_EVERY_MS = 5_000;
+
+export class HealthWatch {
+  readonly #rule = new HealthRule();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly host: NotifyHost,
+    private readonly announce: (notice: Notice) => void,
+  ) {
+    this.#timer = setTimeout(() => void this.#look(), 0);
+  }
+
+  /** Never rejects. The notice for a part with which the host ends, unless `unhealthy` is announced already. */
+  async lastNotice(givenUp: string): Promise<Notice | undefined> {
+    return this.#rule.failedForGood() ? unhealthyNotice((await this.#readTroubles()) ?? [], givenUp) : undefined;
+  }
+
+  end(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  async #look(): Promise<void> {
+    const troubles = await this.#readTroubles();
+    // `health` can fail during a drain, and a host that has begun to stop never goes on.
+    if (this.#timer === undefined || this.host.isStopping()) return;
+    if (troubles !== undefined && this.#rule.looked(troubles.length === 0, performance.now()))
+      this.announce(unhealthyNotice(troubles));
+    this.#timer = setTimeout(() => void this.#look(), LOOK_EVERY_MS);
+  }
+
+  /** Undefined if they cannot be read. */
+  async #readTroubles(): Promise<Trouble[] | undefined> {
+    const { socket, stateDir, log } = this.host;
+    try {
+      // A host that does not announce `unhealthy` never loads this code.
+      const { readHostStatus } = await import('../../status/host-status.js');
+      const { troubles } = await readHostStatus({ socket, stateDir });
+      return troubles.map((trouble) => ({ ...trouble, message: redactLine(trouble.message) }));
+    } catch (error) {
+      log('warn', 'notify.failed', { reason: `cannot read the host's health: ${(error as Error).message}` });
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Finds the moment for `idle`. It has its own feed of ends, because after a crash the broker reports ends again, and
+ * those that are not counted yet differ from those that are not announced yet. No timer runs until a job has ended.
+ */
+import type { BrokerClient } from '@reelhost/sdk';
+import { inspect, inspectPages } from '../../client/connect/connection.js';
+import { newestUntitledJobs, readSession } from '../../client/jobs/history.js';
+import { IdleRule } from '../../core/host-notices.js';
+import { type Ends, NO_ENDS, type Notice } from '../../core/notices.js';
+import { readCounted, storeCounted } from './counted-ends.js';
+import { EndFeed } from './end-feed.js';
+import { type NotifyHost, tryToStore } from './notify-host.js';
+
+/** The broker reports only its latest ends again, so a long batch is stored as it goes. */
+const STORE_EVERY_MS = 5_000;
+
+export class IdleWatch {
+  readonly #rule: IdleRule;
+  readonly #feed: EndFeed;
+  #timer: NodeJS.Timeout | undefined;
+  #storedAt = Number.NEGATIVE_INFINITY;
+  #hasUnstored = false;
+  #hasEnded = false;
+
+  constructor(
+    private readonly host: NotifyHost,
+    private readonly announce: (notice: Notice) => void,
+  ) {
+    const stored = readCounted(host.stateDir);
+    const { through, ...tally } = stored ?? { ...NO_ENDS, through: Date.now() - 1 };
+    this.#rule = new IdleRule(tally, performance.now());
+    this.#feed = new EndFeed(host, through, (ends) => this.#count(ends));
+    if (stored === undefined) this.#store();
+    this.#schedule();
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#feed.close();
+    clearTimeout(this.#timer);
+    if (this.#hasUnstored) this.#store();
+  }
+
+  #count(ends: Ends): void {
+    this.#rule.ended(ends, performance.now());
+    this.#hasUnstored = true;
+    if (performance.now() - this.#storedAt >= STORE_EVERY_MS) this.#store();
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    clearTimeout(this.#timer);
+    const dueInMs = this.#rule.dueIn(performance.now());
+    this.#timer = dueInMs === null ? undefined : setTimeout(() => void this.#look(), Math.ceil(dueInMs));
+  }
+
+  async #look(): Promise<void> {
+    const timer = this.#timer;
+    const isEmpty = await this.#feed.ask(isQueueEmpty);
+    // A newer end has scheduled its own look.
+    if (this.#hasEnded || this.#timer !== timer) return;
+    const notice = this.#rule.looked(isEmpty === true, performance.now());
+    if (notice !== undefined || this.#hasUnstored) this.#store();
+    if (notice !== undefined) this.announce(notice);
+    this.#schedule();
+  }
+
+  #store(): void {
+    [this.#storedAt, this.#hasUnstored] = [performance.now(), false];
+    const counted = { ...this.#rule.tally, through: this.#feed.through };
+    tryToStore(this.host, () => storeCounted(this.host.stateDir, counted));
+  }
+}
+
+/** Whether every unfinished job waits for its start time. */
+async function isQueueEmpty(client: BrokerClient): Promise<boolean> {
+  const { jobs } = (await inspect(client, 'stats')).data.journal;
+  if (['available', 'executing', 'retryable'].some((state) => jobs[state])) return false;
+  // A job that waits for another job has this state too.
+  for await (const page of newestUntitledJobs(client, () => jobs['scheduled'] || 1, { state: 'scheduled' })) {
+    if (page.some(({ waiting }) => waiting?.reason !== 'time')) return false;
+  }
+  // A gateway's job is unfinished also between two of its ops.
+  for await (const page of inspectPages(client, 'sessions', { state: 'open' })) {
+    for (const { session_id } of page) if ((await readSession(client, session_id)).ops.length > 0) return false;
+  }
+  return true;
+}
