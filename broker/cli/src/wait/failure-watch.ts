@@ -3,6 +3,7 @@ import type { EndedJobs } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { awaitHost } from '../client/connect/await-host.js';
 import type { Broker } from '../client/connect/connection.js';
+import { discreetName } from '../client/jobs/discreet-name.js';
 import { findEntries, inBatches, type JobEntry } from '../client/jobs/history.js';
 import { isLocal, type JobFilter } from '../client/jobs/job-filter.js';
 import { nameSearch } from '../client/jobs/name-search.js';
@@ -25,7 +26,7 @@ export class Failures {
       const job = (await findEntries(client, id)).find(({ ops }) => ops[0]?.id === id);
       // A retry has replaced its earlier end.
       if (job !== undefined || failed + cancelled === 0) this.ends.delete(id);
-      if (job !== undefined && hasName(job)) this.#remember(job);
+      if (job !== undefined && hasName(job)) this.#remember(client, job);
       return job;
     });
     const removed = jobs.filter((job) => job === undefined).length;
@@ -35,13 +36,14 @@ export class Failures {
     if (matchesAll && removed > Math.max(0, doneNotFound)) this.hasUnread = true;
   }
 
-  #remember(job: JobEntry): void {
+  #remember(client: Broker, job: JobEntry): void {
     const { id, state, task, createdAt, reason, ops } = job;
     const { keys, since = 0 } = this.filter;
     if (state !== 'failed' && state !== 'cancelled') return;
     if (!isLocal(job) || keys?.includes(task) === false || Date.parse(createdAt) < since) return;
     const type = ops[0]?.errorType ?? (state === 'failed' ? 'program_failed' : state);
-    this.ends.set(id, { id, state, error: { type, message: reason ?? state, retryable: false } });
+    const error = { type, message: reason ?? state, retryable: false };
+    this.ends.set(id, { id, state, error, what: discreetName(client, job) });
   }
 }
 

@@ -32,6 +32,8 @@ export interface FollowOptions {
   readonly waitLimit?: WaitLimit | undefined;
   /** Prints the end of a single job, in place of its bare result. */
   readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
+  /** Names a job that has failed. Never rejects. */
+  readonly nameOf?: (id: string) => Promise<string | undefined>;
   readonly line?: ProgressLine;
 }
 
@@ -41,7 +43,7 @@ export async function follow(
   jobs: readonly FollowedJob[],
   options: FollowOptions,
 ): Promise<number> {
-  const { asRecords, interrupt, cancels, waitLimit, tell } = options;
+  const { asRecords, interrupt, cancels, waitLimit, tell, nameOf } = options;
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
   const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
@@ -56,16 +58,17 @@ export async function follow(
     const { handle, line, lineText } = jobs[at] as FollowedJob;
     bar.clear();
     if (only !== undefined && tell !== undefined) tell(handle.jobId, outcome);
-    else printEnd({ ...endOf(handle.jobId, outcome), line, lineText }, asRecords);
+    else printEnd({ ...endOf(handle.jobId, outcome), line, lineText, what: ends[at]?.what }, asRecords);
   });
   let ended = 0;
   let isOver = false;
   const all = Promise.all(
     jobs.map(async ({ handle, lineText }, at) => {
       const outcome = await handle.outcome;
-      if (isOver) return;
       const state = stateOf(outcome);
-      ends[at] = { id: handle.jobId, state, lineText };
+      const what = state === 'failed' && nameOf !== undefined ? await nameOf(handle.jobId) : undefined;
+      if (isOver) return;
+      ends[at] = { id: handle.jobId, state, lineText, what };
       tally[state] += 1;
       ended += 1;
       bar.clear();

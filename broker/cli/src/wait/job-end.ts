@@ -10,6 +10,7 @@ import { oneLineJson, printable, printJson, printJsonText, printJsonWithResult, 
 const SKIPPED = '{"skipped":true}';
 
 const MAX_LINE_SHOWN = 60;
+const MAX_NAME_SHOWN = 120;
 const MAX_LINES_LISTED = 50;
 
 export interface JobEnd {
@@ -18,6 +19,8 @@ export interface JobEnd {
   readonly line?: number | undefined;
   /** What that line says, for a task with `--batch`. */
   readonly lineText?: string | undefined;
+  /** Names a failed job on standard error. The record leaves it out. */
+  readonly what?: string | undefined;
   readonly state: 'done' | 'failed' | 'cancelled';
   /** As the executor sent it, so numbers keep their digits. */
   readonly result?: RawJson;
@@ -51,7 +54,7 @@ export function printEnd(whole: JobEnd, isRecord: boolean): void {
 
 /** The part of {@link printEnd} that goes to standard output. */
 export function printResult(whole: JobEnd, isRecord: boolean): void {
-  const { result, ...end } = whole;
+  const { result, what: _, ...end } = whole;
   const record = { schema: 'reelhost.outcome/1', ...end };
   if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
   else if (isRecord) printJson(record, true);
@@ -75,7 +78,8 @@ export function remarkEnd(end: JobEnd, isRecord: boolean): void {
   else if (end.result?.text === SKIPPED) remark(`${name} is skipped`);
   else if (end.error !== undefined) {
     const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;
-    remark(`${name} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
+    const what = end.what === undefined ? '' : ` (${printable(end.what, MAX_NAME_SHOWN)})`;
+    remark(`${name}${what} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
   }
 }
 

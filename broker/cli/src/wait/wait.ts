@@ -5,6 +5,7 @@ import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { awaitHost } from '../client/connect/await-host.js';
 import { asCommandError, withBroker } from '../client/connect/broker-access.js';
 import { type AskOptions, WaitLimit } from '../client/connect/next-broker.js';
+import { discreetName } from '../client/jobs/discreet-name.js';
 import { inBatches, type JobEntry, newestFirst } from '../client/jobs/history.js';
 import {
   actionFilter,
@@ -23,6 +24,7 @@ import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
 import { EndPrinter } from './end-printer.js';
+import { failedJobName } from './failed-job-name.js';
 import { type Failures, watchFailures } from './failure-watch.js';
 import { type FollowOptions, follow } from './follow.js';
 import { endOf, printEnd } from './job-end.js';
@@ -44,7 +46,11 @@ export interface WaitOptions extends AskOptions, FilterFlags {
 /** Jobs to wait for. `ends` is set if all have ended, and then no host is needed. */
 interface Awaited {
   readonly ids: readonly string[];
+  /** As they were when they were selected. */
+  readonly jobs: ReadonlyMap<string, JobEntry>;
   readonly ends?: readonly JobOutcome[];
+  /** The names of the failed jobs among `ends`, by id. */
+  readonly names?: ReadonlyMap<string, string>;
   /** About the steps of `ends`. */
   readonly warnings?: readonly string[];
 }
@@ -128,20 +134,24 @@ async function remarkOnFailures(filter: JobFilter, awaited: readonly string[], o
 
 async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promise<Awaited> {
   const ids = singleJobIds(jobs);
-  if (jobs.some(({ endedAt }) => endedAt === null)) return { ids };
+  const byId = new Map(jobs.map((job) => [job.id, job]));
+  if (jobs.some(({ endedAt }) => endedAt === null)) return { ids, jobs: byId };
+  const names = new Map(
+    jobs.filter(({ state }) => state === 'failed').map((job) => [job.id, discreetName(client, job)]),
+  );
   const spool = new OutcomeSpool(client);
   const ends = await inBatches(ids, (id) => spool.hold(client.attach(id)).outcome);
-  return { ids, ends, warnings: await readStepWarnings(client, ids) };
+  return { ids, jobs: byId, ends, names, warnings: await readStepWarnings(client, ids) };
 }
 
 async function untilEnded(awaited: Awaited, options: WaitOptions, manner: FollowOptions): Promise<number> {
-  const { ids, ends, warnings = [] } = awaited;
+  const { ids, ends, names, warnings = [] } = awaited;
   if (ends !== undefined) {
     let code: number = ExitCode.done;
     const printer = new EndPrinter((at, outcome) => {
       const end = endOf(ids[at] as string, outcome);
       if (end.state !== 'done') code = ExitCode.unexpected;
-      printEnd(end, manner.asRecords);
+      printEnd({ ...end, what: names?.get(end.id) }, manner.asRecords);
     });
     for (const [at, outcome] of ends.entries()) printer.add(at, outcome);
     await printer.finish();
@@ -152,7 +162,8 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, manner: Follow
   try {
     const spool = new OutcomeSpool(client);
     const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)) }));
-    return await follow(client, jobs, { ...manner, waitLimit: options.waitLimit });
+    const nameOf = (id: string): Promise<string | undefined> => failedJobName(client, awaited.jobs.get(id));
+    return await follow(client, jobs, { ...manner, nameOf, waitLimit: options.waitLimit });
   } catch (error) {
     throw asCommandError(error);
   } finally {
