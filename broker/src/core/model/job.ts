@@ -7,7 +7,8 @@ import { type EnqueueOptions, type JobState, partsQueue } from '@reelhost/protoc
 import type { AllLabels, DependencyView, ResourceUnits, Submitter } from '@reelhost/protocol/internal';
 import { type Needs, needsOf } from './needs.js';
 import type { RunClock } from './run-clock.js';
-import type { StepLedger, StepTerms, UndeliveredStep } from './step-record.js';
+import type { StepLedger } from './step-ledger.js';
+import type { StepTerms, UndeliveredStep } from './step-record.js';
 import type { Suspension } from './suspension.js';
 import type { Timer } from './timers.js';
 

@@ -91,17 +91,6 @@ export interface UndeliveredStep {
   readonly unstored?: readonly string[];
 }
 
-/** All step records of one root job. */
-export interface StepLedger {
-  /** By {@link pathKey}. */
-  readonly records: Map<string, StepRecord>;
-  /**
-   * Counts the accepted requests to run or replay a step of this root job, across all its attempts. Each request gets
-   * the new count as its sequence number, and step records use these numbers to order events.
-   */
-  requests: number;
-}
-
 /** Joins a step's path into one key. The separator is safe, because step names have no control characters. */
 export function pathKey(path: readonly string[]): string {
   return path.join('\n');

@@ -1,8 +1,10 @@
 /** Records and finds the steps of a job, in the current commit batch or in the journal. */
+
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
-import { pathKey, type StepLedger, type StepRecord } from '../model/step-record.js';
+import { newLedger, putRecord, type StepLedger } from '../model/step-ledger.js';
+import { pathKey, type StepRecord } from '../model/step-record.js';
 import type { Core } from '../state.js';
 
 export function findStep(core: Core, root: string, path: readonly string[]): StepRecord | null {
@@ -12,19 +14,16 @@ export function findStep(core: Core, root: string, path: readonly string[]): Ste
 
 export function recordStep(core: Core, record: StepRecord): void {
   core.records.steps.set(`${record.root}${record.path}`, record);
-  core.jobs.get(record.root)?.stepLedger?.records.set(record.path, record);
+  const ledger = core.jobs.get(record.root)?.stepLedger;
+  if (ledger) putRecord(ledger, record);
 }
 
 /** Returns all step records of a root job, which are cached until it ends. Change a record with {@link recordStep}. */
 export function ledgerOf(core: Core, rootId: string): StepLedger {
   const root = core.jobs.get(rootId);
   if (root?.stepLedger) return root.stepLedger;
-  const ledger: StepLedger = { records: new Map(), requests: 0 };
-  for (const record of [...core.archive.stepRecords(rootId), ...core.records.steps.values()]) {
-    if (record.root !== rootId) continue;
-    ledger.records.set(record.path, record);
-    ledger.requests = Math.max(ledger.requests, record.course.asked);
-  }
+  const unwritten = [...core.records.steps.values()].filter((record) => record.root === rootId);
+  const ledger = newLedger([...core.archive.stepRecords(rootId), ...unwritten]);
   if (root !== undefined) root.stepLedger = ledger;
   return ledger;
 }

@@ -2,11 +2,13 @@
  * Records the order in which a job's steps were requested and have ended. That order decides which failures are
  * replayed to a later attempt, and which replayed steps may be out of date. docs/reference/steps.md.
  */
+
 import { executionOf } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { hasFailed, isFinal, type Job } from '../model/job.js';
-import { isNestedIn, pathKey, type StepCourse, type StepLedger, type StepRecord } from '../model/step-record.js';
+import { lastRepeatedBefore, openFailuresOf, passedFailuresIn, type StepLedger } from '../model/step-ledger.js';
+import { pathKey, type StepCourse, type StepRecord } from '../model/step-record.js';
 import type { Core } from '../state.js';
 import { ledgerOf, recordStep } from './step-records.js';
 import { isStopped } from './unfinished-steps.js';
@@ -27,7 +29,7 @@ export function newRun(ledger: StepLedger, earlier: StepRecord | undefined): Ste
 
 /** Records a step request that is answered with the job of an earlier attempt. */
 export function recordReplay(core: Core, ledger: StepLedger, record: StepRecord, job: Job): void {
-  const staleAfter = lastRepeatedBefore(ledger, record)?.path;
+  const staleAfter = lastRepeatedBefore(ledger, record);
   const course = { ...record.course, asked: ++ledger.requests, staleAfter, refused: undefined };
   const replayed = { ...record, course };
   recordStep(core, replayed);
@@ -40,20 +42,6 @@ export function recordReplay(core: Core, ledger: StepLedger, record: StepRecord,
  */
 export function recordRefusal(core: Core, record: StepRecord, refused: StepCourse['refused']): void {
   recordStep(core, { ...record, course: { ...record.course, refused } });
-}
-
-/**
- * Finds an earlier step that has run again since this step ran, so that this step's recorded result may be stale. A
- * step is earlier if it first ended before this one ran. Of several, the one whose first end was latest is returned.
- */
-function lastRepeatedBefore({ records }: StepLedger, { path, course: { ran } }: StepRecord): StepRecord | undefined {
-  let found: StepRecord | undefined;
-  for (const other of records.values()) {
-    const { firstEnded = ran } = other.course;
-    if (firstEnded >= ran || other.course.ran <= ran || isNestedIn(path, other.path)) continue;
-    if (firstEnded >= (found?.course.firstEnded ?? 0)) found = other;
-  }
-  return found;
 }
 
 /** Records the end of a step whose parent still waits for it. */
@@ -81,11 +69,9 @@ export function recordStepEnd(core: Core, job: Job, parent: Job): void {
  * This happens if a shutdown signals the script before the supervisor has told the broker to drain. The broker detects
  * such a shutdown by the fact that the script's executor has unregistered all its tasks.
  */
-function wasRequestedAfterCutOff(core: Core, script: Execution, { records }: StepLedger, step: StepRecord): boolean {
+function wasRequestedAfterCutOff(core: Core, script: Execution, ledger: StepLedger, step: StepRecord): boolean {
   if (script.terms.excused || script.connection?.tasks.size !== 0) return false;
-  for (const { askedIn, job: id, course } of records.values()) {
-    const { failed = Number.POSITIVE_INFINITY, isPassed } = course;
-    if (askedIn !== step.askedIn || failed >= step.course.asked || isPassed === true) continue;
+  for (const { job: id } of failuresBefore(ledger, step)) {
     const job = findJob(core, id);
     if (job !== null && job !== 'expired' && (isStopped(job) || job.error?.type === 'executor_lost')) return true;
   }
@@ -111,11 +97,9 @@ function hasSpannedStep(core: Core, { records }: StepLedger, { askedIn, course }
  * that had failed before `success` was requested gets `isPassed`, so that later attempts replay its failure. The
  * exception is a background server that the script has stopped: its failure is cleared, so that it runs again.
  */
-function passFailures(core: Core, { records }: StepLedger, success: StepRecord): void {
-  for (const record of records.values()) {
-    const { failed, isPassed, mayBeServer, shell } = record.course;
-    if (failed === undefined || isPassed === true || record.askedIn !== success.askedIn) continue;
-    if (failed >= success.course.asked) continue;
+function passFailures(core: Core, ledger: StepLedger, success: StepRecord): void {
+  for (const record of failuresBefore(ledger, success)) {
+    const { mayBeServer, shell } = record.course;
     // The next attempt needs a background server again, so its step must not be replayed. A stopped step counts as a
     // server only if the same shell later requested `success`. Otherwise its whole shell was stopped, for example by
     // `timeout sh`.
@@ -125,13 +109,17 @@ function passFailures(core: Core, { records }: StepLedger, success: StepRecord):
   }
 }
 
+/** The steps of the same attempt that had failed before `step` was requested, and do not have `isPassed`. */
+function failuresBefore(ledger: StepLedger, { askedIn, course: { asked } }: StepRecord): StepRecord[] {
+  return openFailuresOf(ledger, askedIn).filter(({ course: { failed = asked } }) => failed < asked);
+}
+
 /**
  * Makes all failed steps of a job run again in its next attempt, because an ignored failure of a step may have made the
  * job fail. Call it when the job's own code has failed, but not after a crash, a stop, a timeout or a cancel.
  */
 export function repeatFailedSteps(core: Core, { id, step }: Job): void {
-  for (const record of ledgerOf(core, step?.root ?? id).records.values()) {
-    if (record.course.isPassed !== true || (step !== null && !isNestedIn(record.path, pathKey(step.path)))) continue;
+  for (const record of passedFailuresIn(ledgerOf(core, step?.root ?? id), step?.path ?? [])) {
     recordStep(core, { ...record, course: { ...record.course, isPassed: undefined } });
   }
 }
