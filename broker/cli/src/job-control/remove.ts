@@ -1,11 +1,12 @@
 /** `reelhost remove` and `reelhost clean`: remove finished jobs with their output. The broker decides what must stay. */
+
 import { rmSync } from 'node:fs';
 import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/local-run';
-import { assumedSubmitter } from '@reelhost/protocol/internal';
+import { assumedSubmitter, type JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
-import { inspect, requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
-import { inBatches, type JobEntry, type JobState, newestFirst } from '../client/jobs/history.js';
+import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { inBatches, type JobEntry, type JobState } from '../client/jobs/history.js';
 import {
   actionFilter,
   type FilterFlags,
@@ -21,6 +22,7 @@ import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
+import { inDependencyOrder, type JobViews, readViews } from './dependency-order.js';
 
 const FINISHED: readonly JobState[] = ['done', 'failed', 'cancelled'];
 /** Refusals that are shown for a filter. */
@@ -41,16 +43,18 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
     requireCurrentRelease(client, 'removing jobs');
     if (filter === undefined) {
       named ??= await findJobs(client, ids);
-      return { refusals: await removeAll(client, named, removed), foreign: 0, ofPrograms: 0 };
+      return {
+        refusals: await removeAll(client, named, await readViews(client, named), removed),
+        foreign: 0,
+        ofPrograms: 0,
+      };
     }
     const { jobs, foreign } = await selectJobs(client, { ...filter, states: filter.states ?? FINISHED }, runs);
-    const isOwn = await inBatches(
-      jobs,
-      async (job) =>
-        filter.tasks !== undefined || (!isAwaited(requireStateDir(client), job.id) && isFromCli(client, job)),
+    const views = await readViews(client, jobs);
+    const own = jobs.filter(
+      ({ id }) => filter.tasks !== undefined || (!isAwaited(requireStateDir(client), id) && isFromCli(views.get(id))),
     );
-    const own = jobs.filter((_, at) => isOwn[at]);
-    return { refusals: await removeAll(client, own, removed), foreign, ofPrograms: jobs.length - own.length };
+    return { refusals: await removeAll(client, own, views, removed), foreign, ofPrograms: jobs.length - own.length };
   });
   if (options.json === true) for (const id of removed) printJson({ schema: 'reelhost.remove/1', id }, true);
   else if (removed.size > 0 || filter !== undefined) print(`removed ${count(removed.size, 'job')}`);
@@ -66,12 +70,11 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
   return ExitCode.done;
 }
 
-async function isFromCli(client: BrokerClient, { id, task }: JobEntry): Promise<boolean> {
-  const [view] = (await inspect(client, 'jobs', { id, limit: 1 })).data;
+function isFromCli(view: JobView | undefined): boolean {
   // A job that is gone is nobody's, and removing it again is harmless.
   if (view === undefined) return true;
   // A broker of 0.4.0 does not record the submitter.
-  const submitter = view.submitter ?? assumedSubmitter(id, task, view.cwd ?? null);
+  const submitter = view.submitter ?? assumedSubmitter(view.id, view.task, view.cwd ?? null);
   // Any other submitter may still fetch a result.
   return OWN_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
 }
@@ -80,6 +83,7 @@ async function isFromCli(client: BrokerClient, { id, task }: JobEntry): Promise<
 async function removeAll(
   client: BrokerClient,
   jobs: readonly JobEntry[],
+  views: JobViews,
   removed: Set<string>,
 ): Promise<Map<string, string>> {
   const refusals = new Map<string, string>();
@@ -106,8 +110,9 @@ async function removeAll(
         refusals.set(job.id, error.message.replace(/\b([0-9a-f]{8})[0-9a-f]{24}\b/, '$1'));
     }
   };
-  // A dependent must go before its dependency. It is newer, but jobs of the same millisecond need another round.
-  let round = jobs.toSorted(newestFirst);
+  // A dependent must go before its dependency, and the broker takes requests in order. A job needs another round if its
+  // dependent had several pages of steps to read first, or depends on one of its steps.
+  let round = inDependencyOrder(jobs.toReversed(), views).reverse();
   while (round.length > 0) {
     const before = removed.size;
     await inBatches(round, removeOne);

@@ -1,4 +1,4 @@
-/** What the new jobs of `reelhost rerun` depend on, and in which order they are submitted. */
+/** What the new jobs of `reelhost rerun` depend on. */
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
@@ -37,22 +37,4 @@ export async function dependenciesOf(
 function noteOnOld(job: JobEntry, old: readonly string[]): string {
   const ids = old.map((id) => shortId({ id })).join(', ');
   return `note: the rerun of ${shortId(job)} depends on the earlier outcome of ${ids}, which this command does not run again`;
-}
-
-/** Keeps the given order, except that each job comes after those of its dependencies that are among `jobs`. */
-export function dependenciesFirst<Job>(
-  jobs: ReadonlyMap<string, Job>,
-  afterOf: (job: Job) => readonly string[],
-): Map<string, Job> {
-  const ordered = new Map<string, Job>();
-  // A stack and no recursion, because a chain may have any length.
-  const stack = [...jobs.keys()].reverse();
-  while (stack.length > 0) {
-    const id = stack.pop() as string;
-    const job = jobs.get(id) as Job;
-    const missing = afterOf(job).filter((parent) => jobs.has(parent) && !ordered.has(parent));
-    if (missing.length === 0) ordered.set(id, job);
-    else stack.push(id, ...missing);
-  }
-  return ordered;
 }

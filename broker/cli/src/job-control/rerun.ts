@@ -37,7 +37,8 @@ import { print, printJson, remark } from '../terminal/terminal.js';
 import { follow } from '../wait/follow.js';
 import { followSubmitted } from '../wait/follow-output.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
-import { dependenciesFirst, dependenciesOf } from './rerun-dependencies.js';
+import { dependenciesFirst } from './dependency-order.js';
+import { dependenciesOf } from './rerun-dependencies.js';
 import { type Repetition, repeatTask } from './rerun-task.js';
 
 const SESSION_VARIABLE =

@@ -27,6 +27,7 @@ import { print, printJson, printJsonText, remark } from '../terminal/terminal.js
 import { follow } from '../wait/follow.js';
 import { endOf } from '../wait/job-end.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
+import { inDependencyOrder, readViews } from './dependency-order.js';
 import { renewValues, retryAsOwner } from './retry-orders.js';
 
 const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
@@ -120,7 +121,7 @@ export async function retryAll(
   const retried = new Map<string, readonly string[]>();
   const refusals = new Map<string, string>();
   const revived = new Set<string>();
-  let blocked: JobEntry[] = [];
+  const blocked = new Set<JobEntry>();
   const retryOne = async (job: JobEntry): Promise<void> => {
     refusals.delete(job.id);
     if (revived.has(job.id)) return;
@@ -136,22 +137,23 @@ export async function retryAll(
       if (!(error instanceof BrokerError && ['retry_rejected', 'not_found'].includes(error.code))) throw error;
       // It came back with its dependency. A broker of 0.2.0 lists only 1,024 of those.
       if (error.details.reason === 'not_failed' && hasFailedWithDependency(job)) return;
-      if (error.details.reason === 'dependency_failed') blocked.push(job);
+      if (error.details.reason === 'dependency_failed') blocked.add(job);
       const hint = job.state === 'done' && isCommandTask(job.task) ? `; use: reelhost rerun ${shortId(job)}` : '';
       refusals.set(job.id, error.message + hint);
     }
   };
-  // A dependency is older than its dependents, and the broker takes requests in order.
-  const oldestFirst = jobs.toSorted((a, b) => newestFirst(b, a));
+  // The broker takes requests in order.
+  const ordered = inDependencyOrder(jobs, await readViews(client, jobs));
   await inBatches(
-    oldestFirst.filter((job) => !hasFailedWithDependency(job)),
+    ordered.filter((job) => !hasFailedWithDependency(job)),
     retryOne,
   );
-  await inBatches(oldestFirst.filter(hasFailedWithDependency), retryOne);
-  // Jobs of the same millisecond may have been in the wrong order.
+  await inBatches(ordered.filter(hasFailedWithDependency), retryOne);
+  // A job of the first group may depend on one of the second that did not come back by itself.
   for (let before = 0; retried.size > before; ) {
-    const again = blocked;
-    [before, blocked] = [retried.size, []];
+    const again = ordered.filter((job) => blocked.has(job));
+    before = retried.size;
+    blocked.clear();
     await inBatches(again, retryOne);
   }
   for (const id of revived) refusals.delete(id);
