@@ -9,6 +9,7 @@ export { capacityOf, LOAD_WITHIN_MS, type ResourceUnits, SUPERVISOR_RUNTIME_ID, 
 export * from './inspection-replies.js';
 export * from './job-kinds.js';
 export * from './job-labels.js';
+export { memberTexts } from './json/text.js';
 export {
   MAX_EXIT_STDERR_BYTES,
   MAX_JOB_NAME_BYTES,

@@ -13,7 +13,10 @@ test.each([
   ['a program that was killed', { exitCode: -9, stderr: '' }, 'its program ended with exit code -9'],
   ['an error without log', { exitCode: 2 }, 'its program ended with exit code 2'],
   ['a log that is no text', { exitCode: 2, stderrTail: { a: 1 } }, 'its program ended with exit code 2'],
-  ['a result beyond the bound', { exitCode: 1, stderrTail: 'x'.repeat(300_000) }, null],
+  ['a list', [{ exitCode: 1 }], null],
+  ['an exit code that is no number', { exitCode: '1', files: [{ exitCode: 1 }] }, null],
+  ['a long result', { stdout: 'ü😀'.repeat(300_000), exitCode: 1, stderr: LOG }, "Invalid size '0:banana'"],
+  ['a long result with exit codes as data', { files: Array(30_000).fill({ exitCode: 1 }), exitCode: 0 }, null],
 ])('%s', (_what, result, reason) => {
   expect(programFailure(JSON.stringify(result))).toBe(reason);
 });

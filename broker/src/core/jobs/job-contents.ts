@@ -4,6 +4,7 @@
  */
 import { lastErrorLine } from '@reelhost/daemon/last-error-line';
 import { sameJson } from '@reelhost/protocol';
+import { memberTexts } from '@reelhost/protocol/internal';
 import type { Job, JsonText } from '../model/job.js';
 import type { Core } from '../state.js';
 
@@ -39,23 +40,22 @@ function readNames(args: string): { op: string; title: string } {
   };
 }
 
-/** The longest result that is searched for an exit code. A program's log in a result is far shorter. */
-const MAX_SEARCHED = 262_144;
-/** Matches a non-zero `exitCode`, so that most results need no parsing. */
+/** Matches a non-zero `exitCode` at any depth, so that most results need no scan. */
 const FAILED = /"exitCode":-?[1-9]/;
 const MAX_REASON = 300;
 
 /**
  * Returns why the program of a completed job failed. A job that runs a program can complete whatever the exit code was,
  * so the failure shows only in its result, `{exitCode, stderrTail}`. Returns null if the result has no non-zero
- * `exitCode`, or is longer than {@link MAX_SEARCHED}. See docs/reference/local-protocol.md, Registry and inspection.
+ * `exitCode` of its own. The result is scanned and not parsed, because it may hold millions of values.
  */
 export function programFailure(result: JsonText): string | null {
-  if (result.length > MAX_SEARCHED || !FAILED.test(result)) return null;
-  const { exitCode, stderrTail, stderr } = (JSON.parse(result) ?? {}) as Readonly<Record<string, unknown>>;
-  if (typeof exitCode !== 'number' || exitCode === 0) return null;
-  const log = [stderrTail, stderr].find((text) => typeof text === 'string') as string | undefined;
-  return (log && lastErrorLine(log)) || `its program ended with exit code ${exitCode}`;
+  if (!FAILED.test(result)) return null;
+  const [code, ...logs] = memberTexts(result, ['exitCode', 'stderrTail', 'stderr']);
+  const exitCode = Number(code);
+  if (!exitCode) return null;
+  const log = logs.find((text) => text?.startsWith('"'));
+  return (log && lastErrorLine(JSON.parse(log) as string)) || `its program ended with exit code ${exitCode}`;
 }
 
 /** Shortens a failure message to one line of at most 300 characters. */

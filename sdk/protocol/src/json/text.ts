@@ -18,6 +18,32 @@ export function stringEnd(text: string, start: number, slashes = 0): number {
   return text.length;
 }
 
+/**
+ * The texts of some members of a JSON object, in the order of `names`. A key with escapes does not match. It takes one
+ * pass and builds nothing for the other members.
+ */
+export function memberTexts(text: string, names: readonly string[]): (string | undefined)[] {
+  const keys = names.map((name) => `"${name}"`);
+  const found: (string | undefined)[] = [];
+  let [depth, keyAt, keyLength, valueAt, wanted] = [0, 0, 0, 0, -1];
+  const isKey = (key: string): boolean => key.length === keyLength && text.startsWith(key, keyAt);
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit === 0x22) {
+      keyAt = at;
+      at = stringEnd(text, at + 1);
+      keyLength = at + 1 - keyAt;
+    } else if (unit === 0x7b || unit === 0x5b) depth++;
+    else if (depth > 1) {
+      if (unit === 0x7d || unit === 0x5d) depth--;
+    } else if (unit === 0x3a) {
+      wanted = keys.findIndex(isKey);
+      valueAt = at + 1;
+    } else if (wanted >= 0 && (unit === 0x2c || unit === 0x7d)) found[wanted] = text.slice(valueAt, at).trim();
+  }
+  return found;
+}
+
 /** Whether a JSON text has no more levels (a leaf counts as one) and no more entries than this. */
 export function isWithin(text: string, maxLevels: number, maxEntries: number = Number.POSITIVE_INFINITY): boolean {
   if (text.length <= maxLevels) return true;
