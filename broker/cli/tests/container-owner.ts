@@ -65,6 +65,11 @@ export class ContainerOwner extends Owner {
     return out.split('\n').filter(Boolean);
   }
 
+  /** Kills the process that runs queued commands or this task. */
+  async killExecutor(part = 'commands'): Promise<void> {
+    process.kill((await this.pids())[part], 'SIGKILL');
+  }
+
   async killHost(): Promise<void> {
     const { up } = await this.status();
     const pids = new Set([up.pid, ...up.parts.flatMap(({ pid }) => pid ?? [])]);

@@ -118,6 +118,8 @@ async function runProcess(
     // Podman's container and its monitor are in the tree. Killing them would defeat `-d`, `--stop-timeout` and `--rm`.
     // A task that stops must kill them, because Podman has no daemon, and a service manager would kill `podman stop`.
     sparesDaemonsUntil: containerDetach,
+    // Only the client can pass SIGTERM on to Docker's container. Podman's may die with its client, in the middle of a save.
+    terminatesAtCrash: containerDetach !== undefined && basename(launch.program) === 'docker',
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
@@ -140,6 +142,8 @@ async function runProcess(
       endWatch = watch?.(tree, () => stop('bound'));
       endStopSignal = host.stopSignal?.register(pid, tree, (signal) => {
         hasStopSignal = true;
+        // The program is saving, so the guardian must not add SIGTERM.
+        host.guardian.watch(pid, tree.marker);
         job.log.info(`sent ${signal} to ${basename(launch.program)}, because its task is stopping (stop_signal)`);
         host.hold.exempt(tree);
       });

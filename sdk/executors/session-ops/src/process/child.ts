@@ -19,7 +19,7 @@ import type { Guardian } from './guardian.js';
 import { coversFrom } from './inherited-files.js';
 import { withOomScore } from './kernel-limits.js';
 import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
-import { DAEMON_PREFIX, MARKER_VARIABLE } from './marker.js';
+import { DAEMON_PREFIX, MARKER_VARIABLE, TERMINATE_PREFIX } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
 
 const DRAIN_MS = 1_500;
@@ -69,6 +69,8 @@ export interface ChildRequest {
    * end them. If this signal then fires, they are killed, even if the run has returned.
    */
   sparesDaemonsUntil?: AbortSignal | undefined;
+  /** If this process dies before it has stopped the run, the guardian sends SIGTERM shortly before its SIGKILL. */
+  terminatesAtCrash?: boolean;
   /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
   leftovers?: LeftoverGrace;
   /** For a task's sandbox. Its leftovers may finish too, but none can leave the tree. */
@@ -126,7 +128,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const tree: ProcessTree = { leader: pid, marker, isTrusted };
   const withoutDaemons: ProcessTree = { ...tree, marker: '' };
   const treeToKill = (): ProcessTree => (sparesDaemonsUntil?.aborted === false ? withoutDaemons : tree);
-  guardian?.watch(pid, marker);
+  guardian?.watch(pid, request.terminatesAtCrash === true ? `${TERMINATE_PREFIX}${marker}` : marker);
   const onProgress = request.stdio?.onProgress;
   const pipes = [
     child.stdout?.on('data', (chunk: Buffer) => request.onStdout?.(chunk)),
@@ -144,6 +146,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     stopped = reason;
     // What broke a bound gets no time to go on.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
+    // A second SIGTERM, from the guardian, could cut a save short.
+    if (request.terminatesAtCrash === true) guardian?.watch(pid, marker);
     terminate(tree);
     const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
     killTimer = setTimeout(() => {

@@ -20,6 +20,9 @@ export const MARKER_VARIABLE = 'REELHOST_CHILD';
  */
 export const DAEMON_PREFIX = 'daemon:';
 
+/** Precedes a marker only in the guardian's list. The guardian sends that group SIGTERM before it kills the tree. */
+export const TERMINATE_PREFIX = 'terminate:';
+
 /** The start time of an owner whose `ps` has failed. */
 const UNKNOWN_START = '0';
 
