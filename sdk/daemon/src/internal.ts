@@ -76,6 +76,12 @@ export { walkProcessTree } from './platform/process-walk.js';
 export { programProblem } from './platform/programs.js';
 export { systemFolders, systemPath, systemProgram } from './platform/system-folders.js';
 export { isWsl } from './platform/wsl.js';
-export { type ContainerRun, containerRunOf, startStopTimeout, stopContainer } from './process/container-run.js';
+export {
+  type ContainerRun,
+  containerRunOf,
+  isContainerClient,
+  startStopTimeout,
+  stopContainer,
+} from './process/container-run.js';
 export { usageOutput, usageText } from './process/usage-text.js';
 export { USER_AGENT } from './user-agent.js';

@@ -4,7 +4,7 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readProcess } from '@reelhost/daemon/platform';
+import { processTable, readProcess } from '@reelhost/daemon/platform';
 import { ENGINE, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { type ContainerOwner, ENDLESS, GPU, test } from '../../tests/container-owner.js';
@@ -27,6 +27,14 @@ function monitoredCommand(owner: ContainerOwner, ...flags: string[]): string[] {
   const startMonitor = '[ "$1" != run ] || setsid --fork sh monitor.sh >/dev/null 2>&1';
   owner.write('bin/podman', `#!/bin/sh\n${startMonitor}\nexec docker "$@"\n`, 0o700);
   return ['bin/podman', ...owner.command('job', ENDLESS, ...flags).slice(1)];
+}
+
+/** The pid of the only `docker` that an executor of this host has started. */
+async function clientOf(owner: ContainerOwner): Promise<number> {
+  const parts = Object.values(await owner.pids());
+  const isClient = (pid: number, parent: number): boolean =>
+    parts.includes(parent) && readProcess(pid)?.name === 'docker';
+  return [...processTable()].find(([pid, { parent }]) => isClient(pid, parent))[0];
 }
 
 describe.runIf(hasDocker).concurrent("a job's container", () => {
@@ -144,6 +152,46 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     const { out } = await owner.spawn('docker', 'ps', '-q', '--filter', filter).ended;
     expect([out.trim()]).toEqual(await owner.containers());
   });
+
+  test('stays after a cancel if it has run without --rm', async ({ owner }) => {
+    await owner.up(GPU);
+    const command = owner.command('job', 0).filter((word) => word !== '--rm');
+    const id = await owner.ok('submit', '--uses', 'gpu', '--', ...command);
+    await owner.sees('started');
+    const [container] = await owner.containers();
+    await owner.ok('cancel', id);
+    await owner.ended(await owner.submitNext('--uses', 'gpu'));
+    expect(await owner.spawn('docker', 'rm', container).ended).toMatchObject({ code: 0, out: `${container}\n` });
+  });
+
+  test('is asked to stop if its executor crashes during a pause', async ({ owner }) => {
+    await owner.up('');
+    await owner.ok('submit', '--', ...owner.command('job', ENDLESS));
+    await owner.sees('started');
+    await owner.ok('pause', '--now');
+    await eventually(async () => expect(processTable().get(await clientOf(owner))?.isStopped).toBe(true));
+    await owner.killExecutor();
+    await owner.sees('TERM');
+  });
+
+  test.for(['a cancel', 'its stop_signal'])(
+    'gets no second SIGTERM from a crash after %s',
+    async (cause, { owner }) => {
+      const config = task(owner, owner.command('job', ENDLESS)).replace('stop_sec = 1', 'stop_sec = 600');
+      await owner.up(`${config}stop_signal = "SIGTERM"`);
+      const id = await owner.enqueue('work', {});
+      await owner.sees('started');
+      const [client, executor] = [await clientOf(owner), (await owner.pids())['task work']];
+      if (cause === 'a cancel') await owner.ask((broker) => broker.cancel(id));
+      else owner.start('restart', 'task work');
+      await owner.sees('TERM');
+      process.kill(executor, 'SIGKILL');
+      await eventually(() => expect(readProcess(client)).toBeNull());
+      owner.write('job.go');
+      await owner.sees('finished');
+      expect(owner.events('TERM')).toHaveLength(1);
+    },
+  );
 
   test('does not delay a stop of the host that follows its cancel', async ({ owner }) => {
     const up = await owner.up(GPU);

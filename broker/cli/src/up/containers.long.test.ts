@@ -1,7 +1,51 @@
 /** A container ends with its job or its executor, on a real engine. container-faults.long.test.ts has the slower cases. */
-import { requires } from '@reelhost/fixtures/harness';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { basename, join } from 'node:path';
+import { ENGINE, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
-import { GPU, test } from '../../tests/container-owner.js';
+import { type ContainerOwner, ENDLESS, GPU, test } from '../../tests/container-owner.js';
+import { eventually } from '../../tests/owner.js';
+
+/**
+ * A proxy to the engine that never answers the first request to create a container. If `isLate`, the engine gets that
+ * request only after the host has looked for the container once.
+ */
+async function stallCreation(owner: ContainerOwner, isLate: boolean) {
+  const path = join(owner.dir, 'engine');
+  let create: (() => Promise<unknown>) | undefined;
+  let created: Promise<unknown> | undefined;
+  let hasLooked = false;
+  function createOnce(): Promise<unknown> {
+    created ??= create();
+    return created;
+  }
+  const server = createServer(async (near) => {
+    near.on('error', () => undefined);
+    if (hasLooked) await createOnce();
+    const far = connect(ENGINE.replace('unix://', '')).on('error', () => undefined);
+    const held: Buffer[] = [];
+    far.pipe(near);
+    near.on('close', () => (held.length === 0 ? far.destroy() : undefined));
+    near.on('data', (chunk) => {
+      hasLooked ||= create !== undefined && chunk.includes('/containers/json');
+      if (held.length === 0 && (create !== undefined || !chunk.includes('/containers/create'))) return far.write(chunk);
+      held.push(chunk);
+      far.unpipe(near);
+      create ??= async () => {
+        far.write(Buffer.concat(held));
+        await once(far.resume(), 'data');
+        far.destroy();
+      };
+    });
+  }).listen(path);
+  await once(server, 'listening');
+  async function stalled(): Promise<void> {
+    await eventually(() => expect(create).toBeDefined());
+    if (!isLate) await createOnce();
+  }
+  return { flags: ['--env', `DOCKER_HOST=unix://${path}`], stalled, close: () => void server.close() };
+}
 
 describe.runIf(requires('container-engine', 'program:docker', 'python')).concurrent('a container', () => {
   test('ends before its cancelled job frees the GPU, and gets only one SIGTERM', async ({ owner }) => {
@@ -27,6 +71,33 @@ describe.runIf(requires('container-engine', 'program:docker', 'python')).concurr
     expect((await exited).out.trim()).toBe('137');
     expect(performance.now() - stoppedAt).toBeGreaterThan(15_000);
   });
+
+  test('is asked to stop after a crash of the command executor', async ({ owner }) => {
+    await owner.up('');
+    await owner.ok('submit', '--', ...owner.command('job', ENDLESS));
+    await owner.sees('started');
+    await owner.killExecutor();
+    await owner.sees('TERM');
+    owner.write('job.go');
+    await owner.sees('finished');
+    expect(owner.events('TERM')).toHaveLength(1);
+  });
+
+  test.for(['before', 'after'])(
+    "frees its name if it is created %s its job's cancel, and never started",
+    async (when, { owner, onTestFinished }) => {
+      await owner.up(GPU);
+      const engine = await stallCreation(owner, when === 'after');
+      onTestFinished(engine.close);
+      const command = owner.command('job', 0, `--name=${basename(owner.dir)}`);
+      const submit = (): Promise<string> => owner.ok('submit', '--uses', 'gpu', ...engine.flags, '--', ...command);
+      const id = await submit();
+      await engine.stalled();
+      await owner.ok('cancel', id);
+      owner.write('job.go');
+      expect(await owner.ended(await submit())).toMatchObject({ state: 'completed' });
+    },
+  );
 
   test('ends before a pause has unloaded its resident executor, which then loads again', async ({ owner }) => {
     await owner.up(owner.executor(2, 'resident = true'));

@@ -39,6 +39,8 @@ export interface ContainerStopOptions {
   readonly detach: AbortSignal;
   /** Default: 0. */
   readonly handoverMs?: number;
+  /** How long the client had run, if the host has just ended it. */
+  readonly clientMs?: number;
   /** Called once, if a container takes a while to stop. */
   readonly onWait: () => void;
 }
@@ -48,7 +50,11 @@ const CLIENTS = ['docker', 'podman'];
 const ENGINE_TIMEOUT_MS = 15_000;
 const FIRST_CHECK_MS = 500;
 const CHECK_INTERVAL_MS = 3_000;
-const REMOVAL_POLL_MS = 100;
+const POLL_MS = 100;
+/** A client that is ended within this time may have asked for a container that the engine does not list yet. */
+const STARTING_MS = 10_000;
+/** How long such a container may take to appear. */
+const CREATION_MS = 2_000;
 const NO_CONTAINER = 3;
 
 // The scripts get the directory, the client, the label and `defaultStopSec` as arguments. They enter the directory
@@ -63,13 +69,23 @@ limit=
 [ -z "$4" ] || case $("$2" container inspect --format '{{json .Config.StopTimeout}}' $ids) in null*) limit="-t $4" ;; esac
 "$2" stop --signal CONT $limit $ids`;
 // Podman has no `--signal`, and neither has Docker before version 23.
-const STOP_SCRIPT = `${CONT_SCRIPT} || "$2" stop $limit $ids || exit 1`;
+// `--rm` never removes a container that has not started, so it would keep its `--name`. Its start time is in the year 1.
+// The script does not list the containers again, because by then it could find that of the next attempt.
+const STOP_SCRIPT = `${CONT_SCRIPT} || "$2" stop $limit $ids; stopped=$?
+for id in $ids; do
+  case $("$2" container inspect --format '{{.State.StartedAt}}' $id) in 0001-*) "$2" rm --volumes $id ;; esac
+done
+[ $stopped = 0 ]`;
+
+export function isContainerClient(program: string): boolean {
+  return CLIENTS.includes(basename(program));
+}
 
 /** Adds the owner's label. Undefined unless `run` or `container run` directly follows `docker` or `podman`. */
 export function containerRunOf(command: ClientCommand, owner: ContainerOwner): ContainerRun | undefined {
   const { program, argv, cwd, env } = command;
   const at = argv[0] === 'container' ? 1 : 0;
-  if (!CLIENTS.includes(basename(program)) || argv[at] !== 'run') return undefined;
+  if (!isContainerClient(program) || argv[at] !== 'run') return undefined;
   const digest = createHash('sha256').update(JSON.stringify([hostIdentity(owner.stateDir), owner.id]));
   const label = `reelhost.started-by=${owner.kind}-${digest.digest('hex').slice(0, 32)}`;
   return { program, argv: argv.toSpliced(at + 1, 0, '--label', label), cwd, env, label };
@@ -99,7 +115,8 @@ export function startStopTimeout(run: ContainerRun): void {
 }
 
 /**
- * Stops the containers with this label, and waits for as long as the engine answers. Never rejects.
+ * Stops the containers with this label, and removes those that have never started. Waits for as long as the engine
+ * answers. Never rejects.
  * @returns a warning, if a container may still run
  */
 export async function stopContainer(run: ContainerRun, options: ContainerStopOptions): Promise<string | undefined> {
@@ -113,7 +130,11 @@ export async function stopContainer(run: ContainerRun, options: ContainerStopOpt
   let script: ChildProcess | undefined;
   try {
     script = startDetached(STOP_SCRIPT, run);
-    const exitCode = await awaitScript(script, run, detached.signal, options.onWait);
+    let exitCode = await awaitScript(script, run, detached.signal, options.onWait);
+    if (exitCode === NO_CONTAINER && (await appearsLate(run, options.clientMs, detached.signal))) {
+      script = startDetached(STOP_SCRIPT, run);
+      exitCode = await awaitScript(script, run, detached.signal, options.onWait);
+    }
     if (exitCode !== NO_CONTAINER) await confirmStop(run, exitCode === 0, detached.signal);
     return undefined;
   } catch (error) {
@@ -151,6 +172,18 @@ async function awaitScript(
   }
 }
 
+/** The engine finishes a creation even if its client has gone. That is worth a wait only if it would block a name. */
+async function appearsLate(run: ContainerRun, clientMs: number | undefined, signal: AbortSignal): Promise<boolean> {
+  const hasName = run.argv.some((word) => /^--name(?:=|$)/.test(word));
+  if (!hasName || clientMs === undefined || clientMs > STARTING_MS) return false;
+  const deadline = performance.now() + CREATION_MS;
+  while (performance.now() < deadline) {
+    await wait(POLL_MS, undefined, { signal });
+    if ((await listStates(run, signal)).some(Boolean)) return true;
+  }
+  return false;
+}
+
 /** @throws if the stop has failed. `stop` also fails for a container that `--rm` has just removed, which is fine. */
 async function confirmStop(run: ContainerRun, hasSucceeded: boolean, signal: AbortSignal): Promise<void> {
   let states = await listStates(run, signal);
@@ -158,7 +191,7 @@ async function confirmStop(run: ContainerRun, hasSucceeded: boolean, signal: Abo
   // Until `--rm` has finished, the next container cannot have the same `--name`.
   const deadline = performance.now() + ENGINE_TIMEOUT_MS;
   while (states.includes('removing') && performance.now() < deadline) {
-    await wait(REMOVAL_POLL_MS, undefined, { signal });
+    await wait(POLL_MS, undefined, { signal });
     states = await listStates(run, signal);
   }
 }

@@ -46,7 +46,8 @@ export async function withContainer<Outcome extends ChildOutcome>(
     const outcome = await run(container.argv, detach.signal);
     if (outcome.kind !== 'ended' || outcome.stopped === null) return outcome;
     const onWait = (): void => job.log.info('waiting for its container to stop');
-    const warning = await stopContainer(detach.signal.aborted ? early : container, { detach: detach.signal, onWait });
+    const options = { detach: detach.signal, clientMs: outcome.durationMs, onWait };
+    const warning = await stopContainer(detach.signal.aborted ? early : container, options);
     // A client that obeys SIGTERM normally exits with its container.
     const isOrderlyStop = detach.signal.aborted && outcome.killedAfterMs === undefined;
     if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
