@@ -3,6 +3,7 @@
  * the script is never the answer, because the executor may write that file. This module reads no files.
  */
 import { basename, delimiter, resolve } from 'node:path';
+import { isContainerClient } from '@reelhost/daemon/internal';
 import type { PartPlan } from '../../config/part.js';
 import { SHELL } from '../../config/shell-scripts.js';
 
@@ -13,7 +14,7 @@ const SOURCE_FILE = /\.(?:py|[cm]?[jt]s|sh|rb|pl|php|lua|go|jar|exs|jl|R)$/;
 const NO_SCRIPT_OPTION = /^(?:-[a-z]?c|-e|--eval|--watch|--watch-path|--hot)(?:=|$)/;
 const OPTION_WITH_VALUE = /^(?:-[rWX]|--require|--import|--loader)$/;
 const OPTION_WITHOUT_VALUE = /^(?:-[BOeux]+|--|--[^=]+=.*)$/;
-/** An update of a launcher such as `docker` is no edit of the executor. */
+/** An update of a launcher such as `nice` is no edit of the executor. */
 const SYSTEM_PROGRAM = /^\/(?:usr\/|snap\/)?s?bin\//;
 
 /** The absolute paths at which the script may be, in search order. Empty if the command names no script. */
@@ -22,6 +23,8 @@ export function scriptPaths({ file, args, env, workingDir = '.' }: PartPlan): st
   const command = basename(file) === 'env' ? args.slice(args.findIndex((word) => !word.includes('='))) : words;
   const [program = ''] = command;
   const interpreterAt = SOURCE_FILE.test(program) ? -1 : command.findIndex(isInterpreter);
+  // The script of a container lies in its image, so a restart would not load an edit of a file on this machine.
+  if (command.slice(0, Math.max(1, interpreterAt)).some(isContainerClient)) return [];
   if (interpreterAt >= 0)
     return interpretedFiles(command.slice(interpreterAt)).map((path) => resolve(workingDir, path));
   const folders = program.includes('/') ? ['.'] : (env['PATH'] ?? '').split(delimiter);
