@@ -23,7 +23,6 @@ import { awaitJobs } from '../client/progress/job-wait.js';
 import {
   asStepError,
   deliverResult,
-  endingWithSignal,
   openJobHost,
   reportIfUnstored,
   startAfresh,
@@ -33,6 +32,7 @@ import {
   stoppedStepCode,
   warnIfStale,
 } from '../client/steps/step-request.js';
+import { StepSignals } from '../client/steps/step-signals.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -136,6 +136,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   const note = isSilent ? () => undefined : remark;
   let client = await (isNested ? openJobHost(options) : openHost(options, note));
   const releaseHost = isNested ? () => undefined : keepHost(client, options, note);
+  const signals = isNested ? new StepSignals(client) : undefined;
   let pipes: Pipes | undefined;
   try {
     const stateDir = requireStateDir(client);
@@ -151,7 +152,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     let job =
       begun !== undefined
         ? client.attach(id)
-        : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms);
+        : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms, signals);
     const isReplayed = isNested && job.jobId !== id;
     id = job.jobId;
     if (isReplayed) await warnIfStale(client, id);
@@ -168,7 +169,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const showsProgress = !isSilent && (step === undefined || process.stderr.isTTY);
     let ended: Ended | undefined;
     for (;;) {
-      if (isNested) ended = { outcome: await endingWithSignal(client, id, job.outcome), isCancelled: false };
+      if (signals) ended = { outcome: await job.outcome.finally(() => signals.release()), isCancelled: false };
       else ended = await follow(client, job, pipes, showsProgress ? line : undefined);
       if (ended !== undefined) break;
       line.clear();
@@ -224,6 +225,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       ExitCode.unexpected
     );
   } catch (error) {
+    await signals?.release();
     await reportIfUnstored(client, step, error);
     throw asCommandError(await asStepError(client, step, { ...command, task: LOCAL_RUN_TASK }, error));
   } finally {

@@ -24,6 +24,7 @@ import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
 import { selectJobs, UNFINISHED } from '../client/jobs/job-filter.js';
 import type { JobOptions } from '../client/jobs/job-options.js';
 import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
+import type { StepSignals } from '../client/steps/step-signals.js';
 import type { Distribution } from './distribution.js';
 
 /** What to run, and where. */
@@ -45,6 +46,7 @@ export async function submit(
   { argv, unchecked = false, token, ...command }: Command,
   id: string,
   options: JobOptions,
+  signals?: StepSignals,
 ): Promise<JobHandle> {
   const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
   const { priority, uses, exclusive, timeoutMs } = options;
@@ -67,7 +69,9 @@ export async function submit(
     rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
   };
   try {
+    signals?.cover(id);
     const job = await enqueueJob(client, { ...options, id, task: LOCAL_RUN_TASK, args });
+    signals?.cover(job.jobId);
     if (job.jobId !== id) discardOrder();
     await removeReplacedChunks(client, replaceable);
     return job;

@@ -1,5 +1,5 @@
 /** `reelhost submit --step`: submits one job, or gets the recorded one, and ends as that job does. */
-import { createHash, type Hash } from 'node:crypto';
+import { createHash, type Hash, randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { isCommandTask } from '@reelhost/daemon/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@reelhost/sdk';
@@ -10,13 +10,13 @@ import { awaitJobs } from '../client/progress/job-wait.js';
 import {
   asStepError,
   deliverResult,
-  endingWithSignal,
   type Step,
   stepFailure,
   stepTerms,
   stoppedStepCode,
   warnIfStale,
 } from '../client/steps/step-request.js';
+import { StepSignals } from '../client/steps/step-signals.js';
 import { executorWarnings } from '../client/steps/step-warnings.js';
 import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
@@ -30,6 +30,8 @@ export interface EnqueuedStep {
   readonly handle: JobHandle;
   /** The job is that of an earlier attempt of the parent. */
   readonly isRecorded: boolean;
+  /** Inside a job they cancel the step until {@link awaitStep} has seen its end. */
+  readonly signals: StepSignals | undefined;
 }
 
 /** @throws CommandError, BrokerError */
@@ -41,20 +43,23 @@ export async function enqueueStep(
 ): Promise<EnqueuedStep> {
   const input = createHash('sha256');
   const hashed = order?.stdin === undefined ? order : { ...order, stdin: hashing(order.stdin, input) };
-  const enqueue = async (id?: string, discardOrder?: () => void): Promise<EnqueuedStep> => {
+  const signals = step.parent === undefined ? undefined : new StepSignals(client);
+  const enqueue = async (id = randomBytes(16).toString('hex'), discardOrder?: () => void): Promise<EnqueuedStep> => {
     const { argv, mergeOutput } = order?.command ?? {};
     const { named = {}, templates = {} } = order?.environment ?? {};
     const variables = Object.entries({ ...named, ...templates }).sort(([a], [b]) => (a < b ? -1 : 1));
     const work = [argv, mergeOutput, process.cwd(), variables, input.digest('hex')];
-    const handle = await enqueueJob(client, { ...request, ...stepTerms(step, work), ...(id !== undefined && { id }) });
-    // Without an order the id is not known here. A recorded job has ended already.
-    const isRecorded = id === undefined ? typeof handle.job?.completedAt === 'number' : handle.jobId !== id;
+    signals?.cover(id);
+    const handle = await enqueueJob(client, { ...request, ...stepTerms(step, work), id });
+    signals?.cover(handle.jobId);
+    const isRecorded = handle.jobId !== id;
     if (isRecorded) discardOrder?.();
-    return { handle, isRecorded };
+    return { handle, isRecorded, signals };
   };
   try {
     return await withOrder(client, hashed, (submit) => submit(enqueue));
   } catch (error) {
+    await signals?.release();
     const given = { variables: order ? namesOf(order.environment) : [], hasStdin: order?.stdin !== undefined };
     const work = { ...order?.command, ...given, task: request.task, args: request.args.value(), cwd: process.cwd() };
     throw await asStepError(client, step, work, error);
@@ -72,14 +77,14 @@ async function* hashing(chunks: AsyncIterable<Buffer>, hash: Hash): AsyncGenerat
 export async function awaitStep(
   client: BrokerClient,
   step: Step,
-  { handle, isRecorded }: EnqueuedStep,
+  { handle, isRecorded, signals }: EnqueuedStep,
   { task, json }: { readonly task: string; readonly json: boolean },
 ): Promise<number> {
   const isCommand = isCommandTask(task);
   if (isRecorded) await warnIfStale(client, handle.jobId);
   const output = isCommand && !json ? new StepOutput(client, step, handle, isRecorded) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
-  if (step.parent === undefined) {
+  if (signals === undefined) {
     const interrupt = interruptSignal({ until: ended });
     await awaitJobs(client, {
       jobs: [handle],
@@ -90,7 +95,7 @@ export async function awaitStep(
       show: () => undefined,
     });
     if (interrupt.aborted) return INTERRUPTED;
-  } else await endingWithSignal(client, handle.jobId, ended);
+  } else await ended.finally(() => signals.release());
   const [outcome] = await ended;
   const end = endOf(handle.jobId, outcome);
   if (output === undefined) await deliverResult(client, step, handle.jobId, () => printResult(end, json));

@@ -1,7 +1,6 @@
 /** What `submit --step` and `run --step` share. Outside a job a step is an ordinary job that the command waits for. */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { setTimeout as wait } from 'node:timers/promises';
 import { fullDiskCode, isInterruptedStep } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
 import type { PathOptions } from '../../config/paths.js';
@@ -20,10 +19,6 @@ export interface Step {
   readonly parent: string | undefined;
 }
 
-/** For the broker's reply to a cancel, because the broker may be away. Half of a stopping script's 2 s. */
-const STOP_WITHIN_MS = 1_000;
-/** For a cancelled step's program. The script's trap runs only afterwards, and may have just 2 s in all. */
-const EXIT_WITHIN_MS = 250;
 const TIMEOUT_EXIT_CODE = 124;
 
 /** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
@@ -132,26 +127,6 @@ export async function asStepError(
   if (advice !== undefined) message += `; ${advice}`;
   if (error.details.reason === 'changed') message += `; ${await startAfresh(client, step.parent)}`;
   return new CommandError(ExitCode.usage, message, { cause: error });
-}
-
-/**
- * Awaits the step of a job. A signal ends the step before it ends this process, as it would end the bare command.
- * Otherwise the step could succeed with files that its script's trap has removed.
- */
-export async function endingWithSignal<T>(client: BrokerClient, jobId: string, work: Promise<T>): Promise<T> {
-  let stopped: Promise<void> | undefined;
-  const release = (): void => void process.off('SIGINT', onSignal).off('SIGTERM', onSignal);
-  const stop = async (signal: NodeJS.Signals): Promise<void> => {
-    // The broker refuses for a step that has ended, and may be away.
-    await Promise.race([client.cancel(jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined), wait(STOP_WITHIN_MS)]);
-    release();
-    process.kill(process.pid, signal);
-  };
-  const onSignal = (signal: NodeJS.Signals): void => {
-    stopped ??= stop(signal);
-  };
-  process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
-  return await work.finally(() => stopped ?? release());
 }
 
 /** The last line of a step that has not succeeded. It becomes the error of a script that ends with it. */
