@@ -10,7 +10,7 @@ export {
   shellWord,
   TASK_OP_PREFIX,
 } from '@reelhost/protocol/internal';
-export { chunkParentOf, hasReachableChunks } from './contracts/chunk-notes.js';
+export { chunkParentOf, commandKey, hasReachableChunks } from './contracts/chunk-notes.js';
 export * from './contracts/command-order.js';
 export * from './contracts/fault-retry.js';
 export * from './contracts/gateway-contact.js';

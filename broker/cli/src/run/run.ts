@@ -46,7 +46,8 @@ import { ffmpegExitCode, hadLog, kindOf, resultOf, tell } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { refusalOf } from './refusal.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
-import { type Command, newJobId, submit, unfinishedTwin } from './submit.js';
+import { type Command, newJobId, submit } from './submit.js';
+import { twinWithChunks, warnOfTwin } from './twins.js';
 
 /** The options of `run`. */
 export interface RunOptions extends PathOptions, PresetFlags, JobFlags, DistributionFlags {
@@ -140,9 +141,10 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   let pipes: Pipes | undefined;
   try {
     const stateDir = requireStateDir(client);
-    const begun = options.after === undefined && !isNested ? await unfinishedTwin(client, command) : undefined;
+    const begun = options.after === undefined && !isNested ? await twinWithChunks(client, command) : undefined;
     let id = begun ?? newJobId();
     if (begun !== undefined) remark(`job ${id.slice(0, 8)} is already running this command; following it`);
+    else if (!isNested) await warnOfTwin(client, command);
     const work = [command.argv, command.cwd, command.unchecked, command.preset, command.chunkSec];
     // A step without the flag must keep the hash that earlier releases have stored.
     if (command.allowDamaged === true) work.push(true);

@@ -87,15 +87,6 @@ async function renewUnfinished(client: BrokerClient): Promise<void> {
   for (const { id } of jobs) renewLocalOrder(requireStateDir(client), id);
 }
 
-/** After a reboot users type their command again. A second job would start from zero beside the one that resumes. */
-export async function unfinishedTwin(client: BrokerClient, command: Command): Promise<string | undefined> {
-  for (const id of jobsWithChunks(requireStateDir(client), command)) {
-    const job = await client.status(id).catch(() => undefined);
-    if (job?.completedAt === null) return id;
-  }
-  return undefined;
-}
-
 /** Lets the new job take their chunks over. A failed job cannot arrange that: it may have crashed, or had a full disk. */
 async function freeFailedTwins(client: BrokerClient, command: Command): Promise<void> {
   for (const id of jobsWithChunks(requireStateDir(client), command)) {
@@ -137,7 +128,7 @@ export function newJobId(): string {
 }
 
 /** `ffmpeg in.mov → out.mp4`: the last word is nearly always the output. */
-function titleOf(argv: readonly string[]): string {
+export function titleOf(argv: readonly string[]): string {
   const input = argv[argv.indexOf('-i') + 1] ?? '';
   return `ffmpeg ${basename(input)} → ${basename(argv.at(-1) ?? '')}`.slice(0, 200);
 }

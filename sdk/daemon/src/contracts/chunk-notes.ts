@@ -1,9 +1,13 @@
 /** The notes of kept-chunks.ts. They lie in the state directory, so reading one never waits for a user's disk. */
+import { createHash } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { answersSoon } from '../fs/disk-wait.js';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
+import type { LocalRunOrder } from './local-run.js';
+
+export type Command = Pick<LocalRunOrder, 'argv' | 'cwd' | 'preset' | 'chunkSec' | 'gateway'>;
 
 export interface Note {
   readonly schema: 'reelhost.kept-chunks/1';
@@ -27,6 +31,12 @@ export function chunkParentOf(stateDir: string, jobId: string): string | undefin
 export async function hasReachableChunks(stateDir: string, jobId: string): Promise<boolean> {
   const parent = chunkParentOf(stateDir, jobId);
   return parent !== undefined && (await answersSoon(parent));
+}
+
+/** Equal for jobs with the same command, with or without `-y`. */
+export function commandKey({ argv, cwd, preset, chunkSec, gateway }: Command): string {
+  const facts = [argv.filter((word) => word !== '-y'), cwd, preset, chunkSec, gateway?.url, gateway?.org];
+  return createHash('sha256').update(JSON.stringify(facts)).digest('hex');
 }
 
 export function notedJobs(stateDir: string): string[] {

@@ -3,21 +3,19 @@
  * executor. It goes when the job succeeds, fails for good or is cancelled, and at the latest with the job's order.
  */
 
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathExists } from '../fs/disk-errors.js';
 import { removeTree } from '../fs/folder-tree.js';
 import { makePrivateFolder } from '../fs/private-folder.js';
 import { flushFolder } from '../platform/flush.js';
-import { hasReachableChunks, NOTES, notedJobs, readNote, writeNote } from './chunk-notes.js';
-import { type LocalRunOrder, readLocalOrder, workFolderName } from './local-run.js';
-
-type Command = Pick<LocalRunOrder, 'argv' | 'cwd' | 'preset' | 'chunkSec' | 'gateway'>;
+import { type Command, commandKey, hasReachableChunks, NOTES, notedJobs, readNote, writeNote } from './chunk-notes.js';
+import { readLocalOrder, workFolderName } from './local-run.js';
 
 /** The job's folder: its earlier one, that of a failed job with the same command, or a new one in `parent`. */
 export function openChunkFolder(stateDir: string, jobId: string, parent: string, order: Command): string {
-  const command = keyOf(order);
+  const command = commandKey(order);
   makePrivateFolder(join(stateDir, NOTES));
   for (const other of notedJobs(stateDir)) {
     const note = readNote(stateDir, other);
@@ -74,10 +72,5 @@ export async function sweepChunks(stateDir: string): Promise<void> {
 /** The jobs that have begun this very command, or else any, in chunks or on a fleet. Some may have ended. */
 export function jobsWithChunks(stateDir: string, order?: Command): string[] {
   const jobs = notedJobs(stateDir);
-  return order === undefined ? jobs : jobs.filter((jobId) => readNote(stateDir, jobId)?.command === keyOf(order));
-}
-
-function keyOf({ argv, cwd, preset, chunkSec, gateway }: Command): string {
-  const facts = [argv.filter((word) => word !== '-y'), cwd, preset, chunkSec, gateway?.url, gateway?.org];
-  return createHash('sha256').update(JSON.stringify(facts)).digest('hex');
+  return order === undefined ? jobs : jobs.filter((jobId) => readNote(stateDir, jobId)?.command === commandKey(order));
 }

@@ -1,0 +1,43 @@
+/** Finds an unfinished job with the same command. After a reboot users type their command again, although its job resumes. */
+import { commandKey } from '@reelhost/daemon/internal';
+import { jobsWithChunks } from '@reelhost/daemon/kept-chunks';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
+import type { BrokerClient } from '@reelhost/sdk';
+import { inspect, requireStateDir } from '../client/connect/connection.js';
+import { LISTS, UNFINISHED } from '../client/jobs/job-filter.js';
+import { remark } from '../terminal/terminal.js';
+import { streamsOf } from './streams.js';
+import { type Command, titleOf } from './submit.js';
+
+/** The jobs of each state that are compared, so that a loop which queues thousands of encodes takes linear time. */
+const MAX_COMPARED_JOBS = 500;
+
+/** The job to follow. A second job would start from zero beside the one that resumes. */
+export async function twinWithChunks(client: BrokerClient, command: Command): Promise<string | undefined> {
+  for (const id of jobsWithChunks(requireStateDir(client), command)) {
+    const job = await client.status(id).catch(() => undefined);
+    if (job?.completedAt === null) return id;
+  }
+  return undefined;
+}
+
+/** Only warns: a job without chunks does not notice that its input was replaced, so its result may be an old one. */
+export async function warnOfTwin(client: BrokerClient, command: Command): Promise<void> {
+  // With a pipe, the same words are other work.
+  if (Object.values(streamsOf(command.argv)).includes(true)) return;
+  const [key, title] = [commandKey(command), titleOf(command.argv)];
+  // In the order of a job's life, so a job that starts meanwhile is still found.
+  for (const state of UNFINISHED.flatMap((shown) => LISTS[shown])) {
+    const query = { state, tasks: [LOCAL_RUN_TASK], topLevel: true, limit: MAX_COMPARED_JOBS };
+    // The encode matters more than the warning.
+    const page = await inspect(client, 'jobs', query).catch(() => undefined);
+    for (const { id, title: itsTitle } of page?.data ?? []) {
+      const order = itsTitle === title ? readLocalOrder(requireStateDir(client), id) : null;
+      if (order === null || commandKey(order) !== key) continue;
+      const advice = `if you need it only once, run: reelhost cancel ${id}`;
+      return remark(
+        `warning: job ${id.slice(0, 8)} is already doing this work, and this command repeats it; ${advice}`,
+      );
+    }
+  }
+}
