@@ -13,7 +13,7 @@ const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType', 'task', '
 
 export interface JobFilter extends Readonly<Partial<Record<(typeof EXACT)[number], string | undefined>>> {
   readonly states: readonly JobState[];
-  /** Part of a name, id, job type, task, runner or error, in any case. */
+  /** Part of a name, id, job type, runner or error, in any case. */
   readonly find: string | undefined;
 }
 
@@ -117,7 +117,6 @@ function matches(job: ListedJob, filter: JobFilter): boolean {
     job.id,
     job.executionId,
     job.jobType,
-    job.task,
     job.sender,
     job.runnerName,
     job.runnerKey,
