@@ -64,6 +64,9 @@ export const COMMAND_PARTS = { plain: 'commands', withUses: 'commands with resou
 /** The parts behind `offer`, with their names at the broker. No block of the configuration can have such a name. */
 export const OFFER_PARTS = { offers: 'task:reelhost.offers.v1', transfers: 'task:reelhost.transfers.v1' } as const;
 
+/** In the log, the process that serves all tasks. Its lines list those tasks as `parts`. */
+export const SHARED_PART = 'tasks';
+
 /** A part as others see it. */
 export interface PartView extends PartPlan {
   readonly state: PartState;

@@ -1,4 +1,5 @@
 /** `logs NAME` on a real host with a talkative executor, a broken one, a task and a watch. */
+import { spawnSync } from 'node:child_process';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
@@ -12,7 +13,11 @@ const TALK = `until test -e "$HOME/talk"; do sleep 0.1; done; seq 300
 echo '{"level":30,"event":"talked","parts":["executor broken"]}'; exec sleep 600`;
 /** Only its first run prints, so that later lines hide the traceback. */
 const CRASH = 'mkdir "$HOME/crashed" 2>/dev/null && echo Traceback >&2; exit 78';
-const KEPT = `${executor('talk', TALK)}count = 2\n${task('note')}[[watch]]\nfolder = "~/inbox"\ntask = "note"\n`;
+const RISKY = '[[task]]\nname = "risky"\ncommand = ["sh", "-c", "wc {file}"]\n';
+/** Some versions of Node warn of a missing file as they start. Like a stack trace, that warning names no task. */
+const MISSING_CERTS = 'NODE_EXTRA_CA_CERTS=missing.pem';
+const NODE_WARNS = spawnSync('env', [MISSING_CERTS, process.execPath, '-e', '0']).stderr.includes('missing.pem');
+const KEPT = `${executor('talk', TALK)}count = 2\n${task('note')}${RISKY}[[watch]]\nfolder = "~/inbox"\ntask = "note"\n`;
 
 let user: User;
 let up: ReturnType<User['start']>;
@@ -26,7 +31,7 @@ const partsIn = async (...words: string[]) => [...new Set((await events(...words
 beforeAll(async () => {
   user = new User(KEPT + executor('broken', CRASH));
   user.write('inbox/.keep');
-  up = user.start('up');
+  up = user.spawn('env', MISSING_CERTS, 'reelhost', 'up');
   await up.says('up.part_restarts');
   await up.says('Traceback');
   await up.says('executor.ready');
@@ -58,6 +63,16 @@ describe('logs NAME', { timeout: 180_000 }, () => {
     });
   });
 
+  it("prints the warning about a task's script only for that task", async () => {
+    expect(await user.ok('logs', 'risky')).toContain('task risky has {file} inside the script');
+    expect(await user.ok('logs', 'note')).not.toContain('risky');
+  });
+
+  it.runIf(NODE_WARNS)('prints what the process of all tasks has said for the tasks that it served', async () => {
+    await expect.poll(() => user.ok('logs', 'note'), { timeout: 90_000 }).toMatch(/ tasks: .*missing\.pem/);
+    expect(await user.ok('logs', 'tasks')).toContain('missing.pem');
+  });
+
   it('combines with --job and --follow', async () => {
     const id = await user.ok('submit', 'note');
     expect(await user.ok('logs', 'note', '--job', id, '-f')).toContain(`job ${id.slice(0, 8)}: noted`);
@@ -84,7 +99,7 @@ describe('logs NAME', { timeout: 180_000 }, () => {
     await reload(KEPT);
     expect(await user.ok('logs', 'broken')).toMatch(/Traceback[\s\S]*reloaded: stopped executor broken/);
     await reload(KEPT + task('broken'));
-    expect(await user.ok('logs', 'broken')).not.toContain('Traceback');
+    expect(await user.ok('logs', 'broken')).not.toMatch(/Traceback|missing\.pem/);
     await user.ok('stop', '--now', '--wait');
     await up.ended;
     expect(await partsIn('talk.2')).toEqual(['executor talk 2']);

@@ -2,6 +2,7 @@
 import { readHostLog } from '../client/state-dir/host-log.js';
 import { readLine } from '../client/state-dir/log-line.js';
 import { readUpStatus } from '../client/state-dir/status-file.js';
+import { SHARED_PART } from '../config/part.js';
 import { findParts, type PartTest, unknownPartError } from '../config/part-names.js';
 import { listOf, textOf } from '../core/json-fields.js';
 import type { LoggedEvent } from '../core/narration.js';
@@ -33,5 +34,6 @@ async function findLoggedParts(stateDir: string, wanted: string, current: readon
 /** Every line of a component has `part`, so its other fields cannot pass for a list of `up`. */
 function partsOf(event: LoggedEvent): string[] {
   const part = textOf(event['part']);
+  if (part === SHARED_PART) return [part, ...listOf(event['parts']).map(String)];
   return part === null ? PART_LISTS.flatMap((field) => listOf(event[field]).map(String)) : [part];
 }

@@ -6,6 +6,7 @@ import type { Readable } from 'node:stream';
 import { createLog, stderrOutput } from '@reelhost/daemon';
 import { HostLog, type UpLog } from '../../client/state-dir/host-log.js';
 import { eventLines, LEVELS, readLine } from '../../client/state-dir/log-line.js';
+import { SHARED_PART } from '../../config/part.js';
 import { textOf } from '../../core/json-fields.js';
 import type { LoggedEvent } from '../../core/narration.js';
 import { colorsFor, fitted } from '../../terminal/terminal.js';
@@ -13,13 +14,13 @@ import { colorsFor, fitted } from '../../terminal/terminal.js';
 /** The log of `up`, and the reader of its parts. */
 export interface UpOutput {
   readonly log: UpLog;
-  readonly follow: (part: string, output: Readable, onEvent?: (event: LoggedEvent) => void) => void;
+  readonly follow: (from: LogSource, output: Readable, onEvent?: (event: LoggedEvent) => void) => void;
   /** Why a part failed last, in its own words. */
   readonly lastErrorOf: (part: string) => string | null;
 }
 
-/** Stands for the process that serves all tasks. Its lines name their own part, if they concern one. */
-export const SHARED_PART = 'tasks';
+/** The name of a part, or the process that serves several. Its lines name their own part, if they concern only one. */
+export type LogSource = string | { readonly served: () => readonly string[] };
 
 const DETAILED: Readonly<Record<string, number>> = { trace: 10, debug: 20 };
 /** A longer line of a part is taken in pieces of this length. */
@@ -35,10 +36,11 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
   const hostLog = new HostLog(stateDir);
   const show = showOn(stream, logLevel);
   const lastErrors = new Map<string, string>();
-  const take = (line: string, from?: string, onEvent?: (event: LoggedEvent) => void): void => {
-    const part = from === SHARED_PART ? (textOf(readLine(line)['part']) ?? from) : from;
+  const take = (line: string, from?: LogSource, onEvent?: (event: LoggedEvent) => void): void => {
+    const isShared = typeof from === 'object';
+    const part = isShared ? (textOf(readLine(line)['part']) ?? SHARED_PART) : from;
     const event = readLine(line, part);
-    hostLog.write(JSON.stringify(event));
+    hostLog.write(JSON.stringify(isShared && part === SHARED_PART ? { ...event, parts: from.served() } : event));
     const reason = ownErrorOf(event);
     // No earlier error explains a SIGKILL.
     const isKilled = event.event === 'up.part_died' && event['signal'] === 'SIGKILL';
@@ -50,7 +52,7 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
   const logger = createLog('up', 'info', { write: (line) => take(line.trimEnd()) });
   return {
     log: (level, event, fields = {}) => logger[level]({ event, ...fields }),
-    follow: (part, from, onEvent) => followLines(from, (line) => take(line, part, onEvent)),
+    follow: (from, output, onEvent) => followLines(output, (line) => take(line, from, onEvent)),
     lastErrorOf: (part) => lastErrors.get(part) ?? null,
   };
 }

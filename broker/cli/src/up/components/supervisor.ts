@@ -28,7 +28,7 @@ import { ownNode } from '../os/own-node.js';
 import { type LoadView, overdueText, ResidentProcess } from '../os/resident-process.js';
 import { endGroup, signal } from '../os/signals.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';
-import { SHARED_PART, type UpOutput } from './log.js';
+import type { LogSource, UpOutput } from './log.js';
 import { SharedProcess } from './shared-process.js';
 import { type LastOutput, StderrTail, untilRead } from './stderr-tail.js';
 
@@ -338,10 +338,12 @@ export class Supervisor {
         this.#ended(parts, shared.child.pid, exit, output);
       };
       const shared = new SharedProcess([part.plan, ...this.#around.plans()], (name, exit) => end([name], exit));
-      this.#attend(shared.child, SHARED_PART, true, (exit, output) => {
-        const names = [...shared.members];
+      // The last lines of a crash may be read after the exit.
+      let atExit: string[] | undefined;
+      this.#attend(shared.child, { served: () => atExit ?? [...shared.members] }, true, (exit, output) => {
+        atExit = [...shared.members];
         shared.members.clear();
-        end(names, shared.exitCode === undefined ? exit : { code: shared.exitCode, signal: null }, output);
+        end(atExit, shared.exitCode === undefined ? exit : { code: shared.exitCode, signal: null }, output);
       });
       this.#shared = shared;
     }
@@ -350,10 +352,10 @@ export class Supervisor {
     return part.shared.child;
   }
 
-  #attend(child: ChildProcess, name: string, isExecutor: boolean, onExit: OnExit): void {
+  #attend(child: ChildProcess, source: LogSource, isExecutor: boolean, onExit: OnExit): void {
     const tail = isExecutor ? new StderrTail() : undefined;
-    if (child.stdout) this.#around.follow(name, child.stdout);
-    if (child.stderr) this.#around.follow(name, child.stderr, (event) => tail?.add(event));
+    if (child.stdout) this.#around.follow(source, child.stdout);
+    if (child.stderr) this.#around.follow(source, child.stderr, (event) => tail?.add(event));
     // A process that has left the group may keep a pipe open. That must not keep `up` alive.
     for (const pipe of child.stdio) if (pipe instanceof Socket) pipe.unref();
     child.on('error', () => {});

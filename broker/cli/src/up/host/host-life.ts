@@ -70,8 +70,9 @@ export async function runHost(
     // A command reads the status as soon as it has its reply.
     serveRequests(stateDir, log, (request) => answerRequest(request, requested).finally(() => status.publish()));
     log('info', 'up.starts', { version, config: file, stateDir, socket: loginSocket ?? socket });
-    for (const { message, fix } of shellScriptWarnings(first.config.task))
-      log('warn', 'up.unsafe_script', { reason: `${message}; ${fix}` });
+    for (const task of first.config.task)
+      for (const { message, fix } of shellScriptWarnings([task]))
+        log('warn', 'up.unsafe_script', { part: `task ${task.name}`, reason: `${message}; ${fix}` });
     watches.start();
     host.start(isLazy);
     status.publish();

@@ -57,7 +57,9 @@ async function reload({ host, status, watches, log, planOf, reread }: RequestSur
   if (reread === undefined || source === undefined)
     throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
   const next = planOf(await reread());
-  const changes = await checkReload(host.plan, next, (reason) => log('warn', 'up.part_unchecked', { reason }));
+  const changes = await checkReload(host.plan, next, (reason, part) =>
+    log('warn', 'up.part_unchecked', { part, reason }),
+  );
   if (host.isStopping) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
   await host.change(next);
   await watches.follow(next.config, changes.applied);

@@ -16,7 +16,7 @@ type Settings = Readonly<Record<string, unknown>>;
 export async function checkReload(
   before: HostPlan,
   after: HostPlan,
-  warn?: (text: string) => void,
+  warn?: (text: string, part: string) => void,
 ): Promise<UpChanges> {
   const { file } = after.config.source ?? after.config;
   const fixed = differing(fixedSettings(before), fixedSettings(after));

@@ -46,6 +46,6 @@ it('warns of a part that does not answer in time, and finds no fault in it', asy
   onTestFinished(() => vi.doUnmock('../../short-program.js'));
   const hurried = await import('./part-check.js');
   const warnings = [];
-  expect(await hurried.checkParts([part('slow', 'exec sleep 60')], (text) => warnings.push(text))).toEqual([]);
-  expect(warnings).toEqual([expect.stringMatching(/^slow: not checked, because it gave no answer/)]);
+  expect(await hurried.checkParts([part('slow', 'exec sleep 60')], (...told) => warnings.push(told))).toEqual([]);
+  expect(warnings).toEqual([[expect.stringMatching(/^slow: not checked, because it gave no answer/), 'slow']]);
 });

@@ -22,7 +22,7 @@ export const UNANSWERED = 'check_timeout';
  */
 export async function checkParts(
   plans: readonly PartPlan[],
-  warn: (text: string) => void = (text) => remark(`warning: ${text}`),
+  warn: (text: string, part: string) => void = (text) => remark(`warning: ${text}`),
   beginWithinMs = Number.POSITIVE_INFINITY,
 ): Promise<string[]> {
   const until = performance.now() + beginWithinMs;
@@ -39,7 +39,7 @@ export async function checkParts(
   const faults: string[] = [];
   for (const plan of kinds.values()) {
     const refusal = refusals.get(plan);
-    if (refusal?.code === UNANSWERED) warn(`${plan.name}: ${refusal.reason}`);
+    if (refusal?.code === UNANSWERED) warn(`${plan.name}: ${refusal.reason}`, plan.name);
     else if (refusal != null) faults.push(`${plan.name}: ${refusal.reason}`);
   }
   return faults;
@@ -49,7 +49,7 @@ export async function checkParts(
 export async function requireStartable(
   file: string,
   plans: readonly PartPlan[],
-  warn?: (text: string) => void,
+  warn?: (text: string, part: string) => void,
   beginWithinMs?: number,
 ): Promise<void> {
   const faults = await checkParts(plans, warn, beginWithinMs);
