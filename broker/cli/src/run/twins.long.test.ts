@@ -1,4 +1,4 @@
-/** A command that is typed again while its first job is unfinished. chunks-resume.long.test.ts has the chunked encode. */
+/** A command that is typed again while its first job is unfinished. chunks-crashes.long.test.ts has the chunked encode. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
