@@ -2,16 +2,17 @@
  * Mentions `--mark-done` to the owner of a library that may have moved. The watch makes no backup of results that it
  * does not know, because `{out}.*` also matches the film beside a subtitle, so a first run could copy a whole library.
  */
+import { shellWord } from '@reelhost/protocol/internal';
 import { remark } from '../terminal/terminal.js';
 import { isEmptyFolder } from './out-mount.js';
 import type { Setup } from './setup.js';
 
 /** Prints nothing if the output folder is empty. Call this before the first job of a watch without records. */
-export function printFirstRunHint({ out, options }: Setup): void {
+export function printFirstRunHint({ folder, out, options }: Setup): void {
   if (out === '' || isEmptyFolder(out)) return;
   const remedy =
     options.attached === true
-      ? 'stop the host and run "reelhost watch FOLDER --mark-done"'
+      ? `stop the host and run: reelhost watch ${shellWord(folder)} --mark-done`
       : 'stop this watch and run it once with --mark-done';
   remark(
     `note: this watch has no records, so every file gets a job, but ${out} is not empty; if it has their results already, ${remedy}`,
