@@ -1,11 +1,14 @@
 /** A film that is named in place of a configuration, token, key or CA file. */
+
 import { statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
+import { refusingPort } from '@reelhost/fixtures/harness';
 import { afterAll, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
 
 const LIMIT_BYTES = 64 * 1024 ** 2;
 const REFUSAL = 'has more than 64 MiB';
+const refusing = await refusingPort();
 const user = new User();
 afterAll(() => user.leave(), 90_000);
 
@@ -20,8 +23,8 @@ const film = fileOf('film.mov', LIMIT_BYTES + 1);
 user.write('token', 'secret\n');
 user.write('in.mov');
 const ENCODE = '-- -i in.mov -c:v libx264 out.mp4';
-const FLEET = '--gateway https://127.0.0.1:1';
-const BRIDGE = 'bridge --gateway wss://127.0.0.1:1';
+const FLEET = '--gateway https://127.0.0.1:PORT';
+const BRIDGE = 'bridge --gateway wss://127.0.0.1:PORT';
 const GATEWAY = 'gateway --state-dir gateway --port 0';
 
 it.each([
@@ -33,11 +36,13 @@ it.each([
   `${BRIDGE} --worker-name one --pool-credential-file token --ca-file FILM`,
   `${GATEWAY} --internal-token-file FILM`,
   `${GATEWAY} --tls-cert FILM --tls-key FILM`,
-  `${GATEWAY} --database postgres://127.0.0.1:1/none?sslrootcert=FILM`,
+  `${GATEWAY} --database postgres://127.0.0.1:PORT/none?sslrootcert=FILM`,
   'executor ffmpeg --socket none.sock --ca-file FILM',
   'broker --state-dir broker --policy FILM',
 ])('reelhost %s is refused', async (line) => {
-  const { code, out, err } = await user.run(...line.split(' ').map((word) => word.replace('FILM', film)));
+  const { code, out, err } = await user.run(
+    ...line.split(' ').map((word) => word.replace('PORT', `${refusing}`).replace('FILM', film)),
+  );
   expect(out + err).toContain(REFUSAL);
   expect(code).not.toBe(0);
   expect(statSync(film).size).toBe(LIMIT_BYTES + 1);

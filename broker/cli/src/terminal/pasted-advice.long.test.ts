@@ -1,6 +1,8 @@
 /** Pastes the commands that messages suggest into a real shell. */
+
 import { chmodSync, existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { refusingPort } from '@reelhost/fixtures/harness';
 import { commandLine } from '@reelhost/protocol/internal';
 import { afterAll, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
@@ -44,7 +46,15 @@ it('the advice to protect a configuration repairs it', async () => {
 
 it("the bridge's advice makes its key, and then protects it", async () => {
   const key = join(user.dir, `${ODD}.pem`);
-  const bridge = ['bridge', '--gateway', 'wss://127.0.0.1:1', '--device-id', 'one', '--device-key', key];
+  const bridge = [
+    'bridge',
+    '--gateway',
+    `wss://127.0.0.1:${await refusingPort()}`,
+    '--device-id',
+    'one',
+    '--device-key',
+    key,
+  ];
   await paste(await adviceOf(/reelhost device init .*/, ...bridge));
   chmodSync(key, 0o644);
   await paste(await adviceOf(/chmod 600 .*/, ...bridge));
