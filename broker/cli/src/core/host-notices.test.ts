@@ -16,6 +16,14 @@ it('is idle once, 30 s after the queue was first seen empty', () => {
   expect([rule.dueIn(31_500), rule.looked(true, 90_000)]).toEqual([null, undefined]);
 });
 
+it('looks again soon if the broker does not answer, and counts the 30 s from its answer', () => {
+  const rule = new IdleRule({ counts: { done: 1, failed: 0, cancelled: 0 }, firstIds: { done: 'a' } }, 0);
+  expect([rule.looked(undefined, 500), rule.dueIn(500)]).toEqual([undefined, 2_000]);
+  expect([rule.looked(true, 2_500), rule.dueIn(2_500)]).toEqual([undefined, 30_000]);
+  expect([rule.looked(undefined, 32_500), rule.looked(true, 34_500)]).toEqual([undefined, undefined]);
+  expect(rule.looked(true, 64_500)).toMatchObject({ state: 'idle' });
+});
+
 it('counts every end in exactly one idle, and none comes within 30 s of an end or a busy queue', () => {
   const step = fc.tuple(fc.nat(40_000), fc.constantFrom('end', 'skipped', 'busy', 'empty', 'empty'));
   const property = fc.property(fc.array(step), (steps) => {

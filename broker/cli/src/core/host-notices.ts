@@ -5,6 +5,8 @@ import { type Ends, type EndTally, NO_ENDS, type Notice, summaryOf, totalOf, wit
 export const IDLE_AFTER_MS = 30_000;
 /** The first look comes this long after the latest end, so a batch that ends job after job causes none. */
 export const FIRST_LOOK_MS = 500;
+/** The time until the next look if the queue could not be read, as just after a start. */
+const LOOK_AGAIN_MS = 2_000;
 /** How long the host must be unhealthy for a notice, and then healthy for the next one. */
 export const HEALTH_LASTS_MS = 60_000;
 
@@ -36,10 +38,10 @@ export class IdleRule {
     return totalOf(this.tally) === 0 ? null : Math.max(0, this.#lookAt - now);
   }
 
-  /** A queue that could not be read is not empty. */
-  looked(isEmpty: boolean, now: number): Notice | undefined {
+  /** @param isEmpty undefined if the queue could not be read, which does not count as empty */
+  looked(isEmpty: boolean | undefined, now: number): Notice | undefined {
     this.#emptySince = isEmpty ? (this.#emptySince ?? now) : null;
-    this.#lookAt = (this.#emptySince ?? now) + IDLE_AFTER_MS;
+    this.#lookAt = (this.#emptySince ?? now) + (isEmpty === undefined ? LOOK_AGAIN_MS : IDLE_AFTER_MS);
     if (now < this.#lookAt || totalOf(this.tally) === 0) return undefined;
     const { id, what } = summaryOf(this.tally);
     this.tally = NO_ENDS;

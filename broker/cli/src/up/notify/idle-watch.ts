@@ -59,7 +59,7 @@ export class IdleWatch {
     const isEmpty = await this.#feed.ask(isQueueEmpty);
     // A newer end has scheduled its own look.
     if (this.#hasEnded || this.#timer !== timer) return;
-    const notice = this.#rule.looked(isEmpty === true, performance.now());
+    const notice = this.#rule.looked(isEmpty, performance.now());
     if (notice !== undefined || this.#hasUnstored) this.#store();
     if (notice !== undefined) this.announce(notice);
     this.#schedule();
