@@ -33,7 +33,7 @@ export interface FollowOptions {
   /** Prints the end of a single job, in place of its bare result. */
   readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
   /** Names a job that has failed. Never rejects. */
-  readonly nameOf?: (id: string) => Promise<string | undefined>;
+  readonly nameOf?: (id: string, outcome: JobOutcome) => Promise<string | undefined>;
   readonly line?: ProgressLine;
 }
 
@@ -66,7 +66,7 @@ export async function follow(
     jobs.map(async ({ handle, lineText }, at) => {
       const outcome = await handle.outcome;
       const state = stateOf(outcome);
-      const what = state === 'failed' && nameOf !== undefined ? await nameOf(handle.jobId) : undefined;
+      const what = state === 'failed' && nameOf !== undefined ? await nameOf(handle.jobId, outcome) : undefined;
       if (isOver) return;
       ends[at] = { id: handle.jobId, state, lineText, what };
       tally[state] += 1;

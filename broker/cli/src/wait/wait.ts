@@ -162,7 +162,8 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, manner: Follow
   try {
     const spool = new OutcomeSpool(client);
     const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)) }));
-    const nameOf = (id: string): Promise<string | undefined> => failedJobName(client, awaited.jobs.get(id));
+    const nameOf = (id: string, outcome: JobOutcome): Promise<string | undefined> =>
+      failedJobName(client, awaited.jobs.get(id), outcome);
     return await follow(client, jobs, { ...manner, nameOf, waitLimit: options.waitLimit });
   } catch (error) {
     throw asCommandError(error);
