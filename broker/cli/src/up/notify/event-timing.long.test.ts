@@ -14,6 +14,52 @@ test('the ends that an earlier release has stored as announced stay announced', 
   await eventually(() => expect(notices(owner)).toEqual([`failed|${second}|unserved`]));
 });
 
+test('no later `on` announces the ends that were left out, also after a crash', async ({ owner }) => {
+  const up = await owner.up(table(['failed'], 'burst = 1'));
+  const [first] = await cancelled(owner, 1, 1);
+  await eventually(() => expect(notices(owner)).toEqual([`failed|${first}|unserved`]));
+  owner.remove('notices');
+
+  // The burst is used up, so this failure waits, and the next start gets all the ends beside it again.
+  const [waiting] = await cancelled(owner, 100, 1);
+  owner.configure(table(['failed', 'cancelled'], 'burst = 1'));
+  await owner.ok('reload');
+  up.child.kill('SIGKILL');
+  await up.ended;
+  await owner.up(table(['failed', 'cancelled']));
+  await eventually(() => expect(notices(owner)).toEqual([`failed|${waiting}|unserved`]));
+  await cancelled(owner, 1);
+  await eventually(() =>
+    expect(notices(owner).slice(1)).toEqual([expect.stringMatching(/^cancelled\|\w+\|unserved$/)]),
+  );
+});
+
+test('idle sums up all ends once, across restarts, and only a start time does not hold it back', async ({
+  owner,
+  time,
+}) => {
+  const up = await owner.up(table(['failed', 'idle'], 'burst = 1'));
+  await submit(owner, '--delay', '24h', '--', 'true');
+  await owner.ok('pause');
+  const held = await submit(owner, '--', 'true');
+  const [failed] = await cancelled(owner, 40, 1);
+  await eventually(() => expect(notices(owner)).toEqual([`failed|${failed}|unserved`]));
+  up.child.kill('SIGKILL');
+  await up.ended;
+
+  await owner.up();
+  await time.pass(35_000);
+  await owner.ok('resume');
+  await owner.ok('wait', held);
+  await owner.ok('stop', '--wait');
+  expect(notices(owner)).toHaveLength(1);
+
+  await owner.up();
+  await time.untilNotices(2);
+  await time.pass(35_000);
+  expect(notices(owner).slice(1)).toEqual([`idle|${failed}|42 jobs: 1 done, 1 failed, 40 cancelled`]);
+});
+
 test("a job that waits for another one, and a gateway's job between its ops, hold idle back", async ({
   owner,
   time,
