@@ -2,31 +2,31 @@
 import { NotChunkable } from './not-chunkable.js';
 import type { Packets } from './packets.js';
 
-/** Timestamps are in ticks of the input. */
+/** A run of frames that one job encodes. Timestamps are in ticks of the input's time base. */
 export interface Chunk {
   readonly index: number;
   /** The timestamp of its first frame. */
   readonly pts: number;
-  /** From each of its frames to the next. The last frame of the video repeats the gap before it. */
+  /** The ticks from each frame to the next. The last frame of the video repeats the gap before it. */
   readonly gaps: readonly number[];
   readonly part: Part;
 }
 
-/** A run of packets that starts with a keyframe. */
+/** The packets that a chunk needs to decode its frames. The run starts with a keyframe. */
 export interface Part {
   readonly pts: number;
-  /** Null for the stream's first keyframe. */
+  /** The decoding timestamp of the first packet. Null if that packet is the stream's first keyframe. */
   readonly dts: number | null;
   /** The keyframe before, as a target for inexact seeks. Null if reading should start at the beginning. */
   readonly previousKeyPts: number | null;
   readonly packets: number;
   readonly bytes: number;
   readonly checksum: number;
-  /** False if a second field has no timestamp. The cut invents one. */
+  /** False if a packet has no timestamp, as the second field of a frame may. Cutting the part then invents one. */
   readonly isTimed: boolean;
 }
 
-/** A decoder may hold back so many frames. */
+/** The packets added after a part's last needed one, because a decoder may delay its output by this many frames. */
 const TAIL_PACKETS = 16;
 
 /** The first index whose value is at least `wanted`, or `length`. */
@@ -43,7 +43,7 @@ function lowerBound(length: number, valueAt: (index: number) => number, wanted: 
 /** The frames and keyframes of a stream. */
 export class Timeline {
   readonly frames: Float64Array;
-  /** Indexes of packets. */
+  /** The packet index of each keyframe. */
   readonly #keys: Int32Array;
 
   /** @throws NotChunkable unless the timestamps identify the frames */
@@ -79,7 +79,10 @@ export class Timeline {
     return this.frame(next) - this.frame(next - 1);
   }
 
-  /** The first frame of each chunk: the nearest keyframe within half a chunk, or else any frame. A multiple of `step`. */
+  /**
+   * Returns the index of each chunk's first frame. A chunk starts at the nearest keyframe within half a chunk of its
+   * ideal start, or else between keyframes. Each index is then rounded to a multiple of `step`.
+   */
   starts(chunkTicks: number, step: number): number[] {
     const { length } = this.frames;
     const starts = [0];
@@ -91,19 +94,19 @@ export class Timeline {
         .sort((a, b) => Math.abs(a - wanted) - Math.abs(b - wanted));
       const steps = Math.round(lowerBound(length, this.frame, nearest) / step);
       const start = Math.max(steps * step, (starts.at(-1) ?? 0) + step);
-      // A short rest joins the last chunk.
+      // A remainder of less than half a chunk is added to the last chunk.
       if (this.frame(length) - this.frame(start) < chunkTicks / 2) return starts;
       starts.push(start);
     }
   }
 
-  /** The first keyframe besides the stream's own first at which one of these chunks starts to decode. */
+  /** Returns a part at the first keyframe where one of these chunks starts to decode, ignoring the stream's first. */
   firstCut(starts: readonly number[]): Part | undefined {
     const pts = starts.map(this.frame).find((each) => this.#keyAtOrBefore(each) > 0);
     return pts === undefined ? undefined : this.#part(pts, pts);
   }
 
-  /** Each part also decodes `before` frames ahead of its chunk, and `after` frames behind it. */
+  /** Builds the chunks. Each one's part also covers `before` frames before the chunk and `after` frames after it. */
   chunks(starts: readonly number[], before: number, after: number): Chunk[] {
     return starts.map((start, index) => {
       const end = starts[index + 1] ?? this.frames.length;

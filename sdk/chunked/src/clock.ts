@@ -1,4 +1,4 @@
-/** The times of frames in the output, in seconds. Each derives from whole ticks, so no error accumulates. */
+/** Computes the times of output frames, in seconds. Each derives from whole ticks, so no error accumulates. */
 import { numberOf } from '@reelhost/media';
 import type { Chunk } from './boundaries.js';
 import type { ChunkPlan } from './plan.js';

@@ -28,7 +28,7 @@ export const VIDEO_OPTIONS = names(`${ENCODER} crf qp preset tune level pix_fmt 
 export const AUDIO_OPTIONS =
   names(`${ENCODER} ar ac sample_fmt channel_layout ch_layout compression_level vbr application
   cutoff mapping_family aac_coder aac_pns frame_duration dialnorm`);
-/** They pass to the join unchanged, because its streams are in the same order. */
+/** The muxer's options. The join takes them unchanged, because its streams have the same order as in one pass. */
 export const MUXER_OPTIONS =
   names(`movflags brand tag metadata map_metadata map_chapters attach timecode write_tmcd strict
   max_muxing_queue_size max_interleave_delta default_mode reserve_index_space cues_to_front`);
@@ -43,7 +43,7 @@ const ALIASES = new Map(
     ...{ vb: 'b:v', ab: 'b:a', qscale: 'q', aq: 'q:a', vtag: 'tag:v', vsync: 'fps_mode' },
   }),
 );
-/** Without a specifier ffmpeg applies these to video alone. */
+/** The options that ffmpeg applies only to video when they have no stream specifier. */
 const VIDEO_BY_DEFAULT = names('b q profile');
 const CONTAINERS = new Map<string, Container>([
   ['mp4', 'mp4'],
@@ -55,7 +55,7 @@ const CONTAINERS = new Map<string, Container>([
 ]);
 const NO_FILE = /^(?:-$|\/dev\/|(?:pipe|fd|concat|subfile):|[a-z]{2,10}:\/\/)/;
 
-/** @param argv the words after `ffmpeg` @throws NotChunkable */
+/** Parses the words after `ffmpeg`. @throws NotChunkable */
 export function readCommand(argv: readonly string[]): Command {
   const [inputs, outputs, options]: [string[], string[], Option[]] = [[], [], []];
   for (let at = 0; at < argv.length; at += 1) {
@@ -71,7 +71,7 @@ export function readCommand(argv: readonly string[]): Command {
     const value = SWITCHES.has(name) ? '' : (argv[at] ?? '');
     if (IGNORED_OPTIONS.has(name)) continue;
     if (outputs.length > 0) throw new NotChunkable(`${word} follows an output`);
-    // The decoder's threads change no frame.
+    // Ignore the decoder's thread count, because it does not change any frame.
     if (name === 'threads' && inputs.length === 0) continue;
     if (word === '-i') inputs.push(value);
     else if (inputs.length === 0) throw new NotChunkable(`the input option ${word} cannot be applied to chunks`);
@@ -80,7 +80,8 @@ export function readCommand(argv: readonly string[]): Command {
       options.push({ name, specifier, value });
     } else throw new NotChunkable(`the option ${word} cannot be applied to chunks`);
   }
-  // Releases differ in whether this tag turns an encoded video, but the join copies, and then it does.
+  // ffmpeg releases differ in whether a `rotate` tag rotates an encoded video. It does rotate a copied video, and the
+  // join copies, so the result could differ from that of one pass.
   const turn = options.find(({ name, value }) => name === 'metadata' && /^rotate=(?!0?$)/i.test(value));
   if (turn !== undefined) throw new NotChunkable(`-metadata ${turn.value} cannot be applied to chunks`);
   const [input, output] = [onlyFile(inputs, 'input'), onlyFile(outputs, 'output')];

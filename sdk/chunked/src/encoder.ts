@@ -20,15 +20,15 @@ const BY_CODEC = new Map([
   ['hevc', 'libx265'],
   ['vp9', 'libvpx-vp9'],
 ]);
-/** A longer one, such as `-g 9999`, only asks for few keyframes. */
+/** The longest keyframe interval that counts as fixed. A longer one, such as `-g 9999`, only asks for few keyframes. */
 const MAX_FIXED_GOP = 600;
 const PARAMETERS = /-params$|^x264opts$/;
 /** Encoder parameters that spread bits over time, count frames or use a file. */
 const SPANS_CHUNKS =
   /(?:^|:)(?:--)?(vbv|bitrate|pass|stats|zone|qpfile|analysis|dolby|dhdr10|csv|nal.hrd|hrd|rc(?==[^0])|tbr|mbr|force.key|chunk|fps)/;
 
-/** Returns the encoder's name. @throws NotChunkable */
-export function judgeEncoder(options: Options, container: Container): string {
+/** Checks that the video encoder and its options allow chunks, and returns the encoder's name. @throws NotChunkable */
+export function validateEncoder(options: Options, container: Container): string {
   const { c = container === 'webm' ? 'libvpx-vp9' : 'libx264', b = '0' } = options;
   const encoder = BY_CODEC.get(c) ?? c;
   if (encoder === 'copy') throw new NotChunkable('the video is copied, not encoded');
@@ -42,7 +42,7 @@ export function judgeEncoder(options: Options, container: Container): string {
   return encoder;
 }
 
-/** The number of frames from keyframe to keyframe if the command fixes it, as packagers of HLS and DASH need. Otherwise 1. */
+/** Returns the keyframe interval in frames if the command fixes it, as HLS and DASH packagers need. Otherwise 1. */
 export function fixedGopOf(options: Options, encoder: string): number {
   const pairs = Object.entries(options).flatMap(([name, value]) => (PARAMETERS.test(name) ? value.split(':') : []));
   const own: Options = Object.fromEntries(
@@ -60,7 +60,8 @@ export function fixedGopOf(options: Options, encoder: string): number {
 
 /** Adds the parameters that make the codec headers of all chunks equal. */
 export function withEqualHeaders(options: Options, encoder: string, frameRate: string): Options {
-  // Each part of a variable-rate video suggests another rate. x265's info text names the host's CPU and threads.
+  // Fix the frame rate, because each part of a variable-rate video would suggest a different one. Omit x265's info
+  // text, because it names the host's CPU and threads.
   const added = { libx264: `fps=${frameRate}`, libx265: `fps=${frameRate}:info=0` }[encoder];
   if (added === undefined) return { ...options, c: encoder };
   const name = `${encoder.slice('lib'.length)}-params`;

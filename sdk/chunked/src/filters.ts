@@ -5,13 +5,13 @@ export interface FilterChain {
   readonly filters: readonly string[];
   /** How many frames before and after a chunk its filters must see. */
   readonly contextFrames: number;
-  /** A deinterlacer makes a frame of each field. */
+  /** Whether a deinterlacer makes a frame from each field. */
   readonly doublesFrames: boolean;
-  /** A filter opens a file of its own, which every host that encodes a chunk needs. */
+  /** Whether a filter opens a file of its own. Every host that encodes a chunk then needs that file. */
   readonly readsFiles: boolean;
 }
 
-/** Their result depends on one frame and its time. */
+/** The filters whose result depends only on one frame and its time. */
 const PER_FRAME = new Set(
   `null scale zscale format crop pad transpose hflip vflip eq hue curves unsharp gblur boxblur negate lut lutrgb lutyuv lut3d
   colorchannelmixer colorbalance colorlevels colorspace tonemap premultiply setsar setdar setparams setfield sidedata drawbox
@@ -20,14 +20,18 @@ const PER_FRAME = new Set(
 );
 const DEINTERLACERS = ['yadif', 'bwdif'];
 const WINDOWED = ['tmix', 'atadenoise', 'deflicker'];
-/** The largest default window of those filters. */
+/** The largest default window of the `WINDOWED` filters, in frames. */
 const DEFAULT_WINDOW = 9;
 /**
- * Filters that are known only as presets use them, with the frames that they must see around a chunk. `idet` votes on
- * four frames. Where all its context is ambiguous it may judge a frame differently, so a user's own is not chunked.
+ * The filters that can be chunked only as presets use them, with the number of frames that each must see around a
+ * chunk. `idet` votes on four frames, and may classify a frame differently if all its context is ambiguous. A user's
+ * own `idet` is therefore not chunked.
  */
 const OF_PRESETS = new Map(Object.entries({ idet: 12, fps: 2, tpad: 0, trim: 0 }));
-/** Frame numbers, file positions, the wall clock, text that we do not see, and values kept from the frame before. */
+/**
+ * Matches filter arguments that may differ in a chunk: frame numbers, file positions, random numbers, the wall clock,
+ * text from a file, and values kept from the previous frame.
+ */
 const HAS_STATE = /\b(?:n|frame_num|pos|rand\w{0,3}|localtime|gmtime|timecode|textfile|ld)\b/;
 
 /** Splits at the commas that are neither quoted nor escaped. */
@@ -54,8 +58,8 @@ export function needsContext(filter: string): boolean {
   return DEINTERLACERS.includes(name) || WINDOWED.includes(name) || Boolean(OF_PRESETS.get(name));
 }
 
-/** @throws NotChunkable */
-export function judgeFilters(filters: readonly string[], isPreset: boolean): FilterChain {
+/** Checks that the filters can be chunked, and returns what they need. @throws NotChunkable */
+export function validateFilters(filters: readonly string[], isPreset: boolean): FilterChain {
   const chain = { filters, contextFrames: 0, doublesFrames: false, readsFiles: false };
   for (const filter of filters) {
     const [name = '', args = ''] = filter.split(/=(.*)/s);
@@ -65,10 +69,10 @@ export function judgeFilters(filters: readonly string[], isPreset: boolean): Fil
       chain.doublesFrames = /^(?:1|3|send_field)/.test(mode);
       chain.contextFrames += 2;
     } else if (WINDOWED.includes(name)) {
-      // Whichever argument is the window, it is no larger than the largest number.
+      // Use the largest number in the arguments as an upper bound of the window, whichever argument sets it.
       chain.contextFrames += args
         .split(/[^\d.]/)
-        .reduce((most, text) => Math.max(most, Math.ceil(Number(text) || 0)), DEFAULT_WINDOW);
+        .reduce((max, text) => Math.max(max, Math.ceil(Number(text) || 0)), DEFAULT_WINDOW);
     } else if (isPreset && OF_PRESETS.has(name)) {
       chain.contextFrames += OF_PRESETS.get(name) ?? 0;
     } else if (!PER_FRAME.has(name)) {
@@ -80,7 +84,7 @@ export function judgeFilters(filters: readonly string[], isPreset: boolean): Fil
   return chain;
 }
 
-/** `tff`, `bff`, or undefined for progressive frames. */
+/** Returns the field order after these filters: `tff`, `bff`, or undefined for progressive frames. */
 export function fieldOrderAfter(filters: readonly string[], order: string | undefined): string | undefined {
   return filters.reduce((before, filter) => {
     const name = nameOf(filter);
@@ -93,7 +97,7 @@ export function fieldOrderAfter(filters: readonly string[], order: string | unde
 }
 
 function hasState(name: string, args: string): boolean {
-  // A table is computed once, before the first frame.
+  // A lookup table is computed once, before the first frame.
   if (name.startsWith('lut') && !args.includes('enable')) return false;
   if (name === 'fade') {
     const [first = '', ...rest] = args.split(':');
@@ -101,9 +105,9 @@ function hasState(name: string, args: string): boolean {
     const isByTime = keys.every((key) => /^(?:t|type|st|start_time|d|duration|c|color|alpha)$/.test(key));
     return !isByTime || !keys.some((key) => key.startsWith('d'));
   }
-  // There `x` and `y` are the position in the frame before.
+  // In the expressions of these filters, `x` and `y` refer to the position in the previous frame.
   if ((name === 'crop' || name === 'drawtext') && /\b[xy]\b(?!=)/.test(args)) return true;
-  // Its frame numbers have other names.
+  // `perspective` calls its frame numbers `in` and `on`.
   if (name === 'perspective' && /\b(?:in|on)\b/.test(args)) return true;
   return HAS_STATE.test(args);
 }

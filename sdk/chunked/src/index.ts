@@ -1,4 +1,4 @@
-/** Frame-exact chunked encoding with plain ffmpeg. Nothing here starts a process or reads a file. */
+/** Exports frame-exact chunked encoding with plain ffmpeg. Nothing here starts a process or reads a file. */
 export type { Chunk } from './boundaries.js';
 export { chunkDurationSec, frameCount } from './clock.js';
 export { readCommand } from './command.js';

@@ -1,4 +1,4 @@
-/** Shared between the packages of reelhost. It may change in any release. */
+/** Exports the code that only reelhost's own packages share. It may change in any release. */
 export {
   type ChunkSource,
   chunkSecFor,

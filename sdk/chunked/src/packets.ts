@@ -10,7 +10,7 @@ export type StreamingFfprobe = (
 
 const BLOCK = 16_384;
 
-/** Grows without copying. */
+/** An array of numbers that grows in blocks, without copying. */
 class Column {
   readonly #blocks: (Float64Array | Int32Array | Uint8Array)[] = [];
 
@@ -27,7 +27,7 @@ class Column {
   }
 }
 
-/** In decoding order. Timestamps are in ticks of the stream's time base, and NaN if missing. */
+/** A stream's packets in decoding order. Timestamps are in ticks of the stream's time base, and NaN if missing. */
 export class Packets {
   length = 0;
   readonly pts = new Column(Float64Array);
@@ -37,10 +37,10 @@ export class Packets {
   readonly #isHidden = new Column(Uint8Array);
   /** The length of a tick. */
   tickSec = Number.NaN;
-  /** Equal for two streams that can be joined. */
+  /** ffprobe's line about the stream's codec parameters. Streams can be joined if their headers are equal. */
   header = '';
 
-  /** Takes a line of ffprobe's CSV. */
+  /** Parses one line of ffprobe's CSV output. */
   add(line: string): void {
     const [section, pts, dts, size, flags = ''] = line.split(',');
     if (section === 'stream') {
@@ -56,14 +56,17 @@ export class Packets {
     }
   }
 
-  /** The first packet that can be decoded. */
+  /** The index of the first keyframe, where decoding can start. */
   get firstKey(): number {
     let at = 0;
     while (at < this.length && !this.isKey.at(at)) at += 1;
     return at;
   }
 
-  /** H.264 may have a packet for each field. The second has no timestamp, or one within the frame of the first. */
+  /**
+   * Excludes second fields from the frames, because H.264 may have a packet for each field. A second field has no
+   * timestamp, or one within the frame of the first.
+   */
   hideSecondFields(frameTicks: number): void {
     for (let at = this.firstKey + 1; at < this.length; at += 1) {
       if (Math.abs(this.pts.at(at) - this.pts.at(at - 1)) > 0.75 * frameTicks) continue;
@@ -100,12 +103,16 @@ export class Packets {
 const HEADER =
   'codec_name,profile,width,height,pix_fmt,sample_aspect_ratio,color_range,color_space,time_base,extradata_hash';
 
-/** Input options. An MPEG program stream, as on a DVD, stores the timestamps of some frames only. */
+/** Returns the input options for a demuxer. An MPEG program stream, as on a DVD, omits some frames' timestamps. */
 export function readingOptions(demuxer: string): string[] {
   return demuxer === 'mpeg' ? ['-fflags', '+genpts'] : [];
 }
 
-/** `hashesHeader` makes ffprobe hash every packet too, which is slow. @throws NotChunkable if ffprobe fails */
+/**
+ * Lists a stream's packets. `hashesHeader` adds a hash of the codec header, which is slow because ffprobe then hashes
+ * every packet too.
+ * @throws NotChunkable if ffprobe fails
+ */
 export async function listPackets(
   ffprobe: StreamingFfprobe,
   file: string,
@@ -124,7 +131,7 @@ export async function listPackets(
   return packets;
 }
 
-/** @returns ffprobe's whole answer to a short question */
+/** Runs ffprobe with the options in `question`, and returns its whole output. Use it only for short output. */
 export async function askFor(ffprobe: StreamingFfprobe, question: string, file: string): Promise<string> {
   const pieces: string[] = [];
   await ask(ffprobe, question, file, (text) => pieces.push(text));

@@ -78,11 +78,11 @@ test.each([
   [{ packets: [...STEADY, ...STEADY] }, 'repeat'],
   [{ packets: [...STEADY, { pts: 9_000 }], format_name: 'mpegts' }, 'jump'],
   [{ packets: STEADY.map(({ pts }) => ({ pts: 10 * pts, isKey: pts === 0 })) }, 'much rarer'],
-])('an unfit input runs in one piece (%#)', async (input, reason) => {
+])('an input that cannot be chunked runs in one piece (%#)', async (input, reason) => {
   await expect(plan('-crf 20', input)).rejects.toThrow(reason);
 });
 
-test('each frame belongs to one chunk, whose part has it behind a keyframe', async () => {
+test('each frame belongs to one chunk, whose part contains it after a keyframe', async () => {
   const group = fc.record({ gap: fc.integer({ min: 5, max: 40 }), bFrames: fc.nat(3), isKey: fc.boolean() });
   const property = fc.asyncProperty(fc.array(group, { minLength: 100, maxLength: 150 }), async (groups) => {
     const packets = [{ pts: -50, isKey: true }];

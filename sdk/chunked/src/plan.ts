@@ -2,8 +2,8 @@
 import { type Notice, numberOf, type Stream } from '@reelhost/media';
 import { type Chunk, Timeline } from './boundaries.js';
 import { type Command, type Container, MUXER_OPTIONS, readCommand } from './command.js';
-import { fixedGopOf, judgeEncoder, withEqualHeaders } from './encoder.js';
-import { type FilterChain, fieldOrderAfter, judgeFilters, nameOf, splitChain } from './filters.js';
+import { fixedGopOf, validateEncoder, withEqualHeaders } from './encoder.js';
+import { type FilterChain, fieldOrderAfter, nameOf, splitChain, validateFilters } from './filters.js';
 import { NotChunkable } from './not-chunkable.js';
 import { askFor, listPackets, type StreamingFfprobe } from './packets.js';
 import { withFilledGrid } from './preset-options.js';
@@ -14,9 +14,12 @@ export const MIN_CHUNK_SEC = 1;
 /** Presets use chunks of this length for inputs that are longer than {@link PRESET_CHUNKS_FROM_SEC}. */
 export const DEFAULT_CHUNK_SEC = 60;
 export const PRESET_CHUNKS_FROM_SEC = 600;
-/** With rare keyframes every chunk decodes from far back. This bounds the total, in lengths of the input. */
+/**
+ * The limit on how much all chunks together decode, as a multiple of the input's length. With rare keyframes, each
+ * chunk starts decoding long before its first frame.
+ */
 const MAX_DECODED = 8;
-/** In MPEG-TS and the like, ffmpeg closes a longer gap (`-dts_delta_threshold`). */
+/** The longest gap between timestamps that ffmpeg keeps in MPEG-TS and similar formats (`-dts_delta_threshold`). */
 const MAX_STREAM_GAP_SEC = 10;
 const SEEKABLE = ['mov', 'matroska', 'mpegts', 'mpeg', 'mxf', 'avi', 'flv', 'nut'];
 
@@ -27,13 +30,13 @@ export interface ChunkRequest {
   readonly isPreset?: boolean;
 }
 
-/** Plain JSON. It names no input or output, so the steps can run under other names and on other hosts. */
+/** A chunked encode's plan, as plain JSON. It names no input or output, so its steps can use other names and hosts. */
 export interface ChunkPlan extends FilterChain {
   readonly chunks: readonly Chunk[];
   readonly tracks: readonly Track[];
   readonly encoder: string;
   readonly videoOptions: Options;
-  /** Options of the video in the join. They restore what the files of chunks lose. */
+  /** The join's options for the video stream. They restore properties that the chunk files do not store. */
   readonly joinOptions: Options;
   readonly muxerOptions: readonly string[];
   readonly container: Container;
@@ -46,9 +49,9 @@ export interface ChunkPlan extends FilterChain {
   readonly timeBase: string;
   /** The frame period, if the input's time base only approximates it. Frames are then moved onto its grid. */
   readonly grid: string | null;
-  /** A preset converts a variable rate: each place of the grid gets a frame. */
+  /** Whether a preset converts to a constant frame rate, so that each position on the grid gets a frame. */
   readonly fillsGrid: boolean;
-  /** A preset repeats the last frame for as long as it lasts. Releases of ffmpeg differ in how often. */
+  /** Whether a preset repeats the last frame to fill its duration. ffmpeg releases differ in the number of repeats. */
   readonly repeatsLastFrame: boolean;
   /** The input's start time, from which `-ss` counts. */
   readonly startSec: number;
@@ -63,7 +66,7 @@ interface Source {
   readonly format: { readonly format_name: string; readonly start_time?: string };
 }
 
-/** Reads the input's packet list once. @throws NotChunkable, and whatever `ffprobe` throws */
+/** Plans the chunks, and reads the input's packet list once. @throws NotChunkable, and whatever `ffprobe` throws */
 export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprobe): Promise<ChunkPlan> {
   const { chunkSec, isPreset = false } = request;
   if (!(chunkSec >= MIN_CHUNK_SEC)) throw new RangeError(`a chunk must last at least ${MIN_CHUNK_SEC} s`);
@@ -78,9 +81,9 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   const stream = streams[video.index] as VideoStream;
   const { filter = '', fps_mode, r, enc_time_base, bsf, ...options } = video.options;
   if (!isPreset) refuseRetiming({ fps_mode, r, enc_time_base, bsf });
-  const encoder = judgeEncoder(options, container);
+  const encoder = validateEncoder(options, container);
   refuseSideData(stream, encoder, isPreset, `${filter} ${options['pix_fmt']}`);
-  const { filters } = judgeFilters(splitChain(filter), isPreset);
+  const { filters } = validateFilters(splitChain(filter), isPreset);
   const muxerOptions = muxerOptionsOf(command);
 
   const packets = await listPackets(ffprobe, input, { stream: video.index, demuxer });
@@ -105,7 +108,7 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   const holds = filters.some((each) => nameOf(each) === 'tpad');
   // A preset's `fps` changes nothing if the input has that rate.
   const fillsGrid = r !== undefined && (holds || !isConstant);
-  const chain = judgeFilters(
+  const chain = validateFilters(
     filters.filter((each) => fillsGrid || nameOf(each) !== 'fps'),
     isPreset,
   );
@@ -119,7 +122,7 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   }
   const rate = perSec * (chain.doublesFrames ? 2 : 1);
   const startSec = numberOf(format.start_time);
-  // In these formats ffmpeg starts its clock with the earliest stream that it uses.
+  // In MPEG streams, ffmpeg starts its clock with the earliest stream that it uses.
   const usedStarts = tracks.flatMap(({ index }) => streams[index]?.start_time ?? []).map(Number);
   const message = 'the frame rate varies; chunks keep every frame, where one pass may drop or repeat some';
   return {
@@ -130,9 +133,9 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
     chunkExtension: /^(?:prores|dnxhd)/.test(encoder) ? 'mov' : 'mp4',
     joinOptions: {
       ...lostTagsOf(stream, encoder, video.options, fieldOrderAfter(filters, fields?.order)),
-      // A preset sets the durations of packets.
+      // Keep the bitstream filter with which a preset sets the durations of packets.
       ...(bsf !== undefined && { bsf }),
-      // Matroska states a frame rate, which would be the average of the first chunk.
+      // Set the frame rate that Matroska stores, which would otherwise be the average of the first chunk.
       ...((container === 'mkv' || container === 'webm') && { r: `${rate}/${divisor}` }),
     },
     audioExtension: audioExtensionOf(tracks, container),
@@ -153,7 +156,7 @@ function refuseRetiming(timing: Readonly<Record<string, string | undefined>>): v
   }
 }
 
-/** What the files of chunks would lose. A preset drops Dolby Vision anyway, and says so. */
+/** Rejects an input with data that chunk files would lose. A preset drops Dolby Vision anyway, with a notice. */
 function refuseSideData(stream: Stream, encoder: string, isPreset: boolean, formats: string): void {
   const types = (stream.side_data_list ?? []).map((data) => data['side_data_type']).join();
   if (!isPreset && types.includes('DOVI')) throw new NotChunkable('the input has Dolby Vision');
@@ -163,7 +166,10 @@ function refuseSideData(stream: Stream, encoder: string, isPreset: boolean, form
   }
 }
 
-/** MP4 chunks store neither the field order, which the join would guess, nor the chroma location of VP9. */
+/**
+ * Returns the join's options for what MP4 chunks do not store: the field order, which the join would otherwise guess,
+ * and the chroma location of VP9.
+ */
 function lostTagsOf(
   { chroma_location }: VideoStream,
   encoder: string,
@@ -178,7 +184,10 @@ function lostTagsOf(
   };
 }
 
-/** The output's own container, except for Opus: ffmpeg 5 moves it by 7 ms each time it passes through Matroska. */
+/**
+ * Chooses the container of the intermediate audio file. It is the output's container, except that Opus uses MP4,
+ * because ffmpeg 5 shifts Opus by 7 ms each time it passes through Matroska.
+ */
 function audioExtensionOf(tracks: readonly Track[], container: Container): string {
   const encoded = tracks.filter(({ from }) => from === 'audio');
   const opus = encoded.filter(({ options }) => options['c']?.includes('opus'));
@@ -197,7 +206,7 @@ function muxerOptionsOf({ options }: Command): string[] {
   });
 }
 
-/** The nominal rate, unless it counts fields or is a mere time base. ffmpeg guesses alike. */
+/** Returns the nominal frame rate, or like ffmpeg the average if the nominal one counts fields or is a time base. */
 function rateOf({ r_frame_rate: nominal = '', avg_frame_rate: average = '' }: Stream): string {
   const countsFields = Math.abs(numberOf(nominal) - 2 * numberOf(average)) < 0.01;
   const isTimeBase = numberOf(nominal) > 210 && numberOf(average) > 0 && numberOf(average) < 70;

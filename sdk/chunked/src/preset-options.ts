@@ -5,7 +5,10 @@ import type { Option } from './command.js';
 const KEEPS_FRAMES = /(?<=^|,)fps=(\d+\/\d+)(?::round=\w+)?(?=,|$)/;
 const OVERLOAD_PROTECTION = /:rematrix_maxval=[\d.]+|,alimiter=[^,]+/g;
 
-/** A preset judges the rate by its first frames. Chunks see them all, so they start from the form for a variable rate. */
+/**
+ * Rewrites a preset's constant-rate options into their form for a variable rate. A preset estimates the rate from the
+ * first frames only, whereas the chunk planner sees every frame and decides for itself.
+ */
 export function withFilledGrid(options: readonly Option[]): readonly Option[] {
   const filter = options.find(({ name, value }) => name === 'filter' && KEEPS_FRAMES.test(value));
   if (filter === undefined) return options;
@@ -21,8 +24,8 @@ export function withFilledGrid(options: readonly Option[]): readonly Option[] {
 }
 
 /**
- * The options that identify a preset's video chunks. They leave out what presets have gained since 0.4.0 in the audio
- * and the tags, so that the chunks of an encode that began before an upgrade still match.
+ * Returns the options that identify a preset's video chunks. It omits the audio and tag options that presets have
+ * gained since 0.4.0, so that the chunks of an encode that began before an upgrade still match.
  */
 export function chunkIdentity(options: readonly Option[]): Option[] {
   return withFilledGrid(options)

@@ -1,11 +1,14 @@
-/** The verified chunks of one video, by codec header. Builds of an encoder differ in it, and only equal ones can be joined. */
+/**
+ * Groups a video's verified chunks by codec header. Builds of an encoder write different headers, and only chunks with
+ * equal headers can be joined.
+ */
 import { NotChunkable } from './not-chunkable.js';
 import type { EncodedChunk } from './steps.js';
 
-/** Plain JSON. */
+/** A verified chunk, as plain JSON. */
 export interface FinishedChunk extends EncodedChunk {
   readonly index: number;
-  /** The host that encoded it. */
+  /** The host that encoded the chunk. */
   readonly host: string;
 }
 
@@ -14,14 +17,18 @@ export class Results<Finished extends FinishedChunk> {
   /** The headers that each host has produced, the latest first. */
   readonly #byHost = new Map<string, string[]>();
 
-  /** Of two copies the first stays. */
+  /** Adds a chunk, unless one with the same index and header is already there. */
   add(chunk: Finished): void {
     const chunks = this.#byHeader.get(chunk.header) ?? new Map<number, Finished>();
     if (chunks.has(chunk.index)) return;
     this.#byHeader.set(chunk.header, chunks.set(chunk.index, chunk));
   }
 
-  /** An upgrade changes a host's header once. If it changes again, the input is the cause. @throws NotChunkable */
+  /**
+   * Records the header that a host produced. One change is allowed, because an upgrade can cause it. A second change is
+   * blamed on the input.
+   * @throws NotChunkable
+   */
   noteHost({ host, header }: Finished): void {
     const seen = this.#byHost.get(host) ?? [];
     if (seen[0] === header) return;
@@ -34,7 +41,7 @@ export class Results<Finished extends FinishedChunk> {
     return this.#byHeader.get(header ?? '') ?? new Map();
   }
 
-  /** The one with the most chunks first. */
+  /** All codec headers, starting with the one that has the most chunks. */
   get headers(): string[] {
     return [...this.#byHeader.keys()].sort((a, b) => this.with(b).size - this.with(a).size);
   }

@@ -1,4 +1,4 @@
-/** Decodes a few frames, for what the packet list does not tell. */
+/** Decodes a few frames to learn what the packet list does not show. */
 import { numberOf, type Stream } from '@reelhost/media';
 import type { Part } from './boundaries.js';
 import { askFor, type StreamingFfprobe } from './packets.js';
@@ -7,14 +7,17 @@ export type VideoStream = Stream & { readonly time_base: string; readonly chroma
 
 export interface Fields {
   readonly order: 'tff' | 'bff';
-  /** The length of a frame, if a packet may hold a single field. */
+  /** The length of a frame in ticks, if a packet may hold a single field. */
   readonly frameTicks: number | undefined;
 }
 
-/** Enough for two adjacent frames, even in fields behind an open GOP. */
+/** Enough packets to decode two adjacent frames, even with one field per packet after an open GOP. */
 const H264_PACKETS = 32;
 
-/** Undefined for progressive video. The stream's own `field_order` is often missing or guessed. */
+/**
+ * Returns how a video is interlaced, or undefined if it is progressive. It decodes frames, because the stream's
+ * `field_order` is often missing or guessed.
+ */
 export async function fieldsOf(
   firstKey: number,
   stream: VideoStream,
@@ -30,7 +33,10 @@ export async function fieldsOf(
   return { order: frames[0]?.[2] === '1' ? 'tff' : 'bff', frameTicks: gaps.length > 0 ? Math.min(...gaps) : undefined };
 }
 
-/** With intra refresh, a keyframe is not a whole picture, and a chunk must start decoding one keyframe earlier. */
+/**
+ * Checks whether the keyframe of `part` is a whole picture. With intra refresh it is not, and a chunk must then start
+ * decoding one keyframe earlier.
+ */
 export async function hasCleanKeyframes(
   part: Part | undefined,
   stream: VideoStream,

@@ -44,7 +44,7 @@ async function play(fleet, options = {}) {
 
 const finished = [0, 1, 2, 5].map((index) => ({ index, file: '', host: 'h0', header: 'A' }));
 
-test('equal hosts encode each chunk once', async () => {
+test('hosts with the same codec header encode each chunk once', async () => {
   expect(await play([{}, {}, {}])).toMatchObject({ headers: 'AAAAAAAA', ledger: [0, 1, 2, 3, 4, 5, 6, 7] });
 });
 
@@ -65,7 +65,7 @@ test('a host with another header is used only once the others have left', async 
   expect((await play([{ stays: 3 }, other])).headers).toBe('BBBBBBBB');
 });
 
-test.each([1, 3])('headers that follow the input end the attempt (%i hosts)', async (count) => {
+test.each([1, 3])('codec headers that vary with the input end the chunked encode (%i hosts)', async (count) => {
   const { error } = await play(Array(count).fill({ header: (index) => (index < 5 ? 'A' : 'B') }));
   expect(error).toContain('different codec headers');
 });

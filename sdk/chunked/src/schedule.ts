@@ -1,4 +1,4 @@
-/** Gets every chunk of a plan encoded with one codec header, on one host or many. */
+/** Schedules the chunks of a plan on one host or many, until all are encoded with the same codec header. */
 import type { Chunk } from './boundaries.js';
 import type { ChunkPlan } from './plan.js';
 import { type FinishedChunk, Results } from './results.js';
@@ -6,21 +6,21 @@ import { type FinishedChunk, Results } from './results.js';
 /** One encode of a chunk. A chunk may have several, so each needs a job and a file of its own. */
 export interface Attempt {
   readonly chunk: Chunk;
-  /** Hosts that must not get it. */
+  /** The hosts that must not run this attempt. */
   readonly avoid: readonly string[];
   readonly isSecondCopy: boolean;
   readonly signal: AbortSignal;
-  /** Call it when a host takes the job. */
+  /** The runner calls this when a host takes the job. */
   onStart(host: string): void;
-  /** From 0 to 1. */
+  /** Receives the attempt's progress, from 0 to 1. */
   onProgress(share: number): void;
 }
 
 /** Where chunks are encoded. */
 export interface ChunkRunner<Finished extends FinishedChunk> {
-  /** How many hosts besides these could encode a chunk, and their free slots. */
+  /** Counts the hosts outside `avoid` that could encode a chunk, and their free slots. */
   capacity(avoid: readonly string[]): Promise<{ readonly hosts: number; readonly freeSlots: number }>;
-  /** Resolves when the chunk is verified and durable. It outlasts faults of hosts; a rejection ends the whole video. */
+  /** Resolves when the chunk is verified and durable. It must survive host failures: a rejection can end the encode. */
   encode(attempt: Attempt): Promise<Finished>;
 }
 
@@ -40,13 +40,17 @@ interface Running {
   share: number;
 }
 
-const LOOK_EVERY_MS = 500;
-/** Jobs that wait beyond the free slots, so that no host idles while a part is cut. */
+const POLL_MS = 500;
+/** The number of jobs queued beyond the free slots, so that no host idles while the next part is cut. */
 const QUEUED_AHEAD = 2;
 /** A chunk that has taken this many times the usual time gets a second copy, whatever progress it reports. */
 const LATE_FACTOR = 2;
 
-/** @returns the chunks to join, in order. Every attempt has ended by then, also if it throws. @throws NotChunkable */
+/**
+ * Encodes the chunks that are missing. Every attempt has ended by the time it resolves or rejects.
+ * @returns the chunks to join, in order
+ * @throws NotChunkable
+ */
 export function encodeChunks<Finished extends FinishedChunk>(
   plan: Pick<ChunkPlan, 'chunks'>,
   runner: ChunkRunner<Finished>,
@@ -73,7 +77,7 @@ class Schedule<Finished extends FinishedChunk> {
 
   async run(): Promise<Finished[]> {
     const wake = (): void => this.#wake();
-    const timer = setInterval(wake, LOOK_EVERY_MS);
+    const timer = setInterval(wake, POLL_MS);
     this.options.signal?.addEventListener('abort', wake);
     try {
       for (;;) {
@@ -100,7 +104,7 @@ class Schedule<Finished extends FinishedChunk> {
     return [...this.#running.keys()].filter(({ stop }) => !stop.signal.aborted);
   }
 
-  /** The most common header that some host can still produce. */
+  /** Chooses the most common codec header that some host can still produce. */
   async #target(): Promise<{ header: string | undefined; avoid: string[]; freeSlots: number }> {
     for (const header of this.#results.headers) {
       const avoid = this.#results.hostsUnfitFor(header);
@@ -115,7 +119,7 @@ class Schedule<Finished extends FinishedChunk> {
     const { header, avoid, freeSlots } = await this.#target();
     const done = this.#results.with(header);
     for (const { chunk, stop, host, avoided } of this.#live) {
-      // The only hosts that could take it may have left.
+      // Stop an attempt that avoids hosts which are allowed again, because the hosts that could take it may have left.
       const isStranded = avoided.some((other) => !avoid.includes(other));
       if (done.has(chunk.index) || isStranded || avoid.includes(host ?? '')) stop.abort();
     }
@@ -164,8 +168,8 @@ class Schedule<Finished extends FinishedChunk> {
         this.#msPerFrame.push((performance.now() - running.startedAt) / chunk.gaps.length);
       })
       .catch((error: unknown) => {
-        const hasTwin = this.#live.some((other) => other !== running && other.chunk === chunk);
-        if (!signal.aborted && !hasTwin) this.#failures.push(error);
+        const hasDuplicate = this.#live.some((other) => other !== running && other.chunk === chunk);
+        if (!signal.aborted && !hasDuplicate) this.#failures.push(error);
       })
       .finally(() => {
         this.#running.delete(running);

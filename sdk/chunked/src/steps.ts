@@ -1,4 +1,4 @@
-/** The ffmpeg commands of a plan: cut a part, encode a chunk, encode the audio, join. */
+/** Builds the ffmpeg commands of a plan: cut a part, encode a chunk, encode the audio, join. */
 import { fileArgument, frameSyncOption, LOGGING, numberOf } from '@reelhost/media';
 import type { Chunk } from './boundaries.js';
 import { chunkDurationSec, elapsedSec, onGrid, videoStartSec } from './clock.js';
@@ -26,9 +26,11 @@ export interface JoinFiles extends StepFiles {
   readonly audio: string;
 }
 
-/** A coarser track would round the video's offset audibly. */
+/** The minimum timescale of a chunk's track. A coarser one would round the video's offset audibly. */
 const MIN_TIMESCALE = 10_000;
-/** Matroska would shift audio that starts before zero. */
+/**
+ * The offset of intermediate audio in Matroska, which would shift audio that starts before zero. The join undoes it.
+ */
 const MATROSKA_OFFSET_SEC = 100;
 
 const seconds = (value: number): string => value.toFixed(6);
@@ -44,7 +46,10 @@ function seek({ timeBase, startSec }: ChunkPlan, pts: number | null): string[] {
   return target > 0 ? ['-noaccurate_seek', '-ss', seconds(target)] : [];
 }
 
-/** Makes this time of an input zero. If that is exactly an MPEG stream's start time, ffmpeg 5 chooses another. */
+/**
+ * Returns the input options that make `time` zero. MPEG streams get 2 µs more, because ffmpeg 5 chooses another offset
+ * if it equals the stream's start time exactly.
+ */
 function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
   return ['-itsoffset', seconds(-time - (demuxer.startsWith('mpeg') ? 2e-6 : 0))];
 }
@@ -52,7 +57,7 @@ function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
 /** Copies the packets that a chunk needs into a file with `plan.partExtension`, for another host. */
 export function cutArgv(plan: ChunkPlan, { index, part }: Chunk, { input, output }: StepFiles): string[] {
   const timescale = `-video_track_timescale ${plan.timeBase.split('/')[1]} -use_editlist 0`;
-  // The output's `-ss` cannot be negative, as timestamps before a wrap of the clock are.
+  // Shift negative timestamps, which occur before the clock wraps, because the output's `-ss` cannot be negative.
   const liftSec = Math.max(0, Math.ceil(1 - (plan.chunks[0]?.part.pts ?? 0) * numberOf(plan.timeBase)));
   return [
     ...[
@@ -111,17 +116,18 @@ export function encodeArgv(
 function filtersOf(plan: ChunkPlan, chunk: Chunk, zeroSec: number): string[] {
   const { chunks, fillsGrid } = plan;
   const tickSec = numberOf(plan.timeBase);
-  // A limit lies a little before its frame, so that no rounding can move a frame across it.
+  // Trim slightly before a frame's time, so that rounding cannot move a frame across the boundary.
   const before = (pts: number, gap = 1): string => seconds((pts - gap / 8) * tickSec - zeroSec);
   const startOf = ({ index, pts, gaps }: Chunk): string => before(pts, chunks[index - 1]?.gaps.at(-1) ?? gaps[0]);
   const endOf = (each: Chunk): string => before(each.pts + chunkDurationSec(plan, each) / tickSec, each.gaps.at(-1));
   const next = chunks[chunk.index + 1];
-  // `tpad` holds the video's last frame. A constant rate starts at zero, even if the video is late.
+  // Only the last chunk keeps `tpad`, which repeats the video's last frame. In the first chunk, a constant rate starts
+  // at zero even if the video starts later.
   const filters = plan.filters
     .filter((filter) => next === undefined || nameOf(filter) !== 'tpad')
     .map((filter) => (chunk.index === 0 && nameOf(filter) === 'fps' ? `${filter}:start_time=0` : filter));
   if (plan.contextFrames === 0) return [`trim=start=${startOf(chunk)}:end=${endOf(chunk)}`, ...filters];
-  // Filters that need neighbours get them, except those that an edit list hides.
+  // Pass neighbouring frames to the filters that need them, except frames that an edit list hides.
   const shown = `trim=start=${startOf(chunks[0] ?? chunk)}:end=${endOf(chunks.at(-1) ?? chunk)}`;
   const limitOf = (each: Chunk): string => (fillsGrid ? seconds(elapsedSec(plan, each.pts)) : startOf(each));
   const own = `trim=start=${limitOf(chunk)}${next === undefined ? '' : `:end=${limitOf(next)}`}`;
@@ -132,7 +138,7 @@ function filtersOf(plan: ChunkPlan, chunk: Chunk, zeroSec: number): string[] {
 export function audioArgv(plan: ChunkPlan, { input, output }: StepFiles): string[] | undefined {
   const tracks = plan.tracks.filter(({ from }) => from === 'audio');
   if (tracks.length === 0) return undefined;
-  // The clock of an MPEG stream starts with the earliest stream in use, so all must be.
+  // Map the other tracks too, because the clock of an MPEG stream starts with the earliest stream in use.
   const others = plan.tracks.filter(({ from }) => from !== 'audio').flatMap(({ index }) => ['-map', `0:${index}`]);
   return [
     ...[...LOGGING, '-y', '-i', fileArgument(input)],
@@ -151,7 +157,7 @@ export interface EncodedChunk {
 }
 
 /**
- * The list for ffmpeg's concat demuxer. The plan sets the place of each chunk, not its own duration.
+ * Builds the list for ffmpeg's concat demuxer. Chunk positions come from the plan, not from the files' durations.
  * @throws Error if a chunk is missing or the codec headers differ: ffmpeg would join them, ruin the video and exit with 0
  */
 export function concatList(plan: ChunkPlan, encoded: readonly EncodedChunk[]): string {
@@ -175,7 +181,7 @@ export function joinArgv(plan: ChunkPlan, { input, list, audio, output }: JoinFi
     const { from, index, options, disposition, isRotated } = track;
     const source = { chunks: '1:0', audio: `2:${encodedAudio.indexOf(track)}`, input: `0:${index}` }[from];
     const own = { chunks: { c: 'copy', ...plan.joinOptions }, audio: { c: 'copy' }, input: options }[from];
-    // ffmpeg intercepts `rotate` in lower case, and would keep the tag.
+    // Spell `ROTATE` in upper case, because ffmpeg intercepts the lower-case name and would keep the tag.
     const staleTags = from === 'input' ? [] : ['encoder=', ...(isRotated ? ['ROTATE='] : [])];
     return [
       ...['-map', source, ...optionsFor(at, { ...own, disposition })],

@@ -9,11 +9,11 @@ export type Options = Readonly<Record<string, string>>;
 export interface Track {
   /** Its index in the input. */
   readonly index: number;
-  /** Where the join takes it from: the chunks, the separately encoded audio, or the input. */
+  /** Where the join takes the stream from: the chunks, the separately encoded audio, or the input. */
   readonly from: 'chunks' | 'audio' | 'input';
   readonly options: Options;
   readonly disposition: string;
-  /** ffmpeg 4 also keeps the rotation in a tag, which is wrong once the frames are upright. */
+  /** Whether the input stream has a rotation. ffmpeg 4 also keeps it in a tag, which is wrong for upright frames. */
   readonly isRotated: boolean;
 }
 
@@ -51,15 +51,15 @@ function automatic({ options, container }: Command, streams: readonly Stream[]):
   return [...tracksOf(streams, 'video'), ...audio.slice(0, 1), ...subtitles.slice(0, 1)];
 }
 
-/** @throws NotChunkable unless exactly one video stream is encoded */
+/** Lists the output's streams. @throws NotChunkable unless exactly one video stream is encoded */
 export function selectTracks(command: Command, streams: readonly Stream[]): Track[] {
-  // Named, because the audio is not encoded straight into WebM.
+  // Name WebM's default audio encoder explicitly, because the audio is first encoded into another container.
   const defaults = command.container === 'webm' ? [{ name: 'c', specifier: 'a', value: 'libopus' }] : [];
   const options = [...defaults, ...command.options];
   const has = (wanted: string): boolean => options.some(({ name }) => name === wanted);
   const maps = options.filter(({ name }) => name === 'map').map(({ value }) => value);
   const disabled = ['a', 's', 'd'].filter((type) => has(`${type}n`)).map((type) => TYPES[type]);
-  // Copies, because one input stream may be mapped twice.
+  // Copy each stream object, because one input stream may be mapped twice.
   const selected = (maps.length > 0 ? mapped(maps, streams) : automatic(command, streams))
     .filter(({ codec_type }) => !disabled.includes(codec_type))
     .map((stream) => ({ ...stream }));

@@ -1,4 +1,4 @@
-/** Compares each file with the plan. ffmpeg exits with 0 when it loses frames. */
+/** Compares each file with the plan, because ffmpeg exits with 0 even when it loses frames. */
 import { numberOf } from '@reelhost/media';
 import type { Chunk } from './boundaries.js';
 import { elapsedSec, frameCount, frameTimes } from './clock.js';
@@ -7,12 +7,12 @@ import { listPackets, type Packets, type StreamingFfprobe } from './packets.js';
 import type { ChunkPlan } from './plan.js';
 
 const CHUNK_TOLERANCE_SEC = 0.000_05;
-/** Matroska rounds the first frame and every other one to milliseconds. */
+/** The allowed timing error in the output. Matroska rounds all frame times, including the first, to milliseconds. */
 const OUTPUT_TOLERANCE_SEC = 0.001_001;
 
 /**
- * Reads the end of the input again. ffprobe takes a read error for the end of the file without a word, and a plan from
- * such a list would leave out the rest of the video.
+ * Reads the end of the input again. ffprobe silently treats a read error as the end of the file, and a plan made from
+ * such a packet list would omit the rest of the video.
  * @throws NotChunkable
  */
 export async function verifyPlannedEnd(plan: ChunkPlan, input: string, ffprobe: StreamingFfprobe): Promise<void> {
@@ -25,7 +25,7 @@ export async function verifyPlannedEnd(plan: ChunkPlan, input: string, ffprobe: 
     throw new NotChunkable('ffprobe stopped before the end of the input, as it does after a read error');
 }
 
-/** @returns the `partShiftSec` for `encodeArgv` @throws NotChunkable */
+/** Checks that a cut part has the planned packets. @returns the `partShiftSec` for `encodeArgv` @throws NotChunkable */
 export async function verifyPart(
   plan: ChunkPlan,
   { index, part }: Chunk,
@@ -39,7 +39,7 @@ export async function verifyPart(
   return packets.pts.at(0) * packets.tickSec - part.pts * numberOf(plan.timeBase);
 }
 
-/** @returns its codec header, as a text to compare @throws NotChunkable */
+/** Checks an encoded chunk's frames and their times. @returns its codec header, for comparison @throws NotChunkable */
 export async function verifyChunk(
   plan: ChunkPlan,
   chunk: Chunk,

@@ -1,4 +1,4 @@
-/** What one ffmpeg build can do. An empty or absent list means unknown, and then everything counts as present. */
+/** Describes what one ffmpeg build can do. An empty or absent list means unknown, so everything counts as present. */
 export interface Capabilities {
   /** The word after "ffmpeg version". */
   readonly version: string;
@@ -17,7 +17,10 @@ export function offers(list: readonly string[] | undefined, ...names: string[]):
   return list === undefined || list.length === 0 || names.every((name) => list.includes(name));
 }
 
-/** 501 for 5.1. A git build counts as the last release that a plan tells apart. NaN if unknown. */
+/**
+ * Returns ffmpeg's release as a number, such as 501 for 5.1, or NaN if it is unknown. A git build counts as 4.0, 5.1 or
+ * 6.1, which are the releases that plans distinguish.
+ */
 export function releaseOf({ version }: Capabilities): number {
   const [, major, minor] = /^n?(\d+)\.(\d+)/.exec(version) ?? [];
   const revision = /^N-(\d+)/.exec(version)?.[1];
@@ -25,7 +28,7 @@ export function releaseOf({ version }: Capabilities): number {
   return Number(revision) >= REVISION_OF_6_1 ? 601 : Number(revision) >= REVISION_OF_5_1 ? 501 : 400;
 }
 
-/** `-fps_mode` replaced `-vsync` in 5.1. */
+/** Returns this build's name for the frame sync option. `-fps_mode` replaced `-vsync` in 5.1. */
 export function frameSyncOption(capabilities: Capabilities): string {
   return releaseOf(capabilities) < 501 ? '-vsync' : '-fps_mode';
 }

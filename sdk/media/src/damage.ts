@@ -1,8 +1,8 @@
-/** ffmpeg's log has no levels by default. These are the phrases of its demuxers and decoders for damaged input. */
+/** Finds damaged input by the phrases that ffmpeg's demuxers and decoders log, as its log has no levels by default. */
 const DAMAGE =
   /: partial file|Invalid data found|Invalid NAL|[Pp]acket corrupt|corrupt (?:decoded|input)|rror while decoding|ended prematurely|Impossible to open|Could not open file ?:|Error during demuxing:/;
 
-/** The first line about damaged input. */
+/** Returns the first line of the log that reports damaged input. */
 export function damageIn(log: string): string | undefined {
   return log
     .split(/[\r\n]/)

@@ -11,12 +11,12 @@ const MAX_LINE_CHARACTERS = 1_000;
 const MAX_REASON_CHARACTERS = 300;
 
 interface Line {
-  /** The component that logged it, such as `libx264`; empty for the program itself. */
+  /** The component that logged the line, such as `libx264`. Empty for the program itself. */
   readonly source: string;
   readonly text: string;
 }
 
-/** ffmpeg survived whatever it logged before one of these. */
+/** Matches lines that mark a finished phase. Messages before such a line were not fatal. */
 const MILESTONE = /^(?:Input #\d|Stream mapping:|Press \[q\])/;
 const PROGRESS = /^(?:frame|size)=/;
 
@@ -48,7 +48,10 @@ const SYSTEM_ERROR =
 /** How ffprobe, and ffmpeg before 6.1, end when a file does not open. */
 const FILE_ERROR =
   /: (?:Invalid data found when processing input|Invalid argument|No such file or directory|Operation not permitted|End of file)$/;
-/** Decoders log damage and carry on, in threads of their own, so their lines can stand between cause and consequence. */
+/**
+ * Matches decoders. They log damage from their own threads and continue, so their lines can appear between the cause
+ * and its consequence.
+ */
 const DECODER = /^(?:h264|hevc|vp[89]|av1|libdav1d|mp3float|dec:.*)$/;
 const DAMAGE = /^(?:Error while decoding|Packet corrupt|PES packet)|corrupt decoded frame/;
 const COMPLAINT =
@@ -67,7 +70,7 @@ export function failureReason(log: string): string | undefined {
   return reason?.replace(/^(?:x26[45] |Svt)\[error\]: /, '').slice(0, MAX_REASON_CHARACTERS);
 }
 
-/** Strips colours and prefixes. With `-loglevel level`, also drops what is no error. */
+/** Strips colours and prefixes. With `-loglevel level`, it also drops lines that are neither errors nor milestones. */
 function parseLine(raw: string): Line[] {
   const line = raw
     .slice(0, MAX_LINE_CHARACTERS)
@@ -89,12 +92,15 @@ function pick(lines: readonly Line[]): string | undefined {
   const file = lines.map(({ text }) => /^Error opening input file (.+)\.$/.exec(text)?.[1]).find(Boolean);
   const error = /^Error opening input: (.+)/.exec(consequence)?.[1];
   if (file !== undefined && error !== undefined) return withCause(`${file}: ${error}`, cause);
-  // ffmpeg 9 leaves the map out of its complaint.
+  // ffmpeg 9 omits the value of `-map` from the cause, so take it from the consequence.
   const map = /^Failed to set value ('[^']+') for option 'map'/.exec(consequence)?.[1];
   return cause?.replace("map ''", () => `map ${map ?? "''"}`) ?? consequence;
 }
 
-/** Drops the messages after which ffmpeg worked on. One progress line proves nothing: it also prints one as it exits. */
+/**
+ * Drops the messages after which ffmpeg kept working. The last progress line is ignored, because ffmpeg also prints one
+ * as it exits.
+ */
 function recent(lines: readonly Line[]): readonly Line[] {
   const progress = lines.flatMap(({ text }, at) => (PROGRESS.test(text) ? [at] : []));
   const milestone = lines.findLastIndex(({ text }) => MILESTONE.test(text));
@@ -103,7 +109,7 @@ function recent(lines: readonly Line[]): readonly Line[] {
 
 function lastMessage(lines: readonly Line[]): string | undefined {
   const last = lines.findLast(({ source }) => source === '');
-  // Filters print their summaries after the program's own last word.
+  // Prefer the program's own last message, because filters print their summaries after it.
   if (last === undefined) return causeAmong(lines);
   if (!FILE_ERROR.test(last.text)) return COMPLAINT.test(last.text) ? last.text : (lines.at(-1) ?? last).text;
   return withCause(last.text, causeAmong(lines.filter(({ source }) => source !== '')));

@@ -1,4 +1,4 @@
-/** A path as an argument of ffmpeg or ffprobe, which take a leading dash for an option. */
+/** Makes a path safe as an argument of ffmpeg or ffprobe, which would read a leading dash as an option. */
 export function fileArgument(path: string): string {
   return path.startsWith('-') ? `./${path}` : path;
 }

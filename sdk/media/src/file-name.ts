@@ -11,14 +11,16 @@ export function bytesOf(name: string): number {
   }, 0);
 }
 
-/** The stem, or if `ending` would not fit behind it, its start and a hash that keeps it apart from similar stems. */
-export function fitStem(stem: string, ending: string): string {
-  const room = MAX_FILE_NAME_BYTES - bytesOf(ending);
-  if (bytesOf(stem) <= room) return stem;
+/**
+ * Shortens `stem` if needed, so that `suffix` fits after it. A shortened stem ends in a hash, which keeps it distinct.
+ */
+export function fitStem(stem: string, suffix: string): string {
+  const maxBytes = MAX_FILE_NAME_BYTES - bytesOf(suffix);
+  if (bytesOf(stem) <= maxBytes) return stem;
   const characters = [...stem];
   // FNV-1a.
   const hash = characters.reduce((sum, each) => Math.imul(sum ^ (each.codePointAt(0) ?? 0), 0x0100_0193), 0x811c_9dc5);
-  const mark = `~${(hash >>> 0).toString(16).padStart(8, '0')}`;
-  while (characters.length > 0 && bytesOf(characters.join('')) + mark.length > room) characters.pop();
-  return `${characters.join('')}${mark}`;
+  const hashTag = `~${(hash >>> 0).toString(16).padStart(8, '0')}`;
+  while (characters.length > 0 && bytesOf(characters.join('')) + hashTag.length > maxBytes) characters.pop();
+  return `${characters.join('')}${hashTag}`;
 }

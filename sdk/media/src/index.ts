@@ -1,4 +1,4 @@
-/** Pure functions about media files and ffmpeg. Nothing here starts a process or reads a file. */
+/** Exports pure functions about media files and ffmpeg. Nothing here starts a process or reads a file. */
 
 export { type Capabilities, frameSyncOption } from './capabilities.js';
 export { damageIn } from './damage.js';

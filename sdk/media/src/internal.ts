@@ -1,4 +1,4 @@
-/** Shared between the packages of reelhost. It may change in any release. */
+/** Exports the code that only reelhost's own packages share. It may change in any release. */
 export { bytesOf, fitStem, MAX_FILE_NAME_BYTES } from './file-name.js';
 export { parameterKey } from './parameter-key.js';
 export { checkExtension } from './plan/container.js';

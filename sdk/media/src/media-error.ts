@@ -1,4 +1,4 @@
-/** Why a file cannot be encoded, or why its output is rejected. */
+/** Declares the errors for a file that cannot be encoded, or whose output is rejected. */
 export type MediaErrorCode =
   | 'input_unreadable'
   | 'input_incomplete'
@@ -11,14 +11,14 @@ export type MediaErrorCode =
   | 'output_unsupported'
   | 'output_mismatch';
 
-/** Never retryable: the same file and the same ffmpeg give the same error. */
+/** An error that is never retryable, because the same file and the same ffmpeg give the same error. */
 export class MediaError extends Error {
   override readonly name = 'MediaError';
 
   constructor(
     readonly code: MediaErrorCode,
     message: string,
-    /** `allowDamaged` would accept this input. */
+    /** Whether `allowDamaged` would accept this input. */
     readonly isSalvageable: boolean = false,
   ) {
     super(message);

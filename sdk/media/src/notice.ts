@@ -1,6 +1,6 @@
-/** Something that a plan drops, converts or cannot do. */
+/** Tells the user about something that a plan drops, converts or cannot do. */
 export interface Notice {
-  /** Stable, for programs. */
+  /** A stable identifier for programs. */
   readonly code: string;
   readonly message: string;
 }

@@ -1,4 +1,4 @@
-/** A key of `-x264-params` or the like as the library looks it up: `_` stands for `-`, and x265 skips a leading `--`. */
+/** Normalises a key of `-x264-params` or the like as the library does: `_` means `-`, and x265 skips a leading `--`. */
 export function parameterKey(typed: string): string {
   return typed.trim().replace(/^--/, '').replaceAll('_', '-');
 }

@@ -1,16 +1,16 @@
-/** What each preset aims at. plan/plan.ts decides how a given file gets there. */
+/** Defines the target of each preset. plan/plan.ts decides how to convert a given file to it. */
 import type { VideoTarget } from './plan/video.js';
 
 /** A named encoding target. */
 export interface Preset {
   readonly name: string;
   readonly purpose: string;
-  /** With the dot. */
+  /** The output's file extension, including the dot. */
   readonly extension: string;
   /** The encoders that it always needs. */
   readonly encoders: readonly string[];
   readonly video?: VideoTarget & { readonly codec: string; readonly options: readonly string[] };
-  /** `aac` takes the default track, the others take all. */
+  /** How audio is encoded. The mode `aac` keeps only the default track, and the others keep all. */
   readonly audio:
     | { readonly mode: 'aac'; readonly kbps: number; readonly surround: boolean }
     | { readonly mode: 'pcm' | 'lossless' };

@@ -1,11 +1,11 @@
-/** Judges a store's answer to a request for the rest of an object. Runners and the engine client share this. */
+/** Classifies a store's response to a request for the rest of an object. Runners and the engine client share this. */
 
 /** What a body holds: the bytes that were asked for, the object from its first byte, or neither. */
 export type AnsweredPart = 'rest' | 'whole' | 'other';
 
 /**
- * Judges a successful answer to `Range: bytes=FROM-`. The status alone cannot tell, because rclone's server sends a part
- * with 200 and `Content-Range`.
+ * Classifies a successful response to `Range: bytes=FROM-`. The status alone is not enough, because rclone's server
+ * sends a partial body with 200 and `Content-Range`.
  */
 export function answeredPart(status: number, contentRange: string | null | undefined, from: number): AnsweredPart {
   const firstByte = Number(/^(?:bytes[ =])?(\d{1,15})-/i.exec(contentRange ?? '')?.[1]);

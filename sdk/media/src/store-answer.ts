@@ -1,7 +1,9 @@
-/** Reads the error answer of an object store, or of a proxy before it. Runners and the engine client share this. */
+/**
+ * Reads the error response of an object store, or of a proxy in front of it. Runners and the engine client share this.
+ */
 
 const TRANSIENT_STATUSES = new Set([408, 425, 429, 500]);
-/** S3 sends some of these with status 400 or 409. */
+/** The S3 error codes that are worth a retry. S3 sends some of them with status 400 or 409. */
 const TRANSIENT_CODES = new Set([
   'RequestTimeout',
   'IncompleteBody',
@@ -14,18 +16,18 @@ const TRANSIENT_CODES = new Set([
 ]);
 const MAX_BODY_LENGTH = 8_192;
 const MAX_WORDS_LENGTH = 300;
-/** Shorter values of a query are dates and sizes, not signatures. */
+/** The shortest query value that is treated as a secret. Shorter ones are dates and sizes, not signatures. */
 const MIN_SECRET_LENGTH = 12;
 
-/** The longest pause that a store can ask for. */
+/** The longest Retry-After delay that a store can request. */
 export const MAX_RETRY_AFTER_MS = 60_000;
 
-/** Whether the store, or a proxy before it, says that the store is away. Cloudflare does so with 520 to 530. */
+/** Whether a status means that the store is unavailable. Cloudflare reports that with 520 to 530. */
 export function isStoreAway(status: number): boolean {
   return (status >= 502 && status <= 504) || (status >= 520 && status <= 530);
 }
 
-/** Reads a Retry-After header: seconds, or a date judged against `nowMs`. Undefined when it says neither. */
+/** Converts a Retry-After header, in seconds or as a date, to a delay in milliseconds. Undefined if it is neither. */
 export function parseRetryAfter(value: string | undefined, nowMs: number): number | undefined {
   const text = value?.trim();
   if (!text) return undefined;
@@ -40,8 +42,8 @@ export function isTransientStoreAnswer(status: number, body: string): boolean {
 }
 
 /**
- * The server's own words in brackets and the usual fix, to append to a message. May be empty. Servers echo requests, so
- * the values in `query`, that of the presigned URL, are removed.
+ * Returns a possibly empty suffix for an error message, with the server's own text in brackets and any usual fix. It
+ * removes the values in `query`, the presigned URL's query, because servers echo requests.
  */
 export function explainStoreAnswer(status: number, body: string, query: string): string {
   const { code, message } = fieldsOf(body);
@@ -63,7 +65,7 @@ export function explainStoreAnswer(status: number, body: string, query: string):
   return isProxyLimit ? `${quoted}; a proxy limits the size of requests: in nginx, raise client_max_body_size` : quoted;
 }
 
-/** S3's XML, the gateway's JSON, a proxy's page, or plain text. */
+/** Extracts the error code and message from S3's XML, the gateway's JSON, a proxy's page, or plain text. */
 function fieldsOf(body: string): { code?: string | undefined; message?: string | undefined } {
   const text = body.slice(0, MAX_BODY_LENGTH).trim();
   const element = (name: string): string | undefined => text.split(`<${name}>`, 2)[1]?.split('<', 1)[0];

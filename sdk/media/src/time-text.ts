@@ -1,4 +1,4 @@
-/** Times in an encode's progress, as the executor and the CLI both write them. */
+/** Formats the times in an encode's progress, for both the executor and the CLI. */
 
 /** 3725.5 → "1:02:05.5"; whole seconds have no fraction. */
 export function formatTime(seconds: number): string {

@@ -1,4 +1,7 @@
-/** Free space and durability. A full disk is never a reason for one piece, which would discard the finished chunks. */
+/**
+ * Checks free space and flushes files. A full disk never causes the fallback to an unchunked encode, because that would
+ * discard the finished chunks.
+ */
 import type { StatsFs } from 'node:fs';
 import { open, statfs } from 'node:fs/promises';
 import { failureReason } from '@reelhost/media';
@@ -15,7 +18,7 @@ class NoSpace extends Error {
   readonly code = 'ENOSPC';
 }
 
-/** @throws Error with the code ENOSPC */
+/** Checks that more than `bytes` are free on the folder's disk. @throws Error with the code ENOSPC */
 export async function expectSpace(folder: string, bytes: number): Promise<void> {
   const { bavail, bsize, frsize, blocks }: StatsFs & { frsize?: number } = await statfs(folder);
   const freeBytes = bavail * (frsize || bsize);
@@ -25,7 +28,10 @@ export async function expectSpace(folder: string, bytes: number): Promise<void> 
   throw new NoSpace(`${folder} needs at least ${needed} MiB of free space and has ${free} MiB`);
 }
 
-/** Judges a cut, the audio or the join. ffmpeg 5 can exit with 0 on a full disk. @throws NotChunkable, ENOSPC */
+/**
+ * Checks that an ffmpeg step succeeded. It also reads the log, because ffmpeg 5 can exit with 0 on a full disk.
+ * @throws NotChunkable, ENOSPC
+ */
 export function expectSuccess(what: string, { exitCode, stderrTail }: StepEnd): void {
   const errors = stderrTail.split('\n').filter((line) => /\[(?:error|fatal)\]/.test(line));
   const full = /No space left on device|Dis[ck] quota exceeded/.exec(errors.join());

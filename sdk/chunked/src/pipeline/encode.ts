@@ -40,14 +40,14 @@ export interface EncodeRunner<Result> extends Programs {
   chunks(plan: ChunkPlan, source: ChunkSource): PipelineRunner;
   /** Takes over the verified output. */
   joined(joined: Joined): Promise<Result>;
-  /** Discards any chunks and encodes in one pass. There is a `fallback` if chunks were wanted. */
+  /** Discards any chunks and encodes in one pass. `fallback` is given if chunks were wanted but are not possible. */
   unchunked(fallback?: Fallback): Promise<Result>;
 }
 
 export interface ChunkSource extends Pick<Recipe, 'checkLog'> {
   readonly input: string;
   readonly workDir: string;
-  /** Changes with the command and the input. */
+  /** A fingerprint that changes with the command and the input. */
   readonly stamp: string;
 }
 
@@ -59,16 +59,20 @@ export interface Joined {
 }
 
 export interface Fallback {
-  /** A clause for the user. */
+  /** Why the encode is not chunked, as a clause for the user. */
   readonly reason: string;
   /** Undefined if a preset's input could not be probed. */
   readonly recipe: Recipe | undefined;
 }
 
-/** The join reads a concat list, and the validator accepts this many entries in one. */
+/** The maximum number of entries that the argv validator accepts in the join's concat list. */
 const MAX_CHUNKS = 10_000;
 
-/** @throws MediaError if a preset rejects the input, those of `encodeInChunks` except NotChunkable, and the runner's */
+/**
+ * Runs an encode, in chunks if they are wanted and possible.
+ * @throws MediaError if a preset rejects the input, the errors of `encodeInChunks` except NotChunkable, and the
+ * runner's
+ */
 export async function encodeOn<Result>(runner: EncodeRunner<Result>, order: EncodeOrder): Promise<Result> {
   let choice: Choice | undefined;
   let joined: Joined | undefined;
@@ -83,7 +87,7 @@ export async function encodeOn<Result>(runner: EncodeRunner<Result>, order: Enco
   return await (joined === undefined ? runner.unchunked() : runner.joined(joined));
 }
 
-/** The length of a chunk, or undefined for none. By default only a preset that plans a long video has chunks. */
+/** Returns a chunk's length, or undefined for no chunks. By default, only a preset's long video is chunked. */
 export function chunkSecFor(wanted: EncodeOrder['chunkSec'], preset?: Pick<Plan, 'expected'>): number | undefined {
   if (wanted !== undefined) return wanted === 'off' ? undefined : wanted;
   const { durationSec = 0, streams = [] } = preset?.expected ?? {};
@@ -112,7 +116,8 @@ async function choose(programs: Programs, order: EncodeOrder): Promise<Choice | 
     return chunkSec === undefined ? undefined : { chunkSec, recipe: presetRecipe(request, ffprobe) };
   }
   const { input, preset } = request;
-  // Routing finds runners with the encoders and filters, and each chunk gets the options of its runner's version.
+  // Leave the capabilities unknown, because routing finds runners with the needed encoders and filters, and each chunk
+  // gets the options for its runner's ffmpeg version.
   const capabilities = { version: '', encoders: [], filters: [] };
   const probed = { ...request, capabilities, probe: await probeMedia(input, ffprobe, basename(input)) };
   const chunkSec = wanted ?? defaultChunkSec(probed);
@@ -122,7 +127,10 @@ async function choose(programs: Programs, order: EncodeOrder): Promise<Choice | 
   return { chunkSec, recipe: presetRecipe({ ...probed, probe }, ffprobe) };
 }
 
-/** A short input that cannot be planned here is left to the host that encodes it, whose ffmpeg may be newer. */
+/**
+ * Returns a preset's default chunk length. If a short input cannot be planned here, it gets no chunks and no error,
+ * because the host that encodes it may have a newer ffmpeg.
+ */
 function defaultChunkSec(request: PlanRequest): number | undefined {
   try {
     return chunkSecFor(undefined, planPreset(request));
@@ -136,12 +144,12 @@ async function inChunks<Result>(runner: EncodeRunner<Result>, order: EncodeOrder
   const { chunkSec, recipe } = choice;
   const { isPreset, checkLog } = recipe;
   const { cwd, signal, onProgress } = order;
-  // Before `open`, so that a command that cannot be chunked leaves no folder.
+  // Parse the command before `open`, so that a command that cannot be chunked leaves no folder.
   const { input } = readCommand(recipe.commandsIn('.').argv);
-  const place = await runner.open();
-  const { covers, argv } = recipe.commandsIn(place.workDir);
+  const paths = await runner.open();
+  const { covers, argv } = recipe.commandsIn(paths.workDir);
   const { plan, log, notices } = await encodeInChunks({
-    ...{ ...place, argv, isPreset, chunkSec, checkLog, cwd, signal, onProgress },
+    ...{ ...paths, argv, isPreset, chunkSec, checkLog, cwd, signal, onProgress },
     ffprobe: runner.ffprobe,
     async step(kind, words, stop) {
       for (const cover of kind === 'join' ? covers : [])
@@ -151,9 +159,9 @@ async function inChunks<Result>(runner: EncodeRunner<Result>, order: EncodeOrder
     runner(planned, stamp) {
       if (planned.chunks.length > MAX_CHUNKS)
         throw new NotChunkable(`${MAX_CHUNKS} chunks can be joined; try longer ones`);
-      return runner.chunks(planned, { input, workDir: place.workDir, stamp, checkLog });
+      return runner.chunks(planned, { input, workDir: paths.workDir, stamp, checkLog });
     },
   });
-  const found = await recipe.verify(place.output, log);
-  return { path: place.output, chunks: plan.chunks.length, notices: [...notices, ...found], log };
+  const found = await recipe.verify(paths.output, log);
+  return { path: paths.output, chunks: plan.chunks.length, notices: [...notices, ...found], log };
 }

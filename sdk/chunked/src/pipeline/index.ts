@@ -1,4 +1,4 @@
-/** A whole chunked encode that resumes from a folder: plan, chunks and audio, join. The caller runs the programs. */
+/** Runs a chunked encode that can resume from a folder: plan, chunks and audio, join. The caller runs the programs. */
 import { rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { failureReason, type Notice } from '@reelhost/media';
@@ -24,22 +24,22 @@ export interface PipelineRunner extends ChunkRunner<LoggedChunk> {
 }
 
 export interface PipelineOrder extends ChunkRequest {
-  /** Where relative paths start, also for the programs. */
+  /** The base folder of relative paths, both here and for the programs. */
   readonly cwd?: string | undefined;
-  /** For this encode alone. The caller removes it. */
+  /** The folder for intermediate files. It belongs to this encode alone, and the caller removes it. */
   readonly workDir: string;
   /** Where the join writes: a temporary name with the output's extension. */
   readonly output: string;
-  /** The files that filters read. A change counts as a change of the input. */
+  /** The files that filters read. A change to one of them counts as a change of the input. */
   readonly alsoReads?: readonly string[];
   readonly signal?: AbortSignal | undefined;
   readonly ffprobe: StreamingFfprobe;
   step(kind: 'audio' | 'join', argv: readonly string[], signal: AbortSignal): Promise<StepEnd>;
-  /** `stamp` changes with the command and the input. */
+  /** Creates the runner of the chunks. `stamp` is a fingerprint that changes with the command and the input. */
   runner(plan: ChunkPlan, stamp: string): PipelineRunner;
-  /** Space on the disk of a folder that is given back when it is needed, such as a cache's. */
+  /** Returns the bytes on a folder's disk that are freed on demand, such as those of a cache. */
   reclaimableBytes?(folder: string, wantedBytes?: number): number | Promise<number>;
-  /** May throw to reject a step. */
+  /** Receives the log of each chunk and step, and may throw to reject it. */
   checkLog?(log: string): void;
   onPlan?(plan: ChunkPlan): void;
   readonly onProgress?: ScheduleOptions<LoggedChunk>['onProgress'] | undefined;
@@ -52,20 +52,26 @@ export interface PipelineResult {
   readonly log: string;
 }
 
-/** The next run starts from the beginning. */
+/** Reports that the input changed during the encode. The next run starts from the beginning. */
 export class InputChanged extends Error {
   override readonly name = 'InputChanged';
   readonly code = 'input_changed';
 }
 
-/** Raise it when the plan or the record changes its form. */
+/** The version of the work folder's format. Raise it when the stored plan or the records change their form. */
 const FORMAT = 2;
-/** The output's size is unknown at first, so the first check assumes at most 2 Mbit/s. The one before the join is exact. */
+/**
+ * The output rate that the first check of free space assumes at most (2 Mbit/s), because the real size is unknown until
+ * the chunks exist. The check before the join uses their real size.
+ */
 const ASSUMED_BYTES_PER_SEC = 250_000;
-/** Of a step, once it has been checked in full. It goes into the record. */
+/** How much of the end of a step's log is kept and recorded. The log is checked before it is cut. */
 const MAX_LOG_CHARACTERS = 64 * 1024;
 
-/** @throws NotChunkable, InputChanged, an Error with the code ENOSPC, and whatever the callbacks throw */
+/**
+ * Encodes in chunks, and reuses what earlier runs left in the work folder.
+ * @throws NotChunkable, InputChanged, an Error with the code ENOSPC, and whatever the callbacks throw
+ */
 export async function encodeInChunks(order: PipelineOrder): Promise<PipelineResult> {
   const { cwd = '.', chunkSec, isPreset = false, alsoReads = [] } = order;
   const { input, container, options } = readCommand(order.argv);
@@ -88,7 +94,7 @@ export async function encodeInChunks(order: PipelineOrder): Promise<PipelineResu
   }
 }
 
-/** The stored plan, or a new one. A plan of an earlier release keeps its chunks, and gets today's audio and tags. */
+/** Returns the stored plan, or makes one. An earlier release's plan keeps its chunks but gets new audio and tags. */
 async function planIn(folder: WorkFolder, order: PipelineOrder, commandStamp: string): Promise<ChunkPlan> {
   const { plan: stored, commandStamp: storedStamp = folder.stamp } = folder.found[0] ?? {};
   if (stored !== undefined && storedStamp === commandStamp) return stored;
@@ -99,7 +105,11 @@ async function planIn(folder: WorkFolder, order: PipelineOrder, commandStamp: st
   return plan;
 }
 
-/** A decoder that starts midway may conceal damage in another way, so one piece decides. @throws NotChunkable */
+/**
+ * Forces an unchunked encode if a log shows damage, because a decoder that starts midway may conceal the damage
+ * differently.
+ * @throws NotChunkable
+ */
 export function expectUndamaged(finding: string | undefined): void {
   if (finding !== undefined) throw new NotChunkable(`the input may be damaged: ${failureReason(finding) ?? finding}`);
 }
@@ -170,10 +180,10 @@ class Pipeline {
     const [list, audio, path] = [join(workDir, 'list.txt'), join(workDir, this.audioFile), resolve(cwd, output)];
     let bytes = 0;
     for (const { file } of chunks) bytes += (await stat(join(folder.path, file))).size;
-    // An interrupted join must not take the space of this one.
+    // Remove the output of an interrupted join first, so that its space counts as free.
     await rm(path, { force: true });
     await expectSpace(dirname(path), bytes - ((await this.order.reclaimableBytes?.(dirname(path), bytes)) ?? 0));
-    // The join may be a durable job, which starts again after a power cut before this code does.
+    // Flush the list, because the join may be a durable job that restarts after a power cut before this code does.
     await writeFile(resolve(cwd, list), concatList(plan, chunks), { flush: true });
     const log = await this.#step('join', joinArgv(plan, { input, list, audio, output }));
     await Promise.all([verifyJoined(plan, output, ffprobe), flush(path)]);

@@ -256,7 +256,7 @@ describe.runIf(requires('system-ffmpeg', 'current-ffmpeg')).each(Object.keys(BUI
       `-c:v prores_ks -profile:v 0 -vendor apl0 -color_range tv -fps_mode cfr -r 25/1 -map 0:0 -filter:0 ${SCALE},format=yuv422p10le,${SHAPE},fps=25/1:eof_action=pass -map 0:1 -c:1 pcm_s16le -filter:1 aresample=async=1`,
       (output: string) => expect(streamsOf(output).at(-1).tags.reel_name).toBe('A001'),
     ],
-  ])('%s resumes from the chunks of 0.4.0, with the audio and tags of today', async (preset, released, check) => {
+  ])('%s resumes from the chunks of 0.4.0, with the current audio and tags', async (preset, released, check) => {
     const { argv, output } = await planOf(preset, source('reel.mov'));
     rmSync(join(dir, 'work'), { recursive: true, force: true });
     await inChunks(`-i reel.mov ${released} ${output}`.split(' '), 'reel.mov', output);

@@ -1,4 +1,4 @@
-/** What a user's command or a preset runs, and how its logs and its joined output are judged. */
+/** Describes what a user's command or a preset runs, and how its logs and its joined output are validated. */
 import { join } from 'node:path';
 import {
   damageIn,
@@ -16,11 +16,11 @@ import { expectUndamaged } from './index.js';
 
 export interface Recipe {
   readonly isPreset: boolean;
-  /** The commands of one pass. `covers` run first, and write into `folder`. */
+  /** Returns the commands of an unchunked encode. `covers` run first, and extract cover art into `folder`. */
   commandsIn(folder: string): { readonly covers: readonly string[][]; readonly argv: readonly string[] };
-  /** @throws NotChunkable */
+  /** Checks a step's log for signs of a damaged input. @throws NotChunkable */
   checkLog(log: string): void;
-  /** @throws NotChunkable */
+  /** Verifies the joined output, and returns notices for the user. @throws NotChunkable */
   verify(output: string, log: string): Promise<Notice[]>;
 }
 
@@ -33,7 +33,7 @@ export function commandRecipe(argv: readonly string[]): Recipe {
   };
 }
 
-/** @throws MediaError */
+/** Builds the recipe of a preset. @throws MediaError if the preset rejects the input */
 export function presetRecipe(request: PlanRequest, ffprobe: Ffprobe): Recipe {
   const planIn = (folder: string): ReturnType<typeof planPreset> =>
     planPreset({ ...request, temporaryPrefix: join(folder, 'cover-') });
@@ -49,7 +49,7 @@ export function presetRecipe(request: PlanRequest, ffprobe: Ffprobe): Recipe {
       try {
         return [...plan.notices, ...verifyOutput(plan, await probeOutput(output, ffprobe), log)];
       } catch (error) {
-        // Chunks or the input may be at fault. The unchunked encode tells which.
+        // Either the chunks or the input may be at fault. Fall back to an unchunked encode, which shows which it is.
         throw error instanceof MediaError ? new NotChunkable(error.message) : error;
       }
     },

@@ -1,11 +1,14 @@
 /**
- * Tells whether two paths name one file. Inode numbers are not enough: on a disk that ignores case, a FUSE driver such
- * as exfat-fuse gives each spelling of a name its own.
+ * Decides whether two paths name the same file. Inode numbers are not enough, because on a disk that ignores case, a
+ * FUSE driver such as exfat-fuse gives each spelling of a name its own inode.
  */
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 
-/** Follows links. False if either is missing. `Clip.MP4` and `clip.mp4` are two files only if their folder lists both. */
+/**
+ * Follows links, and returns false if either path is missing. `Clip.MP4` and `clip.mp4` count as two files only if
+ * their folder lists both.
+ */
 export function isSameFile(one: string, other: string): boolean {
   const [a, b] = [one, other].map((path) => statSync(path, { bigint: true, throwIfNoEntry: false }));
   if (a === undefined || b === undefined || a.dev !== b.dev) return false;

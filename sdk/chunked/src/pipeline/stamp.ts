@@ -1,8 +1,11 @@
-/** Tells whether earlier results belong to this command and these files. */
+/** Computes the fingerprint ("stamp") that shows whether earlier results belong to this command and these files. */
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
 
-/** A full hash would read the video once more. Samples catch a replacement that kept size and time. */
+/**
+ * The number of blocks hashed per file. A full hash would read the whole video again, while samples still detect a
+ * replacement with the same size and modification time.
+ */
 const SAMPLES = 64;
 const SAMPLE_BYTES = 64 * 1024;
 
@@ -19,7 +22,7 @@ export async function stampOf(settings: unknown, paths: readonly string[]): Prom
         hash.update(sample.subarray(0, bytesRead));
       }
     } catch (error) {
-      // A call on a descriptor reports no path.
+      // Add the path, because errors of calls on a file descriptor have none.
       throw Object.assign(error as Error, { path });
     } finally {
       await file.close();

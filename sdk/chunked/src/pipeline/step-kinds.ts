@@ -1,4 +1,4 @@
-/** The programs of an encode, by what they do. A runner places a step by its kind, never by its arguments. */
+/** Names the kinds of steps in an encode. A runner decides where a step runs by its kind, never by its arguments. */
 import type { StreamingFfprobe } from '../packets.js';
 import type { StepEnd } from './disk.js';
 

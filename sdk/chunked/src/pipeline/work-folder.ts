@@ -1,4 +1,6 @@
-/** What an encode has finished, as lines of JSON. A file is flushed before its line, and a torn line is ignored. */
+/**
+ * Records what an encode has finished, as JSON lines. A file is flushed before its line, and a torn line is ignored.
+ */
 import { appendFile, mkdir, readFile, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { ChunkPlan } from '../plan.js';
@@ -12,7 +14,9 @@ export interface LoggedChunk extends FinishedChunk {
 
 interface Entry {
   readonly plan?: ChunkPlan;
-  /** Beside a plan: the stamp of the whole command. Before 0.5.0 it was the folder's. */
+  /**
+   * The fingerprint of the whole command, stored with a plan. Records before 0.5.0 use the folder's `stamp` instead.
+   */
   readonly commandStamp?: string;
   readonly chunk?: LoggedChunk;
   readonly audio?: { readonly file: string; readonly log: string };
@@ -32,12 +36,12 @@ export class WorkFolder {
     readonly stamp: string,
   ) {}
 
-  /** Removes damaged results and those of another stamp. Files that it has not recorded stay. */
+  /** Opens the folder, and removes results that are damaged or have another fingerprint. Unrecorded files stay. */
   static async open(path: string, stamp: string): Promise<WorkFolder> {
     await mkdir(path, { recursive: true });
     const folder = new WorkFolder(path, stamp);
     const text = await readFile(join(path, RECORD), { encoding: 'utf8', flag: 'a+' });
-    // The last line about a file counts.
+    // If several lines name the same file, only the last one counts.
     const lines = text.split('\n').flatMap(parsed);
     for (const [file, line] of new Map(lines.map((each) => [folder.#fileOf(each), each]))) {
       const bytes = file && (await sizeOf(file));
@@ -62,7 +66,7 @@ export class WorkFolder {
   }
 }
 
-/** Undefined for a missing file. Any other error says nothing about the chunk, which must then stay. */
+/** Returns undefined for a missing file. Other errors are thrown, so that a chunk that may be intact is not removed. */
 async function sizeOf(file: string): Promise<number | undefined> {
   try {
     return (await stat(file)).size;

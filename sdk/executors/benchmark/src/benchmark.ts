@@ -1,4 +1,4 @@
-/** Runs the iterations of a job. Once one has started, every end is a result, so that no output is lost. */
+/** Runs the iterations of a job. Once one has started, a failure is returned as a result, so that no output is lost. */
 
 import { statusOf } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
@@ -11,7 +11,7 @@ import { IterationTimeout, jsonBytes, runIteration } from './iteration.js';
 import { admitJob, commandOf, type Job } from './job.js';
 import type { Options } from './options.js';
 
-/** Of the broker's limit on a result, for the failure. */
+/** The share of the broker's maximum result size that is reserved for describing a failure. */
 const FAILURE_BYTES = 16 * 1024;
 const MAX_MESSAGE_LENGTH = 1_000;
 
@@ -23,7 +23,7 @@ export interface PreparedJob {
   readonly workingDir: string;
 }
 
-/** @throws TaskError if this host cannot run the job */
+/** Validates a job, gets its image and plans its container. @throws TaskError if this host cannot run the job */
 export async function prepare(
   args: unknown,
   host: ReadyHost,
@@ -67,7 +67,8 @@ export async function runBenchmark(
     iterations.push(output);
     freeBytes -= jsonBytes(output) + 1;
     if (error instanceof IterationTimeout) return failed(error.code, `${detail} ${error.message}`);
-    // A crash during a load can leave an image that is not unpacked, and would fail every later job too.
+    // Evict an image that the engine refuses. A crash during a load can leave it not unpacked, and every later job with
+    // that image would fail too.
     if (error?.code === 'container_unavailable' && statusOf(error.cause ?? {}) !== undefined)
       await host.images.evict(prepared.container.image);
     if (error !== undefined) return failed(error.code, error.code === 'timeout' ? late : error.message);

@@ -1,6 +1,7 @@
 /**
- * Keeps an engine that can run benchmarks. Order: the engine's own report → containers of dead executors are removed →
- * a trial container → the offer. A job that the engine fails repeats all of it.
+ * Finds and monitors a container engine that can run benchmarks. It checks the engine's own report, removes the
+ * containers of dead executors, runs a trial container, and only then reports the host as ready. These steps are
+ * repeated when a job fails because of the engine.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -17,27 +18,27 @@ import { Registries } from './image/registry.js';
 import type { Options } from './options.js';
 import { type Finding, type Passed, runTrial } from './trial.js';
 
-const LOOK_MS = 5_000;
-/** The wait after a failed trial doubles up to this. */
+const POLL_MS = 5_000;
+/** The maximum wait after a failed trial. The wait doubles with each failure. */
 const TRIAL_AGAIN_MS = 60_000;
 
-/** What lives as long as this process, also while the engine is away. */
+/** The services of one engine. They live as long as this process, even while the engine is unavailable. */
 interface EngineServices {
   readonly removals: Removals;
   readonly images: ImageCache;
-  /** Removes this process's containers when it is killed. */
+  /** Removes this process's containers if the process is killed. */
   readonly guard: ProgramGuard;
 }
 
 export type ReadyHost = ContainerHost & EngineServices & Passed;
 
-/** Reports the host, or why there is none, at first and at each change. */
+/** Calls `onChange` with the ready host, or the reason why there is none, after the first check and each change. */
 export class HostWatch {
   readonly #registries: Registries;
   readonly #bySocket = new Map<string, EngineServices>();
   readonly #closed: Promise<unknown>;
   #reported: ReadyHost | Finding | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #checking: Promise<void> = Promise.resolve();
   #failedTrials = 0;
 
   constructor(
@@ -50,28 +51,28 @@ export class HostWatch {
     this.#closed = once(signal, 'abort');
   }
 
-  /** Resolves after `signal`. */
+  /** Polls the engine until `signal` aborts, and then cleans up. */
   async run(): Promise<void> {
     const { signal } = this;
     while (!signal.aborted) {
-      await this.#lookInTurn(false);
-      const waitMs = Math.min(LOOK_MS * 2 ** Math.max(0, this.#failedTrials - 1), TRIAL_AGAIN_MS);
+      await this.#checkInTurn(false);
+      const waitMs = Math.min(POLL_MS * 2 ** Math.max(0, this.#failedTrials - 1), TRIAL_AGAIN_MS);
       await sleep(waitMs, undefined, { signal }).catch(() => undefined);
     }
-    await this.#looking;
+    await this.#checking;
     this.#registries.close();
     await Promise.all([...this.#bySocket.values()].flatMap(({ removals, guard }) => [removals.close(), guard.stop()]));
   }
 
-  /** Repeats the trial. Resolves when a change has been reported. */
+  /** Repeats the trial. Resolves after any change has been reported. */
   recheck(): Promise<void> {
-    return this.#lookInTurn(true);
+    return this.#checkInTurn(true);
   }
 
-  #lookInTurn(isDoubted: boolean): Promise<void> {
-    this.#looking = this.#looking.then(async () => {
+  #checkInTurn(isDoubted: boolean): Promise<void> {
+    this.#checking = this.#checking.then(async () => {
       const before = this.#reported;
-      const now = await this.#look(isDoubted).catch((error: Error) => ({
+      const now = await this.#check(isDoubted).catch((error: Error) => ({
         message: `the container engine failed: ${error.message}`,
         fix: null,
       }));
@@ -79,10 +80,10 @@ export class HostWatch {
       const isSame = now === before || (before && 'fix' in before && 'fix' in now && before.message === now.message);
       if (!isSame && !this.signal.aborted) this.onChange(now);
     });
-    return this.#looking;
+    return this.#checking;
   }
 
-  async #look(isDoubted: boolean): Promise<ReadyHost | Finding> {
+  async #check(isDoubted: boolean): Promise<ReadyHost | Finding> {
     const { options, log, signal } = this;
     const known = this.#reported;
     if (known !== undefined && 'engine' in known && !isDoubted) {

@@ -1,11 +1,11 @@
-/** The container of a benchmark. The trial gets the same one. */
+/** Plans the container of a benchmark. The trial container uses the same plan. */
 import type { ContainerPlan, DedicatedPlan } from '@reelhost/containers/hardening';
 import { labels } from '@reelhost/containers/labels';
 import type { Job } from './job.js';
 import type { Options } from './options.js';
 
 export const CONTAINER_KIND = 'benchmark';
-/** This long after its job's last deadline, any executor may remove a container. */
+/** How long after its job's last deadline a container expires. Any executor may then remove it. */
 const SPARE_SEC = 600;
 
 /** Settings that not every engine supports. */
@@ -31,7 +31,7 @@ export function containerPlan(
     processes: options['max-processes'],
     cores: job.cpu,
     ...(job.network && { network: 'bridge' }),
-    // One byte more, so that a file which was cut off is over the disk limit.
+    // Allow one byte more than the disk limit, so that a file that hits this size limit also fails the disk check.
     dedicated: { ...host.extras, cpus: host.cpus.slice(0, job.cpu), env: job.env, maxFileBytes: job.diskBytes + 1 },
   };
 }

@@ -1,8 +1,10 @@
-/** Which CPUs a job is pinned to. The same job always gets the same ones, so that its runs can be compared. */
+/**
+ * Chooses the CPUs that a job is pinned to. The same job always gets the same ones, so that its runs can be compared.
+ */
 import { readFileSync } from 'node:fs';
 import type { FoundEngine } from '@reelhost/containers/find';
 
-/** Reads the kernel's list format. */
+/** Parses a CPU list in the kernel's format, such as `2-5,7`. */
 export function parseCpuList(text: string): number[] {
   const cpus = new Set<number>();
   for (const part of text.trim().split(',')) {

@@ -5,11 +5,11 @@ import { preferredCpus } from './cpus.js';
 import type { Options } from './options.js';
 
 export interface ContainerHost extends FoundEngine {
-  /** In the order of use. */
+  /** The CPUs that benchmarks may use, in order of preference. */
   readonly cpus: readonly number[];
 }
 
-/** Changes nothing. @returns the host, or why there is none */
+/** Finds a suitable engine without changing anything in it. @returns the host, or the reason why there is none */
 export async function findHost(
   options: Options,
   signal: AbortSignal,

@@ -1,6 +1,6 @@
 /**
- * Runs in the guard process once the executor has ended, however that happened. The guard's heap is too small for
- * dockerode. What it cannot remove, the next executor does.
+ * Removes the executor's containers from the guard process, once the executor has ended for any reason. It uses plain
+ * HTTP, because the guard's heap is too small for dockerode. The next executor removes whatever this misses.
  */
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';

@@ -1,3 +1,4 @@
+/** Checks for `reelhost doctor` whether this host can run benchmarks. */
 import { Removals } from '@reelhost/containers/removals';
 import { createLog } from '@reelhost/daemon';
 import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
@@ -7,7 +8,9 @@ import { runTrial } from './trial.js';
 
 const CODE = 'benchmarks';
 
-/** What the executor checks before it offers its tasks, as lines of `reelhost doctor`. */
+/**
+ * Runs the checks that the executor runs before it offers its tasks, and returns them as lines of `reelhost doctor`.
+ */
 export async function hostChecks(options: Options, variables: NodeJS.ProcessEnv): Promise<CheckResult[]> {
   const { signal } = new AbortController();
   const host = await findHost(options, signal, variables);

@@ -1,5 +1,5 @@
 /**
- * One iteration in a new container: run it, check its disk use, read its files, remove it. It returns only when the
+ * Runs one iteration in a new container, checks its disk use, reads its files and removes it. It returns only when the
  * container is gone, however long that takes, because the broker then gives the host to other work.
  */
 import { isUtf8 } from 'node:buffer';
@@ -18,13 +18,19 @@ import type { Job } from './job.js';
 
 /** 128 + SIGKILL. */
 const KILLED = 137;
-/** Podman's init says this of a program that it cannot start, and exits with 1. Docker's names it, and exits as a shell does. */
+/**
+ * Matches what Podman's init prints before it exits with 1 because it cannot start the program. Docker's init names the
+ * program and uses a shell's exit codes.
+ */
 const NOT_EXECUTED = /^ERROR \(catatonit:\d+\): failed to exec pid1: (No such file)?/;
-/** For the field names, numbers and truncation markers of an iteration. */
+/** The bytes reserved for the field names, numbers and truncation markers in an iteration's JSON. */
 const FRAME_BYTES = 256;
-/** Measuring the disk disturbs the benchmark, so it waits this many times as long as it took, within bounds. */
+/** The wait between disk checks, which disturb the benchmark: `factor` times a check's duration, within bounds. */
 const DISK_REST = { factor: 100, minMs: 1_000, maxMs: 15_000 };
-/** A larger step of the wall clock is a sleep, or falsifies a timing like one. Under WSL it wavers by a few seconds. */
+/**
+ * The largest tolerated jump of the wall clock. A larger one means that the host slept, or falsifies timings as a sleep
+ * would. Under WSL the clock drifts by a few seconds.
+ */
 const CLOCK_STEP_MS = 5_000;
 
 export interface IterationPlan {
@@ -33,7 +39,7 @@ export interface IterationPlan {
   readonly workingDir: string;
   /** What is left of the time for all iterations. The job's own timeout counts from the start of this container. */
   readonly timeoutSec: number;
-  /** Its share of the result, as JSON. */
+  /** The maximum size of this iteration's JSON in the result. */
   readonly maxBytes: number;
 }
 
@@ -101,11 +107,11 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
   const durationMs = end?.runningMs ?? Math.round(performance.now() - startedAt);
   await host.removals.container(name);
 
-  // Metrics are in the files or in stdout, so stderr gives way first, down to a sixteenth.
-  const room = maxBytes - FRAME_BYTES - jsonBytes(files);
-  const { text, truncated } = stdout.within(room - maxBytes / 16);
+  // Truncate stderr first, down to a sixteenth of the space, because the metrics are in the files or in stdout.
+  const freeBytes = maxBytes - FRAME_BYTES - jsonBytes(files);
+  const { text, truncated } = stdout.within(freeBytes - maxBytes / 16);
   if (text.includes('\ufffd')) note('stdout has invalid UTF-8, shown as U+FFFD');
-  const texts = { stdout: text, stdoutTruncated: truncated, stderr: stderr.within(room - jsonBytes(text)).text };
+  const texts = { stdout: text, stdoutTruncated: truncated, stderr: stderr.within(freeBytes - jsonBytes(text)).text };
   const output = { exitCode: end?.exitCode ?? KILLED, ...texts, durationMs, files };
   return { output, ranOutOfMemory: end?.ranOutOfMemory ?? false, error };
 }
@@ -114,27 +120,30 @@ export function jsonBytes(value: unknown): number {
   return Buffer.byteLength(JSON.stringify(value));
 }
 
-/** Constant while the host is awake and nobody sets its clock. */
+/** How far the wall clock is ahead of the awake clock. It changes only if the host sleeps or its clock is set. */
 function wallLeadMs(): number {
   return Date.now() - awakeClock.now();
 }
 
-/** Engines enforce a size only on few file systems. Rejects when the limit is passed, or after `signal`. */
+/**
+ * Polls the container's disk use, because engines enforce a size limit on only a few file systems. Rejects when the
+ * limit is exceeded or `signal` aborts.
+ */
 async function watchDisk(check: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<never> {
   const { factor, minMs, maxMs } = DISK_REST;
-  // The faster of the last two counts: one slow answer is a busy engine, not a large tree.
+  // Base the wait on the faster of the last two checks, because one slow reply means a busy engine, not a large tree.
   for (let tookMs = 0, beforeMs = 0; ; ) {
     await sleep(Math.min(maxMs, Math.max(minMs, factor * Math.min(tookMs, beforeMs))), undefined, { signal });
     const from = performance.now();
     await check(signal).catch((error: TaskError) => {
-      // The container may not exist yet, and the run itself notices a lost engine.
+      // Ignore other errors: the container may not exist yet, and the run itself notices a lost engine.
       if (error.code === 'disk_full') throw error;
     });
     [beforeMs, tookMs] = [tookMs, performance.now() - from];
   }
 }
 
-/** A cut file would give wrong metrics, so one that does not fit is an error. */
+/** Reads the job's output files. One that does not fit is an error, because a truncated file gives wrong metrics. */
 async function readFiles(
   { engine }: ReadyHost,
   name: string,
@@ -143,9 +152,9 @@ async function readFiles(
   signal: AbortSignal,
 ): Promise<BenchmarkIteration['files']> {
   const files: BenchmarkIteration['files'][number][] = [];
-  let room = Math.floor((maxBytes * 7) / 8) - FRAME_BYTES;
+  let freeBytes = Math.floor((maxBytes * 7) / 8) - FRAME_BYTES;
   for (const path of new Set(job.files)) {
-    const wanted = { path: posix.resolve('/', workingDir, path), maxBytes: job.sizesOnly ? -1 : room };
+    const wanted = { path: posix.resolve('/', workingDir, path), maxBytes: job.sizesOnly ? -1 : freeBytes };
     const found = await readContainerFile(engine, name, wanted, signal).catch((cause: Error) => {
       if (cause instanceof TaskError) throw cause;
       throw new TaskError('output_unreadable', `the output file ${path} cannot be read: ${cause.message}`, { cause });
@@ -156,13 +165,13 @@ async function readFiles(
     }
     const { bytes, content } = found;
     const file = { path, bytes, ...(content && { text: content.toString() }) };
-    if (jsonBytes(file) > room || (content === undefined && !job.sizesOnly))
+    if (jsonBytes(file) > freeBytes || (content === undefined && !job.sizesOnly))
       throw new TaskError(
         'output_too_large',
-        `the output file ${path} has ${bytes} bytes, and the result has room for ${room} bytes of JSON`,
+        `the output file ${path} has ${bytes} bytes, and the result has room for ${freeBytes} bytes of JSON`,
       );
     if (content && !isUtf8(content)) note(`${path} has invalid UTF-8, shown as U+FFFD`);
-    room -= jsonBytes(file) + 1;
+    freeBytes -= jsonBytes(file) + 1;
     files.push(file);
   }
   return files;

@@ -7,14 +7,14 @@ import type { ContainerHost } from './find-host.js';
 import { digest, type RunConfig } from './image/manifest.js';
 import type { Options } from './options.js';
 
-/** Each needs its share of one result. */
+/** Iterations are limited because they all share the size limit of one result. */
 const MAX_ITERATIONS = 1_000;
 const MAX_FILES = 255;
 /** The broker's longest timeout. */
 const MAX_TIMEOUT_SEC = 86_400;
 /** Docker's minimum. */
 const MIN_MEMORY_BYTES = 6 * 1024 ** 2;
-/** A spec names the installed memory, and the kernel reports less. */
+/** How far a job's memory may exceed the host's. A spec names the installed memory, and the kernel reports less. */
 const MEMORY_MARGIN = 1.1;
 
 const text = z.string().refine((value) => !value.includes('\0'), 'contains a NUL');
@@ -59,7 +59,7 @@ const job = z.object({
 
 export type Job = z.infer<typeof job>;
 
-/** @throws TaskError `invalid_args`, `not_allowed`, `unsupported_spec` */
+/** Parses a job and checks it against this host. @throws TaskError `invalid_args`, `not_allowed`, `unsupported_spec` */
 export function admitJob(args: unknown, host: ContainerHost, options: Options): Job {
   const read = parseArgs(job, args);
   const unsupported = specProblem(read, host);
@@ -83,7 +83,7 @@ function specProblem({ os, architecture, sandbox, cpu, memoryBytes }: Job, host:
   return undefined;
 }
 
-/** @throws TaskError `invalid_args` */
+/** Combines the job's entrypoint and command with the image's defaults. @throws TaskError `invalid_args` */
 export function commandOf({ entrypoint, cmd }: Job, image: RunConfig): string[] {
   const argv = [
     ...(entrypoint ?? image.Entrypoint ?? []),

@@ -1,4 +1,4 @@
-/** The benchmark executor. `@reelhost/daemon/benchmark` describes its tasks. */
+/** Starts the benchmark executor. `@reelhost/daemon/benchmark` describes its tasks. */
 import type { CheckResult } from '@reelhost/daemon/host-check';
 import { runExecutor } from '@reelhost/session-ops/internal';
 import { describeOptions, readOptions } from '@reelhost/session-ops/options';
@@ -17,12 +17,12 @@ export function run(argv: string[]): Promise<number> {
     usage: USAGE,
     read: () => readOptions(OPTIONS, argv),
     logLevel: (options) => options['log-level'],
-    // Imported late, because `--check` runs before each start.
+    // Import the server lazily, because `--check` runs before each start and does not need it.
     serve: async (options, log) => (await import('./serve.js')).serve(options, log),
   });
 }
 
-/** For `reelhost doctor`, with the variables and arguments that the executor would get. It runs a trial container. */
+/** Runs a trial container for `reelhost doctor`, with the variables and arguments that the executor would get. */
 export async function checkHost(variables: NodeJS.ProcessEnv, args: readonly string[] = []): Promise<CheckResult[]> {
   const options = readOptions(OPTIONS, args, variables);
   if (typeof options === 'string') return [];

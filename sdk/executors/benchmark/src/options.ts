@@ -1,3 +1,4 @@
+/** Declares the command-line options of the benchmark executor. */
 import {
   anyText,
   type OptionTable,

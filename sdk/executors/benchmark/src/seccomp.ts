@@ -1,6 +1,7 @@
 /**
- * The seccomp profile of a benchmark: the engine's own, and on top of it only `personality(ADDR_NO_RANDOMIZE)` and the
- * owner's opt-ins. Iai and Gungraun switch ASLR off, which the default profiles of Docker and Podman refuse.
+ * Builds the seccomp profile of a benchmark. It extends the engine's own profile with only
+ * `personality(ADDR_NO_RANDOMIZE)` and the calls that the owner has allowed. Iai and Gungraun switch ASLR off, which
+ * the default profiles of Docker and Podman refuse.
  */
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -21,11 +22,14 @@ interface Profile {
 const ADDR_NO_RANDOMIZE = 0x0040000;
 const ALLOW = 'SCMP_ACT_ALLOW';
 const DOCKER_DEFAULT = keepSource(() => readFileSync(new URL('../seccomp/default.json', import.meta.url)));
-/** Calls that our copy allows, by the first major version of Docker whose releases all do. */
+/** System calls that our copy of Docker's profile allows, keyed by the first major version that always allows them. */
 const ALLOWED_SINCE = {
   25: 'cachestat fchmodat2 futex_requeue futex_wait futex_wake map_shadow_stack',
 };
-/** Unix, IPv4, IPv6, netlink and packet. Our copy allows all but vsock, where later Dockers refuse more, such as AF_ALG. */
+/**
+ * The allowed socket families: Unix, IPv4, IPv6, netlink and packet. Our copy of Docker's profile allows all but vsock,
+ * whereas later versions of Docker refuse more, such as AF_ALG.
+ */
 const SOCKET_FAMILIES = [1, 2, 10, 16, 17];
 
 export function optedInCalls(options: Pick<Options, 'allow-perf-events' | 'allow-io-uring'>): string[] {
@@ -41,7 +45,7 @@ export async function benchmarkProfile(
   calls: readonly string[],
   signal: AbortSignal,
 ): Promise<string> {
-  // Podman's profile has rules that refuse calls by name, and they would win.
+  // Remove the allowed calls from existing rules first, because Podman's rules that refuse them by name would win.
   const base = without(await engineProfile(found, signal), calls);
   const added: Rule[] = [
     allowedWith('personality', ADDR_NO_RANDOMIZE),
@@ -64,14 +68,14 @@ async function engineProfile(found: FoundEngine, signal: AbortSignal): Promise<P
   return parse(await readFile(path, 'utf8'));
 }
 
-/** Undefined for the built-in profile. */
+/** Returns the path of Docker's seccomp profile, or undefined for the built-in one. */
 function dockerProfilePath({ support }: FoundEngine): string | undefined {
   const option = support.SecurityOptions?.find((each) => each.startsWith('name=seccomp'));
   const path = /,profile=(.*)/.exec(option ?? '')?.[1];
   return path === 'builtin' || path === 'default' ? undefined : path;
 }
 
-/** Only Podman's own API names it. Empty for the built-in profile. */
+/** Returns the path of Podman's seccomp profile, which only its own API reports. Empty for the built-in profile. */
 async function podmanProfilePath({ engine }: FoundEngine, signal: AbortSignal): Promise<string> {
   const call = { path: '/v4.0.0/libpod/info', method: 'GET', statusCodes: { 200: true } };
   const info = await engine.once(

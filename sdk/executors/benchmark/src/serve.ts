@@ -1,8 +1,9 @@
 /**
- * Offers the tasks while there is a usable engine, and a fault otherwise.
+ * Offers the benchmark tasks while there is a usable engine, and reports an executor fault otherwise.
  *
- * The SDK must never give up on a benchmark: the broker would free the host beside a live container, or hand the job
- * out again. So its grace periods are endless, and a shutdown stops the benchmark here and reports it as failed.
+ * The SDK must never abandon a benchmark, because the broker would then free the host while the container still runs,
+ * or dispatch the job again. Its grace periods are therefore effectively endless, and on shutdown this file stops the
+ * benchmark and reports it as failed.
  */
 import { once } from 'node:events';
 import { refused } from '@reelhost/containers/engine';
@@ -21,7 +22,7 @@ import type { Finding } from './trial.js';
 
 /** How long a benchmark may go on after SIGTERM. `reelhost up` passes its `stop_sec`. */
 const STOP_GRACE_MS = Number(process.env['REELHOST_STOP_GRACE_MS'] || 5_000);
-/** Twelve days, which leaves the SDK room below the longest timer. */
+/** A grace period of twelve days. The SDK can add to it without exceeding the longest possible timer. */
 const ENDLESS_MS = 2 ** 30;
 
 /** Resolves when a signal has ended the executor. */
@@ -52,7 +53,8 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     if ('fix' in host) {
       log.warn({ event: 'container.none', reason: sentenceOf(host) }, `no benchmarks: ${sentenceOf(host)}`);
       const fault: ExecutorFault = { code: 'container_unavailable', ...host };
-      // The broker may report only the first change at once, and a bridge claims jobs while it sees this task.
+      // Remove this task first. The broker may report only the first change immediately, and a bridge claims jobs as
+      // long as it sees the task.
       executor.removeTask(BENCHMARK_TASK);
       executor.setTask(EXECUTOR_FAULT_TASK, { attributes: fault, handler: () => fault });
       executor.removeTask(PREPARE_TASK);
@@ -81,7 +83,7 @@ export async function serve(options: Options, log: Logger): Promise<void> {
   };
 
   const endSignals = onStopSignal((signal) => {
-    // Without a report this counts as a crash, and the guard removes the container.
+    // A further signal exits without a report. That counts as a crash, and the guard removes the container.
     if (executor.state === 'stopping' && running?.signal.aborted) process.exit(ExitCode.unexpected);
     log.info({ event: 'executor.stopping', signal });
     const interrupt = (): void =>
@@ -105,7 +107,10 @@ function sentenceOf({ message, fix }: Finding): string {
   return fix === null ? message : `${message}; ${fix}`;
 }
 
-/** If the engine may be at fault, the trial comes before the result. Then a broken host gets no second job. */
+/**
+ * Wraps `work` as a task handler. If the engine may have caused a failure, the handler repeats the trial before it
+ * reports the result, so that a broken host gets no second job.
+ */
 function handlerOf(
   log: Logger,
   watch: HostWatch,

@@ -23,7 +23,7 @@ import { benchmarkProfile, optedInCalls } from './seccomp.js';
 const TRIAL_SEC = 60;
 const REMOVAL_MS = 8_000;
 const SPEC = { cpu: 1, memoryBytes: 64 * 1024 ** 2, diskBytes: 1024 ** 2, env: {}, network: false };
-/** The engines give no error codes. These words tell which setting they refuse. */
+/** These patterns show which setting an engine has refused, because engines give no error codes. */
 const NO_INIT = /docker-init|podman-init|catatonit|init binary/;
 const NO_PROFILE = /seccomp/i;
 const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
@@ -42,12 +42,12 @@ export interface Passed {
 
 type TrialHost = ContainerHost & { readonly removals: Removals };
 
-/** Leaves nothing in the engine. @returns the settings that work, or why none do */
+/** Runs the trial, and then removes its containers and image. @returns the settings that work, or why none do */
 export async function runTrial(host: TrialHost, options: Options, given: AbortSignal): Promise<Passed | Finding> {
   const signal = AbortSignal.any([given, AbortSignal.timeout(TRIAL_SEC * 1_000)]);
   const id = randomUUID();
   const name = `localhost/${options['image-cache']}:trial-${id}`;
-  // With the cache's label, an image that a crash leaves is evicted in time.
+  // Give the image the cache's label, so that it is eventually evicted if a crash leaves it behind.
   const labels = { [CACHE_LABEL]: options['image-cache'], 'reelhost.source': `trial@${id}` };
   const content = await trialImage(host.architecture, id);
   if (content === undefined) return { extras: { init: false }, warnings: [] };
@@ -99,7 +99,7 @@ async function findExtras(
   }
 }
 
-/** Undefined if the container ran and exited with 0. */
+/** Runs a trial container, and returns why it failed, or undefined if it exited with 0. */
 async function problemOf(host: TrialHost, plan: ContainerPlan, signal: AbortSignal): Promise<string | undefined> {
   const { engine, removals } = host;
   const name = containerName();
@@ -111,19 +111,19 @@ async function problemOf(host: TrialHost, plan: ContainerPlan, signal: AbortSign
     const command = { argv: plan.argv, timeoutSec: TRIAL_SEC, signal, onStdout: keep, onStderr: keep };
     const { exitCode } = await runAndKeep(host, name, plan, command);
     if (exitCode === 0) return undefined;
-    // Docker gives a runtime's "no such file" the exit code of a missing program.
+    // Prefer the engine's error, because Docker gives a runtime's "no such file" the exit code of a missing program.
     const { State } = await engine.call(() => engine.docker.getContainer(name).inspect(), { signal });
     return State.Error || `exit code ${exitCode}: ${output.trim()}`;
   } catch (error) {
     return (refused(error) as Error).message;
   } finally {
-    // Also at a shutdown, because the image cannot go before its container.
+    // Wait for the removal even during a shutdown, because the image cannot be removed before its container.
     await Promise.race([removals.container(name), sleep(REMOVAL_MS, undefined, { ref: false })]);
   }
 }
 
 function failure({ containerMode }: ContainerHost, problem: string): Finding {
-  // Ids would make the same failure look new each time.
+  // Mask ids, which would make the same failure look new each time.
   const reason = problem
     .replace(UUID, '…')
     .replace(/[0-9a-f]{64}/g, '…')

@@ -4,16 +4,19 @@ import { buffer } from 'node:stream/consumers';
 import tar from 'tar-stream';
 import { type Engine, statusOf } from './engine/engine.js';
 
-/** The engine walks every file that the container wrote. */
+/** The timeout for measuring disk use. It is long because the engine walks every file that the container wrote. */
 const MEASURE_MS = 120_000;
 
 export interface ContainerFile {
   readonly bytes: number;
-  /** Absent if the file is larger than was asked for. */
+  /** Absent if the file is larger than `maxBytes`. */
   readonly content?: Buffer;
 }
 
-/** Reads from a stopped container. The engine resolves links inside its root. Undefined: no regular file is there. */
+/**
+ * Reads a file from a stopped container, or returns undefined if no regular file is there. The engine resolves links
+ * inside the container's root.
+ */
 export async function readContainerFile(
   engine: Engine,
   name: string,

@@ -36,7 +36,7 @@ async function run(opened: Promise<FakeEngine>, changes: Partial<Command> = {}):
   return runContainer({ engine, removals }, PLAN, command);
 }
 
-it('a command is made, attached, started, and removed after its end', async () => {
+it('a command gets a container that is created, attached, started and removed', async () => {
   const print = openFakeEngine({}, (stream) => stream.end(framed(1, 'hello')));
   expect(await run(print)).toMatchObject({ exitCode: 0, isOutputComplete: true });
   expect(output).toBe('hello');
@@ -54,7 +54,7 @@ it('a command is made, attached, started, and removed after its end', async () =
 it.each<[string, Record<string, Answer>]>([
   ['a container was made though the answer was lost', { 'POST /containers/create': json(409, {}) }],
   ['a container was started though the answer was lost', { 'POST /containers/*/start': json(304, {}) }],
-])('goes on when %s', async (_name, answers) => {
+])('a command continues when %s', async (_name, answers) => {
   expect(await run(openFakeEngine(answers))).toMatchObject({ exitCode: 0 });
 });
 
@@ -66,20 +66,20 @@ it.each<[string, Record<string, Answer>]>([
   await expect(ran).rejects.toMatchObject({ code: 'container_unavailable', message: /no (space|such program)/ });
 });
 
-it('an engine that says too early that a command has ended is asked again', async () => {
+it('the wait for a command is repeated if the engine reports its end too early', async () => {
   const states = [state({ Running: true }), state({ Running: true }), state({ Running: false, ExitCode: 8 })];
   const answer: Answer = (request, response) => (states.shift() as Answer)(request, response);
   const opened = openFakeEngine({ 'GET /containers/*/json': answer }, (stream) => void stream.resume());
   expect(await run(opened)).toMatchObject({ exitCode: 8 });
 });
 
-it('output in an unknown format is dropped and said to be incomplete', async () => {
+it('output in an unknown format is dropped and reported as incomplete', async () => {
   const opened = openFakeEngine({}, (stream) => stream.end(Buffer.alloc(100_000, 7)));
   expect(await run(opened)).toMatchObject({ exitCode: 0, isOutputComplete: false });
   expect(output).toBe('');
 });
 
-it('a cancelled command ends though the engine answers nothing any more', async () => {
+it('a cancelled command ends even if the engine has stopped responding', async () => {
   const stop = new AbortController();
   const hangs = { 'POST /containers/*/wait': SILENCE, 'DELETE /containers/*': SILENCE };
   const opened = openFakeEngine(hangs, (stream) => void stream.write(framed(1, 'up')));
@@ -116,10 +116,13 @@ it.each([
   ['exec: "a": executable file not found in $PATH', { exitCode: 127 }],
   ['exec: "/etc": permission denied: OCI permission denied', { exitCode: 126 }],
   ['error setting rlimits: OCI permission denied', { code: 'container_unavailable' }],
-])('tells the fault of a program from that of the engine when Podman says %s', async (message, expected) => {
-  const answers = {
-    'POST /containers/*/start': json(500, { message }),
-    'GET /containers/*/json': state({ ExitCode: 0, Error: message }),
-  };
-  expect(await run(openFakeEngine(answers)).catch((error) => error)).toMatchObject(expected);
-});
+])(
+  'distinguishes a program that cannot start from an engine failure when Podman says %s',
+  async (message, expected) => {
+    const answers = {
+      'POST /containers/*/start': json(500, { message }),
+      'GET /containers/*/json': state({ ExitCode: 0, Error: message }),
+    };
+    expect(await run(openFakeEngine(answers)).catch((error) => error)).toMatchObject(expected);
+  },
+);

@@ -1,9 +1,9 @@
 /**
  * Runs one command in a container of its own.
  *
- * Order of events: create → attach, so that no output is lost → start → the output goes to its readers until the end →
- * the exit code is read → the container is removed in the background. An engine that is away in between does not end the
- * command: it is asked again, and only the output of that time is lost.
+ * It creates the container, attaches before the start so that no output is lost, starts it, forwards the output, reads
+ * the exit code, and removes the container in the background. If the engine is briefly unavailable, the calls are
+ * retried and the command continues. Only the output of that time is lost.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -18,16 +18,16 @@ import { outputs } from './engine/output.js';
 import { type ContainerPlan, makeContainer } from './hardening.js';
 import type { Removals } from './removals.js';
 
-/** A command that is stopped must be dead within 10 s. */
+/** How long to wait for a stopped command's container to be removed. Such a command must be dead within 10 s. */
 const STOP_MS = 8_000;
-/** The last output may still be on its way when a command has ended. */
+/** How long to wait for the remaining output after a command has ended. */
 const DRAIN_MS = 5_000;
-/** More output than this is read slowly, so that a flood does not occupy the owner's processor. */
+/** Output beyond this size is read slowly, so that a flood does not occupy the owner's processor. */
 const FREE_BYTES = 64 * 1024 ** 2;
 const SLOW_BYTES_PER_MS = 8 * 1024;
-/** The end of a command is asked for again after this time, because a connection may be dead without a sign. */
+/** The timeout after which the wait for a command's end is renewed, because a connection may die silently. */
 const WAIT_MS = 60_000;
-/** The engine says that a command has ended soon after the end of its output. */
+/** How long after the end of a command's output the engine is expected to report its exit. */
 const SETTLE_MS = 2_000;
 
 /** A command with its limits. */
@@ -35,33 +35,36 @@ export interface Command {
   readonly argv: readonly string[];
   readonly timeoutSec: number;
   readonly signal: AbortSignal;
-  /** The engine has set up the container and started the program. */
+  /** Called when the engine has set up the container and started the program. */
   onStarted?(): void;
   onStdout(chunk: Buffer): void;
   onStderr(chunk: Buffer): void;
 }
 
-/** How a container ended by itself. */
+/** The result of a container that exited without being stopped. */
 export interface ContainerEnd {
   readonly exitCode: number;
-  /** The kernel killed a process of it for want of memory. The command may have gone on. */
+  /** Whether the kernel killed one of its processes for lack of memory. The command may have continued. */
   readonly ranOutOfMemory: boolean;
   readonly durationMs: number;
-  /** From start to exit by the engine's clock, so without its setup and teardown. */
+  /** The time from start to exit by the engine's clock, which excludes setup and teardown. */
   readonly runningMs: number;
-  /** False when the engine was away for a while. */
+  /** False if some output may be lost, as when the engine was unavailable for a while. */
   readonly isOutputComplete: boolean;
 }
 
-/** Where a command runs. */
+/** The engine in which a command runs, and its services. */
 export interface RunPlace {
   readonly engine: Engine;
   readonly removals: Removals;
-  /** Waits until the engine is proven. Without it the engine is being proven. */
+  /** Waits until the engine has passed the probe. The probe's own containers run without this wait. */
   whenProven?(signal: AbortSignal): Promise<unknown>;
 }
 
-/** @throws TaskError `timeout`, `container_unavailable`, or the reason of the command's signal */
+/**
+ * Runs a command in a new container, and removes the container.
+ * @throws TaskError `timeout`, `container_unavailable`, or the reason of the command's signal
+ */
 export async function runContainer(
   place: RunPlace,
   plan: Omit<ContainerPlan, 'argv'>,
@@ -73,7 +76,7 @@ export async function runContainer(
     void place.removals.container(name);
     return end;
   } catch (error) {
-    // What ended by itself harms nobody. What was stopped must not run on beside the next op.
+    // Wait for the removal here, because a stopped command must not keep running beside the next op.
     await Promise.race([place.removals.container(name), sleep(STOP_MS, undefined, { ref: false })]);
     throw error;
   }
@@ -100,7 +103,7 @@ export async function runAndKeep(
   const cancelLimit = awakeClock.after(command.timeoutSec * 1_000, () => stop.abort(new TaskError('timeout', late)));
   const { signal } = stop;
   const container = engine.docker.getContainer(name);
-  // Slow reading would change what a benchmark measures.
+  // Never throttle a dedicated container's output, because that would change what a benchmark measures.
   const output = new OutputReader(command, plan.dedicated === undefined ? FREE_BYTES : Number.POSITIVE_INFINITY);
   try {
     await makeContainer(engine, name, { ...plan, argv: command.argv }, signal);
@@ -131,20 +134,24 @@ export async function runAndKeep(
   }
 }
 
-/** What a shell answers too: no program, and not found. The engine refuses to start such a container. */
+/** The exit codes that the engine sets when it cannot start the program. As in a shell: not executable, not found. */
 const NOT_STARTED = [126, 127];
 
 type Start = { readonly wasAway: boolean; readonly notStarted?: number };
 
-/** Podman sets no such exit code. It refuses the attach or the start with the message of runc or crun. */
+/**
+ * Converts Podman's error for a program that cannot start into an exit code, and rethrows other errors. Podman sets no
+ * such code itself, but refuses the attach or the start with the message of runc or crun.
+ */
 function asNotStarted(error: Error): Start {
   if (!/exec: \\?"|executable file|open executable/.test(error.message)) throw error;
   return { wasAway: false, notStarted: /not found|no such file/.test(error.message) ? 127 : 126 };
 }
 
 /**
- * An engine that was away in between may be another one, so each try waits for the proof.
- * @returns whether it was away. `notStarted` is the exit code of a program that the workspace does not have
+ * Starts the container. Each attempt first waits for the probe, because an engine that was unavailable may come back as
+ * a different one.
+ * @returns whether the engine was unavailable meanwhile, and in `notStarted` the exit code if the program cannot start
  */
 async function start({ engine, whenProven }: RunPlace, container: Container, signal: AbortSignal): Promise<Start> {
   for (let wasAway = false; ; wasAway = true) {
@@ -153,7 +160,7 @@ async function start({ engine, whenProven }: RunPlace, container: Container, sig
       await engine.once((abortSignal) => container.start({ abortSignal }), { signal });
       return { wasAway };
     } catch (error) {
-      // The answer to an earlier try was lost.
+      // 304 means that an earlier attempt started the container and its reply was lost.
       if (statusOf(error) === 304) return { wasAway: true };
       if (!(error instanceof EngineAway)) {
         const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
@@ -162,12 +169,12 @@ async function start({ engine, whenProven }: RunPlace, container: Container, sig
       }
     }
     const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
-    // It may have run to its end meanwhile, and another start would run it again.
+    // Do not start a container that has started before. It may have finished meanwhile, and would run twice.
     if (Date.parse(State?.StartedAt) > 0) return { wasAway: true };
   }
 }
 
-/** Waits for the end of a started command. A cut connection looks like an end, so the engine is asked what is true. */
+/** Waits for a started command to end. It inspects the container, because a lost connection looks like an exit. */
 async function endOf(
   engine: Engine,
   container: Container,
@@ -181,13 +188,13 @@ async function endOf(
       .once((abortSignal) => container.wait({ condition: 'not-running', abortSignal }), limits)
       .then(
         () => false,
-        // Our own time limit has no cause, and says nothing about the output's connection.
+        // Our own timeout has no `cause`, and does not mean that the output's connection was lost.
         (error: unknown) => !(error instanceof EngineAway) || error.cause !== undefined,
       );
     const settled = (): Promise<true> => sleep(SETTLE_MS, true, { ref: false });
     await Promise.race([cut, output.whenEnded.then(settled)]);
     const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
-    // A busy engine reports the exit long after the end of the output. Nothing is lost then.
+    // A busy engine may report the exit long after the output has ended. That alone does not mean lost output.
     if (output.hasEnded && (State.Running || (await Promise.race([cut, settled()])))) output.isComplete = false;
     isOver.abort();
     if (!State.Running) return State;
@@ -195,7 +202,7 @@ async function endOf(
   }
 }
 
-/** Passes the output on. It reads no faster than the command's readers take it. */
+/** Forwards a container's output to the command's callbacks, and reads slowly after `freeBytes`. */
 class OutputReader {
   isComplete = true;
   hasEnded = false;
@@ -222,7 +229,7 @@ class OutputReader {
     this.whenEnded = this.#read(this.#stream);
   }
 
-  /** Waits for the rest. */
+  /** Waits up to `DRAIN_MS` for the remaining output, and closes the stream. */
   async end(): Promise<void> {
     const isLate = Symbol();
     const first = await Promise.race([this.whenEnded, sleep(DRAIN_MS, isLate, { ref: false })]);

@@ -1,5 +1,6 @@
 /**
- * What every container of ours may do, which is next to nothing. The probe checks that the engine obeys (probe.ts).
+ * Creates our containers, with as few privileges as possible. The probe (probe.ts) checks that the engine enforces
+ * these restrictions.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,23 +8,23 @@ import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import { type Engine, refused, statusOf } from './engine/engine.js';
 
-/** Where the workspace lies in a container. */
+/** The default mount point of the workspace in a container. */
 export const WORKSPACE = '/ws';
-/** The user and the group of all that runs in the box. */
+/** The user id and group id of programs in the container sandbox. */
 export const BOX_USER = 10_001;
 const HOSTNAME = 'box';
 /**
- * Without these, root cannot write to a folder from `COPY --chown`, nor to `/` on Podman (mode 0555). They are never
- * given together with a mount.
+ * The capabilities of a dedicated container. Without them, root cannot write to a folder from `COPY --chown`, nor to
+ * `/` on Podman (mode 0555). A container with a volume never gets them.
  */
 const FILE_CAPABILITIES = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'];
 const MIB = 1024 ** 2;
 export const TMP_BYTES = 512 * MIB;
 export const SHM_BYTES = 64 * MIB;
 
-/** What one container gets. */
+/** The image, command and limits of one container. */
 export interface ContainerPlan {
-  /** Id of the image, so that no tag can move in between. */
+  /** The image's id rather than a tag, which could move to another image before the start. */
   readonly image: string;
   readonly argv: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
@@ -31,9 +32,9 @@ export interface ContainerPlan {
   readonly processes: number;
   /** Processor cores. */
   readonly cores: number;
-  /** The systemd slice that it runs in. Default: the engine's. It does not apply to a dedicated container. */
+  /** The container's systemd slice. Default: the engine's. It does not apply to a dedicated container. */
   readonly slice?: string | undefined;
-  /** It is not the first to end when the computer runs out of memory. */
+  /** Exempts the container from being killed first when the host runs out of memory. */
   readonly outlivesMemory?: true;
   /** The volume of the workspace. */
   readonly volume?: string;
@@ -48,28 +49,33 @@ export interface ContainerPlan {
   readonly variables?: readonly string[];
   /** Asks for Docker's built-in seccomp profile instead of the engine's default. */
   readonly builtinSeccomp?: boolean;
-  /** For the control of the probe, and for a benchmark if the owner allows it. */
+  /**
+   * Gives the container a network. Only the probe's control container has one, and a benchmark if the owner allows it.
+   */
   readonly network?: 'bridge';
   readonly dedicated?: DedicatedPlan;
 }
 
 /**
- * For a container that has the host to itself. It runs as its image says (user, working directory, writable root), at
- * normal priority, and on pinned cores instead of a quota, which would throttle it.
+ * The settings of a container that has the host to itself. It keeps its image's user, working directory and writable
+ * root. It runs at normal priority on pinned cores, because a CPU quota would throttle it.
  */
 export interface DedicatedPlan {
   readonly cpus: readonly number[];
   /** Added to the image's variables. */
   readonly env: Readonly<Record<string, string>>;
   readonly maxFileBytes: number;
-  /** Under the engine's init, which reaps orphans. As process 1, a program also ignores signals without a handler. */
+  /**
+   * Runs the program under the engine's init, which reaps orphans. As process 1 it would also ignore unhandled signals.
+   */
   readonly init?: boolean;
   /** Replaces the engine's profile. Docker takes the JSON itself, and Podman only a file with it. */
   readonly seccomp?: { readonly profile: string; readonly asFile: boolean };
 }
 
 /**
- * Makes a container with no way out. A try whose answer was lost may have made it already.
+ * Creates a hardened container. An existing one with this name counts as success, because an attempt whose reply was
+ * lost may have created it.
  * @throws TaskError `container_unavailable`
  */
 export async function makeContainer(
@@ -82,7 +88,7 @@ export async function makeContainer(
   const folder = asFile ? await mkdtemp(join(tmpdir(), 'reelhost-seccomp-')) : undefined;
   const file = folder && join(folder, 'profile.json');
   const seccomp = file ?? profile ?? (plan.builtinSeccomp ? 'builtin' : undefined);
-  // Without this division dockerode puts everything into the URL too.
+  // Separate the query from the body, or dockerode would put every field into the URL too.
   const request = { _query: { name }, _body: hardened(plan, seccomp) };
   try {
     if (file && profile) await writeFile(file, profile);
@@ -104,7 +110,7 @@ function hardened(plan: ContainerPlan, seccomp: string | undefined): ContainerCr
     Cmd: rest,
     Labels: { ...plan.labels },
     Hostname: HOSTNAME,
-    // Nothing in it has to be asked to end.
+    // No program in the container needs a graceful stop.
     StopSignal: 'SIGKILL',
     // The image may name a health check, which would run beside the command.
     Healthcheck: { Test: ['NONE'] },
@@ -116,10 +122,10 @@ function hardened(plan: ContainerPlan, seccomp: string | undefined): ContainerCr
       SecurityOpt: ['no-new-privileges', ...(seccomp === undefined ? [] : [`seccomp=${seccomp}`])],
       IpcMode: 'private',
       Memory: plan.memoryBytes,
-      // The same number: no swap.
+      // Setting this equal to `Memory` disables swap.
       MemorySwap: plan.memoryBytes,
       PidsLimit: plan.processes,
-      // The owner's own programs lose their memory last.
+      // When memory runs out, the kernel should kill the container before the owner's own programs.
       OomScoreAdj: plan.outlivesMemory === true ? 0 : 1_000,
       ShmSize: plan.shmBytes ?? SHM_BYTES,
       Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }, ...(HostConfig?.Ulimits ?? [])],
@@ -148,7 +154,7 @@ function inBackground(plan: ContainerPlan): ContainerCreateOptions {
     HostConfig: {
       ReadonlyRootfs: true,
       NanoCpus: Math.round(plan.cores * 1e9),
-      // This counts only among the control groups in the same slice.
+      // This low CPU weight counts only against the control groups in the same slice.
       CpuShares: 256,
       ...(slice !== undefined && { CgroupParent: slice }),
       Tmpfs: { '/tmp': `rw,nosuid,nodev,exec,mode=1777,size=${TMP_BYTES}` },
@@ -170,7 +176,7 @@ function dedicated({ cpus, env, maxFileBytes, init }: DedicatedPlan): ContainerC
   };
 }
 
-/** Without this the volume would take over the owner of the image's folder. */
+/** `NoCopy` keeps the volume from inheriting the owner of the image's folder at the mount point. */
 const VOLUME_OPTIONS = { NoCopy: true, Labels: {}, DriverConfig: { Name: '', Options: {} } };
 
 /** The driver's options for a volume in memory with exact limits. */

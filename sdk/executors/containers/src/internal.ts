@@ -1,2 +1,2 @@
-/** Shared with reelhost's own executors only. The compatibility promise excludes this entry. */
+/** Exports the code that only reelhost's own executors share. The compatibility promise excludes this entry. */
 export { namesCgroup } from './core/cgroup-refusal.js';

@@ -1,6 +1,6 @@
 /**
- * The labels of our containers and volumes. They say whose session something belongs to and when it has lost its use,
- * also to an executor that knows nothing else of it.
+ * Writes and reads the labels of our containers and volumes. From the labels alone, any executor can tell which session
+ * one belongs to and when it may be removed.
  */
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,7 +10,9 @@ import { processMark } from '@reelhost/daemon/processes';
 /** A session of the broker. */
 export interface BoxSession {
   readonly id: string;
-  /** The session's folder on this computer. It holds no files. The broker removes it when the session ends. */
+  /**
+   * The session's folder on the host, which does not hold the workspace. The broker removes it when the session ends.
+   */
   readonly dir: string;
 }
 
@@ -18,20 +20,22 @@ export interface BoxSession {
 export const LABEL = {
   /** `workspace`, `command`, `probe` or `benchmark`. */
   kind: 'reelhost.kind',
-  /** The folder of all sessions, as a device and a file number: another host may use the same path. */
+  /**
+   * The device and inode of the folder of all sessions. A path is not enough, because another host may use the same.
+   */
   host: 'reelhost.host',
   session: 'reelhost.session',
   /** The session's folder. When it is gone, the session has ended. */
   folder: 'reelhost.folder',
-  /** The executor process that made it. */
+  /** The executor process that created the container or volume. */
   generation: 'reelhost.generation',
-  /** UTC milliseconds. Later it is of no use to anybody. */
+  /** The expiry time, in UTC milliseconds. */
   until: 'reelhost.until',
 } as const;
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Labels for something of a session that is used for `seconds` at most. */
+/** Returns the labels of a session's container or volume that is needed for at most `seconds`. */
 export function sessionLabels(kind: 'workspace' | 'command', session: BoxSession, seconds: number): Labels {
   return {
     ...labels(kind, seconds),
@@ -41,27 +45,29 @@ export function sessionLabels(kind: 'workspace' | 'command', session: BoxSession
   };
 }
 
-/** Labels for something without a session. */
+/** Returns the labels of a container or volume that belongs to no session. */
 export function labels(kind: string, seconds: number): Labels {
   const until = String(Date.now() + seconds * 1_000);
   return { [LABEL.kind]: kind, [LABEL.generation]: generation(), [LABEL.until]: until };
 }
 
-/** Whether something with these labels has lost its use. False also for what belongs to others. */
+/** Whether a container or volume with these labels may be removed. False if reelhost did not create it. */
 export function isUseless(found: Labels, now: number): boolean {
   if (found[LABEL.kind] === undefined) return false;
   if (!isOurs(found)) return (isOrphan(found) && !isHidden(found)) || Number(found[LABEL.until]) < now;
-  // A workspace waits for the next executor, a command does not.
+  // A workspace survives its executor, because the next one takes it over. A command's container does not.
   return !exists(found[LABEL.folder] as string) || (found[LABEL.kind] === 'command' && isOrphan(found));
 }
 
-/** Whether something belongs to a session of this host. */
+/** Whether a container or volume belongs to a session of this host. */
 export function isOurs(found: Labels): boolean {
   const folder = found[LABEL.folder];
   return folder !== undefined && hostOf(folder) === found[LABEL.host];
 }
 
-/** Whether the folder belongs to another user. Its workspace may wait for the next executor too. */
+/**
+ * Whether the session's folder is inaccessible, as another user's is. That user's next executor may need its workspace.
+ */
 function isHidden(found: Labels): boolean {
   try {
     exists(found[LABEL.folder] ?? '');
@@ -85,7 +91,7 @@ export function exists(folder: string): boolean {
   return statSync(folder, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** This machine since it was started, its space of process ids, the process, and when that was started. */
+/** Identifies this executor process by the machine's boot id, the PID namespace, the PID and the process's start. */
 export function generation(): string {
   return `${machine()}/${process.pid}/${processMark(process.pid) ?? ''}`;
 }
@@ -98,7 +104,7 @@ function machine(): string {
   }
 }
 
-/** Whether something belongs to an executor that runs, or to one that cannot be judged from here. */
+/** Whether a container or volume belongs to an executor that is running, or whose state cannot be checked from here. */
 export function isInUse(found: Labels): boolean {
   return !isOrphan(found);
 }
@@ -113,7 +119,7 @@ export function isFromEarlierBoot(container: { readonly Labels: Labels; readonly
   return container.State !== 'running' && Boolean(boot && own) && boot !== own;
 }
 
-/** Its executor has ended. One on another machine, or in another container, cannot be judged. */
+/** Whether the executor in the labels has ended. False if it ran on another machine or in another PID namespace. */
 function isOrphan(found: Labels): boolean {
   const parts = (found[LABEL.generation] ?? '').split('/');
   const [pid = '', mark = ''] = parts.slice(-2);

@@ -1,6 +1,6 @@
 import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 
-/** Keeps the beginning and the end of a stream: the first error and the last one. */
+/** Keeps the beginning and the end of a stream, which usually hold the first error and the last one. */
 export class OutputEnds {
   readonly #head: HeadBuffer;
   readonly #tail: TailBuffer;
@@ -15,7 +15,7 @@ export class OutputEnds {
     this.#tail.feed(chunk);
   }
 
-  /** Bytes ever fed. */
+  /** The number of bytes fed so far. */
   get total(): number {
     return this.#head.total;
   }
@@ -24,7 +24,7 @@ export class OutputEnds {
     return this.total > 2 * this.#head.limit;
   }
 
-  /** With `limit`, fewer bytes than were kept. */
+  /** Returns the kept text, with a marker where bytes are omitted. `limit` shortens it further. */
   text(limit: number = 2 * this.#head.limit): string {
     const [head, tail] = [this.#head.bytes(), this.#tail.bytes()];
     const half = Math.min(Math.floor(limit / 2), this.#head.limit);
@@ -34,7 +34,7 @@ export class OutputEnds {
     return `${Buffer.from(first)}\n[${this.total - 2 * half} bytes left out]\n${Buffer.from(last)}`;
   }
 
-  /** As much as fits into `jsonBytes` as a JSON string, where a byte can take six. At least the marker. */
+  /** Returns as much text as fits into `jsonBytes` of JSON, where one byte can take six. The marker always stays. */
   within(jsonBytes: number): { readonly text: string; readonly truncated: boolean } {
     for (let half = Math.min(Math.ceil(this.total / 2), this.#head.limit); ; ) {
       const text = this.text(2 * half);

@@ -1,6 +1,6 @@
 /**
- * Removes containers and volumes in the background, as often as it takes. Nobody waits for an engine that hangs, and
- * nothing is forgotten: what is left when this process ends is found by its labels.
+ * Removes containers and volumes in the background, and retries until they are gone, so that callers need not wait for
+ * a hung engine. Whatever remains when this process ends is found later by its labels.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
@@ -8,10 +8,10 @@ import { type Engine, statusOf } from './engine/engine.js';
 
 const FIRST_PAUSE_MS = 250;
 const LONGEST_PAUSE_MS = 10_000;
-/** What is being removed gets this time when the executor ends. */
+/** How long `close` waits for pending removals. */
 const CLOSE_MS = 2_000;
 
-/** What is being removed. */
+/** The pending removals of one engine. */
 export class Removals {
   readonly #running = new Map<string, Promise<void>>();
   readonly #closed = new AbortController();
@@ -33,7 +33,7 @@ export class Removals {
     return this.#begin(name, (abortSignal) => docker.getVolume(name).remove({ abortSignal }));
   }
 
-  /** Stops trying after a moment. */
+  /** Waits up to `CLOSE_MS` for pending removals, and then abandons them. */
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
     await Promise.all(this.#running.values());

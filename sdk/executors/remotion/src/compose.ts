@@ -1,6 +1,6 @@
 /**
- * Puts the executor together from its ops and a box. Without an engine it stays connected and says why it offers
- * nothing: a workspace session needs the attribute `container`.
+ * Assembles the executor from its ops and a container sandbox. Without a usable engine it stays connected, and its
+ * attributes say why it offers nothing. Workspace sessions are routed by the attribute `container`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
@@ -35,9 +35,9 @@ const OWN_OPS: Record<string, WorkspaceOp> = {
   hydrate,
 };
 
-/** `close` is that of every session. `read` and `stat` belong to media sessions only. */
+/** The executor's ops. `close` is common to all sessions, and `read` and `stat` exist only in media sessions. */
 export const OPS: OpTable<WorkspaceServices> = {
-  // `openFiles` of the services returns a Workspace, so that is what these ops find in `files`.
+  // The cast is safe because `openFiles` returns a Workspace, which these ops receive as `files`.
   ...Object.fromEntries(
     Object.entries(OWN_OPS).map(([name, op]) => [name, inDialect(name, op) as Op<WorkspaceServices>]),
   ),
@@ -45,7 +45,7 @@ export const OPS: OpTable<WorkspaceServices> = {
   stat: undefined,
 };
 
-/** What the options say about the box. */
+/** Converts the executor's options to those of the container sandbox. */
 export function boxOptions(
   options: OptionValues<typeof OPTIONS & Pick<typeof SESSION_OPTIONS, 'priority'>>,
 ): Omit<BoxOptions, 'log' | 'onContainment'> {
@@ -63,10 +63,10 @@ export function boxOptions(
   };
 }
 
-/** `close` is answered after this time at the latest. */
+/** The longest time that the op `close` waits for the workspace to be cleared. */
 const CLOSE_MS = 8_000;
 
-/** The executor, with whatever opens its boxes. */
+/** Builds the executor, which opens its sandboxes with `openBoxes`. */
 export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<WorkspaceOwnServices, typeof OPTIONS> {
   return {
     name: 'remotion',
@@ -111,8 +111,8 @@ export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<Workspace
 }
 
 /**
- * A workspace for the op `close`, which only clears it. `close` is answered in time even if the engine is away: then the
- * workspace ends later, when the folder of its session is gone.
+ * Returns a workspace for the op `close`, which only clears it. `close` replies in time even if the engine is
+ * unavailable. The workspace is then removed later, once its session's folder is gone.
  */
 export function closing(open: () => Promise<Workspace>, withinMs = CLOSE_MS): Workspace {
   const clear = async (): Promise<void> => {

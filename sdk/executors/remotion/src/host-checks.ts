@@ -1,6 +1,6 @@
 /**
- * What `reelhost doctor` says about this executor: whether there is an engine that passes the same probe as for the
- * executor. It is asked only if the configuration names this executor.
+ * Checks for `reelhost doctor` whether a container engine passes the executor's probe. The check runs only if the
+ * configuration names this executor.
  */
 import { createLog } from '@reelhost/daemon';
 import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';

@@ -1,6 +1,6 @@
 /**
- * The Remotion executor: serves workspace sessions in containers of this computer's engine. The rules of its ops are in
- * ops/, the walls around a project in box/.
+ * Starts the Remotion executor, which serves workspace sessions in this host's container engine. Its ops are in ops/,
+ * and the container sandbox that isolates a project is in box/.
  */
 import { serveSessions } from '@reelhost/session-ops/serve';
 import { openBoxes } from './box/boxes.js';

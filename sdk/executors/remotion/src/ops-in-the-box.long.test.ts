@@ -31,7 +31,7 @@ describeWithEngine('ops in a real container engine', () => {
       return { path: `src/${at % 7}/${at}.ts`, sha256: sha256(content), url: kit.url(String(at)) };
     });
 
-  it('hydrate brings many files at once, and only what is missing the next time', async () => {
+  it('hydrate downloads many files at once, and only the missing ones the next time', async () => {
     const manifest = journal(200);
     expect(await kit.op('hydrate', { manifest })).toEqual({ restored: 200, skipped: 0 });
     await kit.op('writeFile', { path: 'src/3/3.ts', content: 'changed' });
@@ -76,7 +76,7 @@ describeWithEngine('ops in a real container engine', () => {
     expect(await kit.op('deletePath', { path: 'd' })).toEqual({ deleted: true });
   });
 
-  it('what the project has closed is no fault of this host, and can be deleted', async () => {
+  it('an entry that the project made unreadable is not a host failure, and can be deleted', async () => {
     await kit.op('writeFile', { path: 'closed/a', content: 'a' });
     await kit.op('writeFile', { path: 'unreadable', content: 'a' });
     const close = 'fs.chmodSync("closed", 0o500); fs.chmodSync("unreadable", 0)';
@@ -94,7 +94,7 @@ describeWithEngine('ops in a real container engine', () => {
       expect(await kit.op('deletePath', { path })).toEqual({ deleted: true });
   });
 
-  it('a file that an op had begun when it was stopped is not listed', async () => {
+  it('a partial file of a stopped op is not listed', async () => {
     const before = await kit.op('listFiles');
     const stopped = new AbortController();
     const seen = await box.boxes.open(session, stopped.signal);
@@ -105,17 +105,17 @@ describeWithEngine('ops in a real container engine', () => {
     expect(await kit.op('listFiles')).toEqual(before);
   });
 
-  it('a file with a hole of a terabyte costs hydrate no time', async () => {
-    // A command's files have a size limit, so the keeper makes it.
-    const [keeper] = await thingsOf(session, 'workspace');
+  it('hydrate does not read through a sparse file of a terabyte', async () => {
+    // A command's files have a size limit, so the volume container makes it.
+    const [volumeContainer] = await thingsOf(session, 'workspace');
     const Cmd = ['node', '-e', 'fs.writeFileSync("hole", ""); fs.truncateSync("hole", 2 ** 40)'];
-    await runInside(new Engine(ENGINE.replace('unix://', '')), keeper, { Cmd }, new AbortController().signal);
+    await runInside(new Engine(ENGINE.replace('unix://', '')), volumeContainer, { Cmd }, new AbortController().signal);
     expect(await workspace.look('hole')).toEqual({ exists: true, bytes: 2 ** 40 });
     const manifest = [{ path: 'hole', sha256: sha256('file 0'), url: kit.url('0') }];
     expect(await kit.op('hydrate', { manifest })).toEqual({ restored: 1, skipped: 0 });
   });
 
-  it('a large file goes out and comes back as it was', async () => {
+  it('a large file is unchanged after it is published and staged again', async () => {
     const content = randomBytes(9_000_001);
     kit.objects.set('in', content);
     const digest = { bytes: content.length, sha256: sha256(content) };

@@ -1,4 +1,4 @@
-/** The options of this executor besides those of every session executor. */
+/** Declares the options of this executor besides those of every session executor. */
 import { anyText, type OptionTable, oneOf, wholeNumber } from '@reelhost/session-ops/options';
 
 /** The name that `reelhost runtime build` gives the image. */

@@ -66,7 +66,7 @@ describeWithEngine('a workspace session', () => {
     expect(await op('exec', args)).toBe('exec_not_allowed');
   });
 
-  it('keeps the words that the engine client of 0.2.0 hands to its callers', async () => {
+  it('keeps the kinds and error codes that the engine client of 0.2.0 passes to its callers', async () => {
     const answers = async (name) => {
       const spec = { template: { name, version: '1' } };
       const { entries } = await op('listFiles', { path: '.', depth: 1 }, spec);
@@ -94,9 +94,9 @@ describeWithEngine('a workspace session', () => {
     // The session was closed. Without its mark it gets a new workspace.
     rmSync(join(dir, 'workspace'));
     await op('writeFile', { path: 'still', content: 'sleep 600' });
-    const [keeper] = await thingsOf({ dir }, 'workspace');
+    const [volumeContainer] = await thingsOf({ dir }, 'workspace');
     const Cmd = ['sh', '-c', 'mkdir node_modules/.bin && ln -s /usr/local/bin/sh node_modules/.bin/remotion'];
-    await runInside(new Engine(ENGINE.replace('unix://', '')), keeper, { Cmd }, new AbortController().signal);
+    await runInside(new Engine(ENGINE.replace('unix://', '')), volumeContainer, { Cmd }, new AbortController().signal);
     const ended = op('exec', { command: 'npx', args: ['remotion', 'still'] });
     const commands = async () => (await thingsOf({ dir }, 'command')).length;
     await expect.poll(commands, { timeout: 60_000 }).toBe(1);

@@ -55,7 +55,7 @@ describe('files', () => {
     expect(await entries({ path: 'src' })).toHaveLength(1);
   });
 
-  it('answers its state, and ends with its files [RB-REM-07] [RB-REM-11]', async () => {
+  it('reports its status, and removes its files when it closes [RB-REM-07] [RB-REM-11]', async () => {
     await kit.op('writeFile', { path: 'a', content: 'a' });
     const state = { workspaceReady: true, diskUsedBytes: expect.any(Number), openProcesses: 0 };
     expect(await kit.op('status')).toEqual(state);
@@ -98,7 +98,7 @@ describe('files', () => {
 });
 
 describe('exec', () => {
-  it('answers what a command printed and how it ended', async () => {
+  it('returns the output and the exit code of a command', async () => {
     await kit.remotion('console.log("one composition"); console.error("a warning"); process.exitCode = 3');
     const end = await kit.op('exec', { command: 'npx', args: ['remotion', 'compositions'], timeoutSec: 60 });
     const durationMs = expect.any(Number);
@@ -139,7 +139,7 @@ describe('hydrate', () => {
     return { path, sha256: sha256(content), url: kit.url(path.replaceAll('/', '-')) };
   };
 
-  it('brings what is missing or differs, and skips the rest [RB-REM-10]', async () => {
+  it('downloads the files that are missing or differ, and skips the rest [RB-REM-10]', async () => {
     expect(await kit.op('hydrate', { manifest: [] })).toEqual({ restored: 0, skipped: 0 });
     const manifest = [file('src/a.ts', 'a'), file('src/b.ts', 'b'), file('c', 'c')];
     await kit.op('writeFile', { path: 'src/a.ts', content: 'a' });
@@ -156,13 +156,13 @@ describe('hydrate', () => {
     expect(await readFile(join(kit.dir, 'a'), 'utf8')).toBe('old');
   });
 
-  it('refuses paths that exclude each other before it brings anything', async () => {
+  it('rejects conflicting paths before it downloads anything', async () => {
     const manifest = [file('a', 'a'), file('a/b', 'b')];
     expect(await kit.refusal('hydrate', { manifest })).toBe('invalid_path');
     expect(kit.requests).toEqual([]);
   });
 
-  it('does not call a cancelled one done', async () => {
+  it('does not report success when it is cancelled', async () => {
     const manifest = [file('a', 'a')];
     expect(await kit.refusal('hydrate', { manifest }, AbortSignal.abort())).toBe('cancelled');
   });

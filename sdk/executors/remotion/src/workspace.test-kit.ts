@@ -1,6 +1,6 @@
 /**
- * Workspaces in folders of this computer, for fast tests of the ops. Commands run here too, without any box: the tests
- * bring harmless programs of their own.
+ * Provides workspaces in local folders, for fast tests of the ops. Commands run without a sandbox, so tests must use
+ * harmless programs of their own.
  */
 import { spawn } from 'node:child_process';
 import { mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
@@ -22,9 +22,9 @@ import type { WorkspaceServices } from './ops/services.js';
 export interface Kit {
   readonly dir: string;
   readonly reports: { stage: string; percent?: number; detail?: string }[];
-  /** What ran, and its environment's working folder. */
+  /** The argv of each command that ran. */
   readonly commands: (readonly string[])[];
-  /** Objects by name. PUT makes them. */
+  /** The store's objects by name. A PUT adds one. */
   readonly objects: Map<string, Buffer>;
   /** Requests as `GET name`. */
   readonly requests: string[];
@@ -37,7 +37,7 @@ export interface Kit {
   close(): Promise<void>;
 }
 
-/** Opens a kit. `stallSec` is that of renders. Without a `given` workspace it makes one in a folder. */
+/** Opens a kit. `stallSec` is the stall limit of renders. Without a `given` workspace, it makes one in a folder. */
 export async function openKit(stallSec = 60, given?: Workspace): Promise<Kit> {
   const dir = await mkdtemp(join(tmpdir(), 'reelhost-workspace-'));
   const commands: (readonly string[])[] = [];

@@ -1,4 +1,4 @@
-/** The files that a filtergraph names. The argv validator allows exactly these options to name one. */
+/** Finds the files that a filtergraph names. The argv validator allows only the options listed here to name a file. */
 import { parseGraph } from './filtergraph.js';
 import type { Pair } from './token.js';
 
@@ -6,7 +6,7 @@ import type { Pair } from './token.js';
 export type FileUse =
   /** An existing file that the filter reads as plain data (font, LUT, text). */
   | 'read'
-  /** An existing file that the filter opens as media: sniffed for playlists. */
+  /** An existing file that the filter opens as media, so it is checked for being a playlist. */
   | 'read-media'
   /** An existing folder of the session. */
   | 'read-directory'
@@ -14,7 +14,7 @@ export type FileUse =
   | 'write'
   /** A file the filter writes; `-` is standard output. */
   | 'write-or-stdout'
-  /** Text beside the file options of a filter for local jobs. */
+  /** An option that names no file, of a filter that is allowed for local jobs. */
   | 'text'
   /** The name of a demuxer. */
   | 'demuxer';
@@ -41,22 +41,27 @@ export const FILE_OPTIONS: Readonly<Record<string, Readonly<Record<string, FileU
   vidstabtransform: { input: 'read' },
 };
 
-/** Replaces the values of arguments. Unchanged filters, and a text that is no graph, stay as typed. */
+/**
+ * Replaces the values of a graph's filter arguments. Unchanged filters, and text that does not parse, stay as typed.
+ */
 export function mapArguments(
   text: string,
-  newValue: (filter: string, argument: Pair, place: number) => string,
+  newValue: (filter: string, argument: Pair, position: number) => string,
 ): string {
   const graph = parseGraph(text);
   if (!graph.ok) return text;
   return graph.filters.reduceRight((whole, { name, args, argsStart, argsEnd }) => {
-    const renamed = args.map((argument, place) => ({ key: argument.key, value: newValue(name, argument, place) }));
+    const renamed = args.map((argument, position) => ({
+      key: argument.key,
+      value: newValue(name, argument, position),
+    }));
     if (renamed.every(({ value }, at) => value === args[at]?.value)) return whole;
     const pairs = renamed.map(({ key, value }) => `${key === undefined ? '' : `${key}=`}${escaped(value)}`);
     return whole.slice(0, argsStart) + escaped(pairs.join(':')) + whole.slice(argsEnd);
   }, text);
 }
 
-/** One level of ffmpeg's quoting. */
+/** Escapes text for one level of ffmpeg's quoting. */
 function escaped(text: string): string {
   return text.replace(/[\\':=,;[\] \t\r\n]/g, '\\$&');
 }

@@ -20,7 +20,7 @@ export type GraphFilter = {
   argsEnd: number;
 };
 
-/** A parsed graph, or the reason why the text is none. */
+/** A parsed graph, or the reason why the text does not parse. */
 export type Graph =
   | { ok: true; filters: GraphFilter[]; labels: string[] }
   | { ok: false; problem: { rule: string; message: string } };

@@ -5,7 +5,7 @@
 
 const BLANKS = ' \n\t\r';
 
-/** A cursor over one string. `at` moves. */
+/** A read position in a string. The functions of this file advance `at`. */
 export type Cursor = { readonly text: string; at: number };
 
 /** Skips what ffmpeg calls whitespace. */
@@ -13,12 +13,12 @@ export function skipBlanks(cursor: Cursor): void {
   while (cursor.at < cursor.text.length && BLANKS.includes(cursor.text.charAt(cursor.at))) cursor.at++;
 }
 
-/** One token. `unterminated`: a quote in it is not closed; ffmpeg accepts that, we refuse it. */
+/** One token. `unterminated` means that a quote in it is not closed, which ffmpeg accepts and we refuse. */
 export type Token = { value: string; unterminated: boolean };
 
 /**
- * av_get_token: unescapes up to (not including) the first unquoted character of `ends`; leading blanks and trailing
- * unprotected blanks fall away. A backslash at the very end of the text stands for itself.
+ * Reads a token as av_get_token does. It unescapes the text before the first unquoted character of `ends`, and drops
+ * leading blanks and unprotected trailing blanks. A backslash at the very end of the text stands for itself.
  */
 export function readToken(cursor: Cursor, ends: string): Token {
   const { text } = cursor;

@@ -15,7 +15,10 @@ const FILL_GAPS = 'aresample=async=1';
  * mix and in the centre of 5.1. The attack is short because it delays the audio.
  */
 const LIMIT_PEAKS = 'alimiter=limit=0.5:attack=1:release=200:level=0';
-/** For channels that come only midway, as in a broadcast, and for builds without the limiter. Stereo is not mixed. */
+/**
+ * Normalises a downmix instead of limiting it. This covers extra channels that appear only midway, as in a broadcast,
+ * and builds without the limiter. Stereo is not mixed, so it is unaffected.
+ */
 const NORMALISE_MIX = 'rematrix_maxval=0.8';
 const MAX_AAC_HZ = 48_000;
 /** Up to this much hidden audio is the encoder's priming, which the decoder needs. */
@@ -31,7 +34,10 @@ const COPYABLE: Readonly<Record<Container, RegExp>> = {
   other: /^/,
 };
 
-/** @throws MediaError no_audio, or input_unsupported if the input has audio and the output would have none */
+/**
+ * Plans the audio tracks.
+ * @throws MediaError no_audio, or input_unsupported if the input has audio and the output would have none
+ */
 export function planAudio(
   { streams, label }: Probe,
   { audio, video }: Preset,
@@ -56,14 +62,14 @@ export function planAudio(
       return usable.map((source) => encoded(source, 'pcm_s16le'));
     case 'lossless':
       return usable.map((source) => {
-        const converts = !canCopy(source) || (flawOfCopy(source, container) && isDecodable(source, capabilities));
+        const converts = !canCopy(source) || (copyProblem(source, container) && isDecodable(source, capabilities));
         return converts ? lossless(source, container, capabilities) : copied(source);
       });
   }
 }
 
 /** Why a copy would play wrongly although the container can hold its codec. */
-function flawOfCopy({ changesUpTo, hiddenSec = 0 }: Stream, container: Container): string | undefined {
+function copyProblem({ changesUpTo, hiddenSec = 0 }: Stream, container: Container): string | undefined {
   if (changesUpTo !== undefined) return 'its channels or sample rate change midway';
   // Only MP4 has edit lists. Dropping the hidden packets is no fix: ffmpeg 9 still tells players to skip as much.
   return container !== 'mp4' && hiddenSec > MAX_PRIMING_SEC ? 'a copy would bring back its trimmed start' : undefined;
@@ -73,7 +79,7 @@ function encoded(source: Stream, codec: string): Track {
   return { source, codec, options: { c: codec, filter: FILL_GAPS }, notices: [] };
 }
 
-/** Only mono, stereo and 5.1: other layouts need a program config element, which players get wrong. */
+/** Plans an AAC track in mono, stereo or 5.1. Other layouts need a program config element, which players get wrong. */
 function aac(source: Stream, kbps: number, surround: boolean, capabilities: Capabilities): Track {
   const { channels = 0, channel_layout: from = 'unknown' } = source;
   const isUnknown = /^(?:unknown|\d+ channels$)/.test(from);
@@ -96,14 +102,18 @@ function aac(source: Stream, kbps: number, surround: boolean, capabilities: Capa
     c: 'aac',
     b: `${layout === '5.1' ? 2 * kbps : kbps}k`,
     filter: filters.join(','),
-    // Substituted noise has higher peaks than the limited noise that it replaces.
+    // Turn off noise substitution, because the substituted noise has higher peaks than the limited noise that it
+    // replaces.
     ...(limits && { aac_pns: '0' }),
     ...(resamples && { ar: `${MAX_AAC_HZ}` }),
   };
   return { source, codec: 'aac', options, notices: changes.map((how) => converted(source, how)) };
 }
 
-/** Unlabelled channels are usually microphones. A guessed layout would drop the one that it takes for the LFE. */
+/**
+ * Mixes unlabelled channels alternately into left and right. They are usually microphones, and a guessed layout would
+ * drop the one that it takes for the LFE.
+ */
 function mixOfPairs(channels: number): string {
   const names = Array.from({ length: channels }, (_, at) => `c${at}`);
   const sides = [0, 1].map((side) => `c${side}<${names.filter((_, at) => at % 2 === side).join('+')}`);
@@ -124,8 +134,8 @@ function lossless(source: Stream, container: Container, { encoders }: Capabiliti
       : 'pcm_s32le';
   const codec = container === 'mp4' ? 'alac' : fitsFlac ? 'flac' : pcm;
   const track = encoded(source, codec);
-  const flaw = flawOfCopy(source, container);
-  const why = flaw ? `because ${flaw}` : 'to fit the container';
+  const problem = copyProblem(source, container);
+  const why = problem ? `because ${problem}` : 'to fit the container';
   return {
     ...track,
     options: { ...track.options, ...(largest && { ac: `${largest.channels}`, ar: `${largest.rateHz}` }) },

@@ -5,10 +5,12 @@ import type { Stream } from '../probe/streams.js';
 import { DELETE_SIDE_DATA } from './hdr-metadata.js';
 import type { Step } from './step.js';
 
-/** libx265 takes captions from 6.0 on, but only 6.1 stops a deinterlacer from doubling them. */
+/**
+ * The first release used for H.265 captions. 6.0 accepts them, but only 6.1 stops a deinterlacer from doubling them.
+ */
 const HEVC_CAPTIONS_FROM = 601;
 
-/** `filters` are those of the video plan. libx264 keeps captions by itself. */
+/** Plans the captions, given the video plan's `filters`. libx264 keeps captions without an option. */
 export function planCaptions(
   probe: Probe,
   stream: Stream,

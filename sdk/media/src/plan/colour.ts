@@ -6,7 +6,7 @@ import type { Size } from './size.js';
 import type { Step } from './step.js';
 import { isHdr, isWideGamut, TONE_MAP_FILTERS, toBt709 } from './tone-map.js';
 
-/** What the pixels become. */
+/** The pixel format and colours of the output. */
 export interface ColourTarget {
   readonly pixelFormat: string;
   /** Convert HDR and wide gamut to BT.709. */
@@ -20,7 +20,7 @@ interface Colours {
 }
 
 const BT709: Colours = { colorspace: 'bt709', color_primaries: 'bt709', color_trc: 'bt709' };
-/** From ffprobe's names to those of `scale`. */
+/** Maps ffprobe's names of colour matrices to those of the `scale` filter. */
 const MATRICES: ReadonlyMap<string | undefined, string> = new Map([
   ['bt709', 'bt709'],
   ['bt470bg', 'bt601'],
@@ -30,12 +30,18 @@ const MATRICES: ReadonlyMap<string | undefined, string> = new Map([
   ['fcc', 'fcc'],
 ]);
 const PRIMARIES = /^(?:bt709|bt470m|bt470bg|smpte170m|smpte240m|film|bt2020|smpte43[12])$/;
-/** Those that have the same name in ffprobe, `setparams` and `-color_trc`. ffmpeg passes the others on by itself. */
+/**
+ * The transfer characteristics with the same name in ffprobe, `setparams` and `-color_trc`. ffmpeg passes on the
+ * others.
+ */
 const TRANSFERS = /^(?:bt709|smpte170m|smpte240m|linear|iec61966-2-[14]|bt2020-1[02]|smpte2084|arib-std-b67)$/;
 const RGB = /rgb|bgr|gbr|pal8|bayer|xyz/;
 const ALPHA = /^(?:yuva|gbrap|ya\d|rgba|bgra|argb|abgr|pal8)/;
 
-/** `keepsFields`: the frames are still interlaced. `peakNits`: the brightest light that the video states, or zero. */
+/**
+ * Plans the scaling and colour filters. `keepsFields` means that the frames are still interlaced. `peakNits` is the
+ * peak brightness that the video states, or zero.
+ */
 export function planColour(
   stream: Stream,
   size: Size,
@@ -63,13 +69,13 @@ export function planColour(
 
   const inRgb = [
     ...(flattens ? ['format=gbrap16le', 'premultiply=inplace=1'] : []),
-    // Newer releases would undo the first multiplication before a second one.
+    // Drop the alpha channel here, or newer releases would undo this `premultiply` before the tone mapping's.
     ...(flattens && converts ? ['format=gbrp16le'] : []),
     ...(converts ? toBt709(source.color_trc, source.color_primaries, target.peakNits) : []),
   ];
   const tags = Object.entries(colours).filter(([, value]) => value !== undefined);
   const filters: string[] = [];
-  // Old releases label RGB as limited in range unless told, and `premultiply` believes them.
+  // Request full range for RGB. Old releases otherwise label it as limited, and `premultiply` trusts that label.
   if (inRgb.length > 0) filters.push(scale(...reading, 'out_range=pc'), ...inRgb, scale(...writing));
   else if (colours.colorspace === undefined) filters.push(scale(...size.scale, ...range, 'out_range=tv'));
   else filters.push(scale(...reading, ...writing));
@@ -100,7 +106,9 @@ function invalidTags({ color_space, color_primaries, color_transfer }: Stream, i
   return Object.fromEntries(invalid.map(([name]) => [name, 'unknown']));
 }
 
-/** What players assume for untagged video. If scaling changes their guess, the output needs a tag. */
+/**
+ * Returns the matrix that players assume for untagged video. If scaling changes their guess, the output needs a tag.
+ */
 function usualMatrix({ width = 0, height = 0 }: { width?: number; height?: number }): string {
   return width >= 1280 || height > 576 ? 'bt709' : 'smpte170m';
 }

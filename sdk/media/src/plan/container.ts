@@ -1,4 +1,7 @@
-/** Knows what each output extension can hold. ffmpeg refuses some mismatches late, and writes others into files that nothing plays. */
+/**
+ * Checks which codecs an output's extension can hold. ffmpeg refuses some mismatches only late, and writes others into
+ * files that nothing plays.
+ */
 import { MediaError } from '../media-error.js';
 import type { Preset } from '../presets.js';
 import type { Container } from './step.js';
@@ -34,11 +37,11 @@ export function containerOf(output: string): Container {
 export function checkExtension(preset: Preset, output: string, audioCodecs: readonly string[] = []): void {
   const extension = /\.([^./]*)$/.exec(output)?.[1] ?? '';
   const held = HOLDS.find(([extensions]) => extensions.test(extension.toLowerCase()))?.[1];
-  const misfit = [preset.video?.codec ?? 'aac', ...audioCodecs].find((codec) => !held?.test(codec));
-  if (misfit === undefined) return;
+  const mismatch = [preset.video?.codec ?? 'aac', ...audioCodecs].find((codec) => !held?.test(codec));
+  if (mismatch === undefined) return;
   const file = extension === '' ? 'a file without an extension' : `a .${extension} file`;
   throw new MediaError(
     'output_unsupported',
-    `${preset.name} cannot write its ${NAMES[misfit] ?? `${misfit} audio`} to ${file}; use ${preset.extension}`,
+    `${preset.name} cannot write its ${NAMES[mismatch] ?? `${mismatch} audio`} to ${file}; use ${preset.extension}`,
   );
 }

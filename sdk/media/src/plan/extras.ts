@@ -37,7 +37,10 @@ export function attachCover(cover: Stream, file: string, at: number): string[] {
   return ['-attach', file, `-metadata:s:${at}`, `mimetype=${image?.type}`, `-metadata:s:${at}`, `filename=${name}`];
 }
 
-/** One notice for each stream, and one for all timed metadata. ffmpeg rebuilds the timecode and chapter tracks of MP4, so they are not lost. */
+/**
+ * Returns a notice for each dropped stream, and one for all timed metadata. The timecode and chapter tracks of MP4 get
+ * none, because ffmpeg rebuilds them.
+ */
 export function droppedNotices(dropped: readonly Stream[], preset: Preset, capabilities: Capabilities): Notice[] {
   const named = dropped
     .filter(({ codec_type, codec_tag_string: tag }) => codec_type !== 'data' || (tag !== 'tmcd' && tag !== 'text'))

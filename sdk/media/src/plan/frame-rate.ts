@@ -5,8 +5,9 @@ import { numberOf, type Stream } from '../probe/streams.js';
 import type { Step } from './step.js';
 
 /**
- * `exact` keeps every timestamp, and `constant` fills a grid. `playable` keeps them unless the nominal rate is absurd:
- * the encoder would derive a level from it that devices refuse.
+ * How the output is timed. `exact` keeps every timestamp, and `constant` converts to a constant rate. `playable` keeps
+ * the timestamps unless the nominal rate is absurd, because the encoder would derive a level from that rate that
+ * devices refuse.
  */
 export type Timing = 'exact' | 'constant' | 'playable';
 
@@ -19,11 +20,11 @@ export interface FrameRate {
 }
 
 const USUAL_RATES: readonly number[] = [24, 25, 30, 50, 60];
-/** A higher nominal rate counts only if the frames really come so fast. */
+/** A nominal rate above this is believed only if the sampled frames confirm it. */
 const MAX_UNPROVEN_FPS = 61;
-/** Matroska and FLV round timestamps to milliseconds. */
+/** The tolerated variation between frame gaps. Matroska and FLV round timestamps to milliseconds. */
 export const JITTER_SEC = 0.0021;
-/** B-frames leave holes at the end of a sample. */
+/** How many frames B-frames can reorder. The end of a sample of packets may therefore have holes. */
 export const MAX_REORDERED = 16;
 
 /** Compares what the container says with the sampled timestamps. */
@@ -52,7 +53,10 @@ export function sampledGaps({ packets }: Probe): number[] {
   return times.slice(1).map((time, at) => time - (times[at] ?? 0));
 }
 
-/** Always names the mode, because its default differs between releases. `lateSec`: when the video starts in its file. */
+/**
+ * Plans the frame timing. It always sets the sync mode, whose default differs between ffmpeg releases. `lateSec` is
+ * when the video starts in its file.
+ */
 export function planTiming(
   { rate, isCredible, isVariable }: FrameRate,
   timing: Timing,
@@ -77,7 +81,10 @@ export function planTiming(
   return { options: [sync, 'vfr', ...(isVariable || timing === 'exact' ? ['-enc_time_base:v', '1/90000'] : [])] };
 }
 
-/** Frames that lie midway between two places of the grid must all move the same way, or jitter drops and repeats some. */
+/**
+ * Chooses the rounding of the `fps` filter. Frames that lie midway between two grid positions must all move the same
+ * way, or jitter would drop some and repeat others.
+ */
 function roundingFor(lateFrames: number): string {
   const phase = lateFrames - Math.floor(lateFrames);
   if (phase < 0.25 || phase > 0.75) return '';

@@ -10,7 +10,10 @@ import { isHdr } from './tone-map.js';
 export const DELETE_SIDE_DATA = 'sidedata=mode=delete';
 const LIGHT_LEVELS: readonly string[] = ['MASTERING_DISPLAY_METADATA', 'CONTENT_LIGHT_LEVEL'];
 
-/** @throws MediaError input_unsupported for Dolby Vision without a standard base layer */
+/**
+ * Plans which side data to remove.
+ * @throws MediaError input_unsupported for Dolby Vision without a standard base layer
+ */
 export function planSideData(probe: Probe, stream: Stream, toSdr: boolean, { filters }: Capabilities): Step {
   const has = (type: string): boolean => sideDataOf(probe, stream, type) !== undefined;
   const dolby = sideDataOf(probe, stream, 'DOVI');
@@ -26,7 +29,7 @@ export function planSideData(probe: Probe, stream: Stream, toSdr: boolean, { fil
     ...(has('HDR10+') ? ['HDR10+'] : []),
   ];
   const messages = dynamic.map((name) => `${name} metadata is dropped; the base layer is encoded`);
-  // Since ffmpeg 7 encoders copy it, and a TV would take SDR for HDR.
+  // Remove stale HDR metadata, because encoders copy it since ffmpeg 7, and a TV would then take SDR for HDR.
   const isStale = dynamic.length > 0 || (toSdr && isHdr(stream.color_transfer));
   const sparesCaptions = dynamic.length === 0 && hasCaptions(probe, stream);
   const deletions = sparesCaptions

@@ -1,4 +1,4 @@
-/** Plans the tags. Left alone, ffmpeg drops the recording date and copies the location. */
+/** Plans the output's tags. By default, ffmpeg drops the recording date and copies the location. */
 import type { Probe } from '../probe/result.js';
 import { printable, type Tags, tagOf } from '../probe/streams.js';
 import type { Step, Track } from './step.js';
@@ -9,7 +9,7 @@ const STATISTICS = /^(?:BPS|DURATION-|NUMBER_OF_|_STATISTICS_)/;
 const DATE = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d[\d.:+Z-]{0,16}$/;
 const ISO_6709 = /^[-+][-+\d.]{3,60}\/?$/;
 
-/** Output options and notices. */
+/** Returns the options that keep the recording date, clear stale statistics, and keep or remove the location. */
 export function planMetadata({ format, streams }: Probe, tracks: readonly Track[], keepsLocation: boolean): Step {
   const first = (pattern: RegExp, ...keys: string[]): string | undefined =>
     keys

@@ -8,7 +8,7 @@ import type { Container } from './step.js';
 
 /** How much longer than the nominal time a frame must stay to count as a pause. */
 const MIN_PAUSE_SEC = 0.15;
-/** A longer last frame is taken for a wrong header. */
+/** The longest believable duration of the last frame. A longer one is assumed to come from a wrong header. */
 const MAX_HOLD_SEC = 6 * 3600;
 const STORES_DURATIONS = /^(?:mov|matroska|gif|apng)$/;
 
@@ -38,21 +38,22 @@ export function planPauses(probe: Probe, stream: Stream, container: Container, c
       `trim=end=${(endSec + frameSec / 2).toFixed(3)}`,
     );
   } else if (isIndexed && last.some((frame) => isPause(frame.atSec + frame.forSec - atSec))) {
-    // Newer releases believe those durations, and would repeat an earlier pause at the end.
+    // Trim the end, because newer releases trust the packet durations and would repeat an earlier pause there.
     plan.after.push(`trim=end=${endSec.toFixed(3)}`);
-    // `setts` learnt durations in the release that brought `-fps_mode`.
+    // `setts` can set durations only since the release that added `-fps_mode`.
     if (frameSyncOption(capabilities) === '-fps_mode')
       plan.options.push('-bsf:v:0', `setts=pts=PTS:dts=DTS:duration=${frameSec.toFixed(6)}/TB`);
   }
   const hasGaps = [first.slice(0, MAX_REORDERED), last.slice(-MAX_REORDERED)].some((frames) =>
     frames.some((frame, at) => isPause(frame.atSec - (frames[at - 1] ?? frame).atSec)),
   );
-  // The MP4 muxer takes the duration from decoding times. B-frames delay them by a pause near either end.
+  // Disable B-frames. The MP4 muxer takes the duration from decoding times, which B-frames delay by a pause near either
+  // end.
   if (container === 'mp4' && (holds || hasGaps)) plan.options.push('-bf:v', '0');
   return plan;
 }
 
-/** In display order, without the frames that an edit list hides. */
+/** Returns the times of the frames in display order, without those that an edit list hides. */
 function shown(packets: Probe['packets']): { atSec: number; forSec: number }[] {
   return packets
     .filter(({ pts_time, flags }) => pts_time !== undefined && !flags?.includes('D'))

@@ -43,7 +43,7 @@ it('encodes the base layer of Dolby Vision 8.4, and refuses profile 5', () => {
   expect(() => plan([dolby(5, 0)])).toThrow('in.mov is Dolby Vision profile 5');
 });
 
-it('says what a reduced ffmpeg cannot do', () => {
+it('reports what an ffmpeg with fewer encoders or filters cannot do', () => {
   const streams = [{ ...VIDEO, color_transfer: 'smpte2084', field_order: 'bb' }, AUDIO];
   expect(codes(plan(streams, { filters: ['scale'] }))).toEqual(['not_deinterlaced', 'hdr_not_converted']);
   expect(plan(streams, { filters: ['yadif'] }).argv.join(' ')).toContain('setfield=bff,yadif');

@@ -35,7 +35,7 @@ export interface PlanRequest {
   readonly temporaryPrefix?: string;
 }
 
-/** Plain data. */
+/** The commands of an encode and its expected result, as plain data. */
 export interface Plan {
   /** ffmpeg commands to run first. Each writes one temporary file. */
   readonly before: readonly { readonly argv: string[]; readonly file: string }[];
@@ -46,7 +46,7 @@ export interface Plan {
   readonly allowDamaged: boolean;
 }
 
-/** Verification counts errors by their level. Progress needs the `info` lines. */
+/** ffmpeg's logging options. Verification needs each line's level, and progress needs the `info` lines. */
 export const LOGGING: readonly string[] = ['-loglevel', 'repeat+level+info', '-nostats'];
 /** Flags of a track that all supported releases can set. */
 export const DISPOSITIONS: readonly string[] =
@@ -54,7 +54,7 @@ export const DISPOSITIONS: readonly string[] =
     ' ',
   );
 
-/** @throws MediaError if this file cannot be encoded with this preset and this ffmpeg */
+/** Plans the encode of one file. @throws MediaError if it cannot be encoded with this preset and this ffmpeg */
 export function planPreset(request: PlanRequest): Plan {
   const { probe, capabilities, temporaryPrefix, allowDamaged = false } = request;
   const [input, output] = [fileArgument(request.input), fileArgument(request.output)];
@@ -130,7 +130,7 @@ function videoTrack(
   const pauses = planPauses(probe, source, container, capabilities);
   const captions = planCaptions(probe, source, video.codec, filters, capabilities);
   const isHevc = video.codec === 'hevc';
-  // Apple's players refuse ffmpeg's default tag.
+  // Tag H.265 in MP4 as `hvc1`, because Apple's players refuse ffmpeg's default tag.
   const own = {
     filter: [...pauses.before, ...filters, ...pauses.after].join(','),
     ...(isHevc && container === 'mp4' && { tag: 'hvc1' }),

@@ -8,16 +8,21 @@ import type { Step } from './step.js';
 export interface Size extends Step {
   readonly width: number;
   readonly height: number;
-  /** Options of the `scale` filter. Expressions, because releases differ in which rotation and cropping they apply. */
+  /**
+   * The options of the `scale` filter. They are expressions, as releases differ in the rotation and cropping they
+   * apply.
+   */
   readonly scale: readonly string[];
 }
 
-/** A smaller change of shape is rounding, as from 1080 to 1088 lines. */
+/** A change of aspect ratio below this factor counts as rounding, as from 1080 to 1088 lines. */
 const SAME_SHAPE = 1.02;
-/** Not every release logs a change of size, so the filter prints this number, at level `info`. */
+/**
+ * The number that our filter prints at level `info` when the frame size changes. Not every release logs that itself.
+ */
 const SIZE_CHANGED = 20_001;
 
-/** `fit`: the limits of the long and the short side. */
+/** Plans the output's size. `fit` holds the limits of the long and the short side. */
 export function planSize(probe: Probe, stream: Stream, fit: readonly [number, number] | undefined): Size {
   const sides = [stream.width ?? 0, stream.height ?? 0];
   const [w = 0, h = 0] = isTurned(probe, stream) ? sides.reverse() : sides;
@@ -40,11 +45,11 @@ export function planSize(probe: Probe, stream: Stream, fit: readonly [number, nu
   return { ...size, filters: [`crop=${size.scale.join(':')}:x=0:y=0`], notices: [{ code: 'cropped', message }] };
 }
 
-/** ffmpeg stretches every frame to the size of the first. This pads scaled frames of another shape beforehand. */
+/** Pads frames whose shape differs from the first frame's, because ffmpeg would stretch them to that frame's size. */
 export function keepShape(probe: Probe, stream: Stream, fit: readonly [number, number] | undefined): Step {
   const has = (type: string): boolean => sideDataOf(probe, stream, type) !== undefined;
   const isRotated = has('Display Matrix');
-  // Releases differ in whether they apply these, so the first frame's shape is not known.
+  // Releases differ in whether they apply this cropping or rotation, so the first frame's shape is not known.
   if (has('Cropping') || (isRotated ? demuxerOf(probe) !== 'mov' : has('displaymatrix'))) return {};
   const first = { ...stream, ...probe.frames[0], side_data_list: stream.side_data_list ?? [] };
   const { width, height } = planSize(probe, first, fit);

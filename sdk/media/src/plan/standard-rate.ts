@@ -10,7 +10,7 @@ const STANDARD_RATES: readonly string[] = [
 ];
 /** ffprobe guesses in steps of 1/12 fps, which is 0.35 % of 24. */
 const MAX_DEVIATION = 0.005;
-/** An even rate is no guess, but it may have been rounded, as 23.98 is. */
+/** The tolerance for a constant rate, which ffprobe does not guess but which may be rounded, as 23.98 is. */
 const MAX_ROUNDING = 0.0005;
 /** A smaller deviation is a rounded fraction, such as Matroska's 19001/317 for 60000/1001. */
 const SAME_RATE = 1e-5;
@@ -32,7 +32,10 @@ export function standardRateOf(probe: Probe, stream: Stream, isInterlaced: boole
   return { ...found, rate, isVariable: found.isVariable || deviation(rate, nominal) > SAME_RATE };
 }
 
-/** The standard rates that fit the even gaps. One odd gap, as between joined clips, can double ffprobe's guess. */
+/**
+ * Returns the standard rates that fit the regular frame gaps. One irregular gap, as between joined clips, can double
+ * ffprobe's guess.
+ */
 function provenRates(gaps: readonly number[], averageFps: number): string[] {
   const median = [...gaps].sort((a, b) => a - b)[gaps.length >> 1] ?? 0;
   const even = gaps.filter((gap) => Math.abs(gap - median) <= JITTER_SEC);

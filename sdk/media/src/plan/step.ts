@@ -1,8 +1,8 @@
-/** The pieces from which a plan is put together. */
+/** Defines the steps and tracks from which a plan is assembled. */
 import type { Notice } from '../notice.js';
 import { describe, type Stream } from '../probe/streams.js';
 
-/** One decision about the video. */
+/** The filters, options and notices that one planning decision adds. */
 export interface Step {
   readonly filters?: readonly string[];
   readonly options?: readonly string[];
@@ -12,9 +12,9 @@ export interface Step {
 /** A stream of the output. */
 export interface Track {
   readonly source: Stream;
-  /** As ffprobe will name it. */
+  /** The output's codec, as ffprobe will name it. */
   readonly codec: string;
-  /** Without dash and stream specifier: `{ c: 'copy' }`. */
+  /** The track's options, without dash and stream specifier: `{ c: 'copy' }`. */
   readonly options: Readonly<Record<string, string>>;
   readonly notices: readonly Notice[];
 }

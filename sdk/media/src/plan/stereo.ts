@@ -1,4 +1,6 @@
-/** Names what spatial, 3D and 360° video loses. ffmpeg encodes the base layer alone, and only some releases pass the tags on. */
+/**
+ * Lists what spatial, 3D and 360° video loses. ffmpeg encodes only the base layer, and not all releases keep the tags.
+ */
 import type { Notice } from '../notice.js';
 import { type Probe, sideDataOf } from '../probe/result.js';
 import type { Stream } from '../probe/streams.js';

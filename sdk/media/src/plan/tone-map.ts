@@ -10,7 +10,7 @@
 /** The filters that {@link toBt709} needs. */
 export const TONE_MAP_FILTERS: readonly string[] = ['lutrgb', 'colorchannelmixer', 'premultiply'];
 
-/** The peak of HLG, and of PQ that states none or a lower one. */
+/** The peak brightness assumed for HLG, and for PQ that states no peak or a lower one. */
 const USUAL_PEAK_NITS = 1000;
 const MAX_NITS = 10_000;
 /** HDR reference white, ITU-R BT.2408. */
@@ -19,13 +19,22 @@ const WHITE_NITS = 203;
 const GAMMA = 2.4;
 /** SDR levels up to this one (60 cd/m²) are unchanged. */
 const KNEE = 0.6;
-/** A level is light to the power of 1/GAMMA, with reference white at 1. In 16 bits, linear light would lose the shadows. */
+/**
+ * Converts light to a level, which is light to the power of 1/GAMMA with reference white at 1. The filters work on
+ * levels, because linear light in 16 bits would lose the shadows.
+ */
 const levelOf = (nits: number): number => (nits / WHITE_NITS) ** (1 / GAMMA);
 const MAX_LEVEL = levelOf(MAX_NITS).toFixed(4);
-/** The gamut matrix is made for linear light. On levels, this share of it is within 5 % for all colours of BT.709. */
+/**
+ * The weight with which the gamut matrix is applied to levels. The matrix is made for linear light, and this weight
+ * keeps the error within 5 % for all colours of BT.709.
+ */
 const MATRIX_SHARE = 0.7;
 
-/** From the signal, `ld(0)`, to light as a share of MAX_NITS (ITU-R BT.2100). HLG's system gamma is applied per channel. */
+/**
+ * Expressions that convert the signal, `ld(0)`, to light as a share of MAX_NITS (ITU-R BT.2100). HLG's system gamma is
+ * applied per channel.
+ */
 const TO_LIGHT: ReadonlyMap<string, string> = new Map([
   ['smpte2084', 'pow(max(st(1,pow(ld(0),1/78.84375))-0.8359375,0)/(18.8515625-18.6875*ld(1)),6.277395)'],
   ['arib-std-b67', '0.1*pow(if(lt(ld(0),0.5),ld(0)*ld(0)/3,(exp((ld(0)-0.55991073)/0.17883277)+0.28466892)/12),1.2)'],
@@ -69,7 +78,9 @@ export function isWideGamut(primaries: string | undefined): boolean {
   return GAMUTS.has(primaries ?? '');
 }
 
-/** Filters from RGB to 16-bit RGB. `peakNits` is the brightest light that the video states, or zero. */
+/**
+ * Returns the filters that convert RGB to 16-bit BT.709 RGB. `peakNits` is the video's stated peak brightness, or 0.
+ */
 export function toBt709(transfer: string | undefined, primaries: string | undefined, peakNits: number): string[] {
   const light = TO_LIGHT.get(transfer ?? '');
   const gamut = GAMUTS.get(primaries ?? '') ?? SAME_GAMUT;
@@ -82,7 +93,7 @@ export function toBt709(transfer: string | undefined, primaries: string | undefi
     'premultiply=inplace=1',
   ];
   return [
-    // Alpha stays to the end: old releases tint the frames when they convert between the two formats.
+    // HDR keeps its alpha channel to the end, because old releases tint frames when converting from gbrap16 to gbrp16.
     ...(light === undefined ? ['format=gbrp16le'] : compress(light)),
     table('rgb', `pow(ld(0)${light === undefined ? '' : `*${MAX_LEVEL}`},${GAMMA})`),
     `colorchannelmixer=${gamut.map((row, at) => weights('rgb'.charAt(at), row)).join(':')}`,
@@ -106,7 +117,10 @@ function largestChannel(gamut: Matrix): string[] {
   ].map((row) => `colorchannelmixer=${weights('a', row)}`);
 }
 
-/** From {@link largestChannel} to the gain. A logarithm leaves the knee with slope 1 and reaches white at the peak. */
+/**
+ * Returns the expression that maps {@link largestChannel} to the gain. Its logarithmic curve leaves the knee with slope
+ * 1, and reaches white at the peak.
+ */
 function gain(peakLevel: number): string {
   let width = 1;
   // This converges on the width at which the curve meets the peak.

@@ -16,7 +16,7 @@ import { standardRateOf } from './standard-rate.js';
 import type { Step } from './step.js';
 import { stereoNotices } from './stereo.js';
 
-/** What the video becomes. */
+/** The properties that the output video should have. */
 export interface VideoTarget extends ColourTarget {
   /** For interlaced input. `true` keeps the frame rate, `fields` doubles it, `false` encodes it as interlaced. */
   readonly deinterlace: boolean | 'fields';
@@ -26,13 +26,13 @@ export interface VideoTarget extends ColourTarget {
   readonly timing?: Timing;
 }
 
-/** How to get there. */
+/** The filters and options that turn the input video into a {@link VideoTarget}. */
 export interface VideoPlan {
-  /** The input stream. */
+  /** The index of the input stream. */
   readonly index: number;
   /** Options before `-i`. */
   readonly inputOptions: readonly string[];
-  /** To be joined with commas. */
+  /** The video filters, to be joined with commas. */
   readonly filters: readonly string[];
   /** Output options: colour tags and field order. */
   readonly options: readonly string[];
@@ -40,12 +40,12 @@ export interface VideoPlan {
   readonly timing: readonly string[];
   readonly width: number;
   readonly height: number;
-  /** Nominal, in frames per second. */
+  /** The nominal rate, in frames per second. */
   readonly frameRate: number;
   readonly notices: readonly Notice[];
 }
 
-/** @throws MediaError no_video, input_incomplete, input_unsupported */
+/** Plans the conversion of a file's main video. @throws MediaError no_video, input_incomplete, input_unsupported */
 export function planVideo(probe: Probe, capabilities: Capabilities, target: VideoTarget): VideoPlan {
   const stream = videoOf(probe, capabilities);
   const order = fieldOrderOf(probe, stream);
@@ -71,7 +71,8 @@ export function planVideo(probe: Probe, capabilities: Capabilities, target: Vide
     planSideData(probe, stream, target.toSdr, capabilities),
     { notices: [...stereoNotices(probe, stream), ...leadInNotices(probe)] },
   );
-  // `scale` makes up for rounded sides with the pixel aspect, which is right for anamorphic video only.
+  // Reset square pixels. `scale` adjusts the pixel aspect to make up for rounded sides, which suits only anamorphic
+  // video.
   if (Math.abs((numberOf(stream.sample_aspect_ratio) || 1) - 1) < 0.005) steps.push({ filters: ['setsar=1'] });
   return {
     index: stream.index,
@@ -106,7 +107,7 @@ function leadInNotices({ packets }: Probe): Notice[] {
   return frames === 0 ? [] : [{ code: 'lead_in_dropped', message }];
 }
 
-/** WebM stores alpha beside the frames, and ffmpeg's own VP8 and VP9 decoders ignore it. */
+/** Chooses libvpx for a WebM with alpha, which is stored beside the frames and ignored by ffmpeg's own decoders. */
 function alphaDecoder({ codec_name, pix_fmt, tags }: Stream, { decoders }: Capabilities): string | undefined {
   if (tagOf(tags, 'alpha_mode') !== '1' || pix_fmt !== 'yuv420p') return undefined;
   const decoder = codec_name === 'vp9' ? 'libvpx-vp9' : codec_name === 'vp8' ? 'libvpx' : undefined;

@@ -7,11 +7,11 @@ import { isDecodable, numberOf, type Stream } from './streams.js';
 
 interface Programs {
   readonly ffprobe: Ffprobe;
-  /** @returns the log, also after an exit code other than 0: the encode will report the fault */
+  /** Runs ffmpeg and returns its log, even after a non-zero exit code, because the encode will report that fault. */
   ffmpeg(argv: string[]): Promise<string>;
 }
 
-/** ffmpeg rebuilds its filters when the format changes, so this logs one frame of each format. */
+/** Filters that log one frame of each audio format, because ffmpeg rebuilds its filters when the format changes. */
 const SHOW_FORMATS = "aselect='eq(n,0)',ashowinfo";
 const FORMAT = /\bfmt:\w{1,8} channels:(\d{1,2}) chlayout:.{1,200}? rate:(\d{1,6}) /g;
 
@@ -31,7 +31,7 @@ async function examine(file: string, demuxer: string, stream: Stream, programs: 
     const { packets } = await packetsOf(file, programs.ffprobe, stream, '%+#1');
     return { ...stream, hiddenSec: Math.max(0, -numberOf(packets?.[0]?.pts_time)) };
   }
-  // A broadcast describes AAC in every frame, Matroska and MP4 once per track.
+  // Only AAC in a broadcast needs the scan. It states its format in every frame, and Matroska and MP4 once per track.
   if (demuxer === 'matroska' || !stream.codec_name?.startsWith('aac') || !isDecodable(stream)) return stream;
   const scan = `-map 0:${stream.index} -af ${SHOW_FORMATS} -f null -`.split(' ');
   const log = await programs.ffmpeg(['-nostats', '-i', fileArgument(file), ...scan]);

@@ -3,12 +3,12 @@ import { MediaError } from '../media-error.js';
 import type { Probe } from './result.js';
 import { type SideData, tagOf } from './streams.js';
 
-/** Common Encryption, FairPlay and Audible. */
+/** The codec tags of Common Encryption, FairPlay and Audible. */
 const ENCRYPTED_TAG = /^(?:enc[av]|drm[is]|aavd)$/;
-/** What the MP4 and ASF demuxers log. */
+/** Matches what the MP4 and ASF demuxers log about an encrypted file. */
 export const ENCRYPTION_LOGGED = /\] (?:DRM protected stream|hit EOF while reading sub-sample encryption info)/;
 
-/** @throws MediaError input_unsupported */
+/** Rejects a file with any sign of encryption. @throws MediaError input_unsupported */
 export function refuseEncrypted({ label, streams, packets, lastPackets = [], isAudioEncrypted, log }: Probe): void {
   const isEncrypted =
     isAudioEncrypted ||
@@ -16,7 +16,8 @@ export function refuseEncrypted({ label, streams, packets, lastPackets = [], isA
     streams.some(
       ({ codec_tag_string = '', tags }) => ENCRYPTED_TAG.test(codec_tag_string) || tagOf(tags, 'enc_key_id'),
     ) ||
-    // Streaming services leave the first seconds clear. A header with key ids proves nothing where the end is clear too.
+    // Check the last packets too, because streaming services leave the first seconds unencrypted. Key ids in the header
+    // count only if the last packets are unknown.
     hasEncryptionData([...packets, ...lastPackets]) ||
     (lastPackets.length === 0 && hasEncryptionData(streams));
   if (isEncrypted) throw encrypted(label);
@@ -29,7 +30,7 @@ export function hasEncryptionData(items: readonly { readonly side_data_list?: re
   );
 }
 
-/** The error. `--allow-damaged` cannot help. */
+/** Returns the error for an encrypted file, which `--allow-damaged` does not override. */
 export function encrypted(label: string): MediaError {
   return new MediaError(
     'input_unsupported',

@@ -1,4 +1,4 @@
-/** Asks ffprobe about a file. The caller runs the program: in a local sandbox, or as an op on a runner. */
+/** Probes a file with ffprobe. The caller runs the program: in a local sandbox, or as an op on a runner. */
 import { failureReason } from '../failure-reason.js';
 import { fileArgument } from '../file-argument.js';
 import { MediaError } from '../media-error.js';
@@ -67,7 +67,9 @@ async function withVideo(file: string, ffprobe: Ffprobe, probe: Probe, video: St
   return { ...sampled, lastPackets: (isIntact && last.packets) || [] };
 }
 
-/** Reads when each track ends, where a healthy file can fall short of its duration. */
+/**
+ * Reads the time of each track's last packet, for files that can be shorter than their stated duration though healthy.
+ */
 async function withLastTimes(file: string, ffprobe: Ffprobe, probe: Probe): Promise<Probe> {
   const { format, streams } = probe;
   const video = mainVideo(streams);
@@ -95,7 +97,7 @@ export async function packetsOf(
   return { packets: answer.packets, log };
 }
 
-/** Probes an output for `verifyOutput`. One that cannot be read has no streams. */
+/** Probes an output for `verifyOutput`. An unreadable file gives a result without streams. */
 export async function probeOutput(file: string, ffprobe: Ffprobe): Promise<Probe> {
   const { answer, log } = await ask(file, ffprobe, ['-show_format', '-show_streams']);
   return { label: file, format: answer.format ?? {}, streams: answer.streams ?? [], packets: [], frames: [], log };
@@ -125,7 +127,7 @@ function mayBeEmpty(probe: Probe, stream: Stream): boolean {
   return codec_type === 'audio' && !hasLength && probe.streams.length > 1;
 }
 
-/** From the keyframe before the last seconds. Undefined if the length is unknown. */
+/** Returns the `-read_intervals` value for the video's last seconds, or undefined if its length is unknown. */
 function lastInterval(probe: Probe, video: Stream): string | undefined {
   // Animations have no index to seek by.
   if (/^(?:gif|apng)$/.test(demuxerOf(probe))) return '%';

@@ -1,4 +1,4 @@
-/** The result of a probe, and the questions that plans ask of it. */
+/** Defines the result of a probe, and the queries that plans run on it. */
 import type { SideData, Stream, Tags } from './streams.js';
 
 export interface Packet {
@@ -24,9 +24,9 @@ export interface Probe {
   readonly streams: readonly Stream[];
   /** The first packets of the main video. */
   readonly packets: readonly Packet[];
-  /** Its last packets, if the format can have pauses and its end is intact. */
+  /** The main video's last packets, if the format can have pauses and the file's end is intact. */
   readonly lastPackets?: readonly Packet[];
-  /** Its first frames: containers often omit interlacing and HDR metadata. */
+  /** The main video's first frames, because containers often omit interlacing and HDR metadata. */
   readonly frames: readonly {
     readonly width?: number;
     readonly height?: number;
@@ -35,15 +35,17 @@ export interface Probe {
     readonly top_field_first?: number;
     readonly side_data_list?: readonly SideData[];
   }[];
-  /** The main video is H.265 with more than one layer. */
+  /** Whether the main video is H.265 with more than one layer. */
   readonly hasLayers?: boolean;
-  /** Of an MP4 without readable video. Otherwise the video's packets show it. */
+  /**
+   * Whether the audio is encrypted. It is set only for an MP4 without readable video, whose packets would show that.
+   */
   readonly isAudioEncrypted?: boolean;
   /** ffprobe's warnings. */
   readonly log: string;
 }
 
-/** Their header states the duration. For others ffprobe subtracts timestamps, which may jump. */
+/** The demuxers whose header states the duration. For the others, ffprobe subtracts timestamps, which may jump. */
 const STATES_DURATION = /^(?:mov|matroska|flv|mxf|mp3|flac|wav|w64|aiff|caf|wv|ape|tta)$/;
 
 /** The number of packets before the first keyframe. A broadcast recording starts anywhere. */
@@ -75,7 +77,7 @@ export function statesDuration(probe: Probe): boolean {
   return STATES_DURATION.test(demuxerOf(probe));
 }
 
-/** Whether ffprobe had only the file's size to go by. */
+/** Whether ffprobe estimated the duration from the file's size and bitrate. */
 export function isEstimated({ log }: Probe): boolean {
   return log.includes('Estimating duration from bitrate');
 }

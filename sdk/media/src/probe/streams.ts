@@ -1,7 +1,7 @@
-/** ffprobe's description of a stream, under ffprobe's field names, and the questions that plans ask of it. */
+/** Defines ffprobe's description of a stream, with ffprobe's field names, and the queries that plans run on it. */
 import { type Capabilities, offers } from '../capabilities.js';
 
-/** Text from the file: never trusted. */
+/** A file's or a stream's tags. They come from the file, so they are untrusted. */
 export type Tags = Readonly<Record<string, string>>;
 /** One entry of a `side_data_list`. */
 export type SideData = Readonly<Record<string, string | number>>;
@@ -37,7 +37,7 @@ export interface Stream {
   readonly disposition?: Readonly<Record<string, number>>;
   readonly tags?: Tags;
   readonly side_data_list?: readonly SideData[];
-  /** A track without frames. */
+  /** Whether the track has no frames. */
   readonly isEmpty?: boolean;
   /** The time of its last packet, if the header's duration is in doubt. */
   readonly lastSec?: number;
@@ -54,12 +54,12 @@ export function numberOf(text: string | number | undefined): number {
   return Number.isFinite(value) ? value : 0;
 }
 
-/** Containers differ in the case of their keys. `key` is in lower case. */
+/** Looks up a tag regardless of case, in which containers differ. `key` must be in lower case. */
 export function tagOf(tags: Tags | undefined, key: string): string | undefined {
   return Object.entries(tags ?? {}).find(([name]) => name.toLowerCase() === key)?.[1];
 }
 
-/** ffmpeg shows cover art as a video stream. */
+/** Whether a stream is cover art, which ffmpeg lists as a video stream. */
 export function isCover(stream: Stream): boolean {
   return stream.disposition?.['attached_pic'] === 1;
 }
@@ -69,7 +69,10 @@ export function tracksOf(streams: readonly Stream[], type: string): Stream[] {
   return streams.filter((stream) => stream.codec_type === type && !isCover(stream));
 }
 
-/** ffprobe learns a pixel or sample format from the decoder. It has none for a track that is announced but empty. */
+/**
+ * Whether this ffmpeg can decode a stream. It requires a pixel or sample format, which ffprobe learns from the decoder
+ * and lacks for a track that is announced but empty.
+ */
 export function isDecodable(stream: Stream, capabilities?: Capabilities): boolean {
   const { codec_name: codec, pix_fmt, sample_fmt, width, channels } = stream;
   const isDescribed = (pix_fmt ?? sample_fmt ?? 'unknown') !== 'unknown' && (width ?? channels ?? 0) > 0;
@@ -89,7 +92,7 @@ export function mainVideo(streams: readonly Stream[]): Stream | undefined {
   );
 }
 
-/** `audio track 2 (ac3, ger)`. The number is ffmpeg's stream index. */
+/** Names a stream for messages, as in `audio track 2 (ac3, ger)`. The number is ffmpeg's stream index. */
 export function describe(stream: Stream): string {
   const { codec_type: type = 'unknown', index, tags } = stream;
   const kind = isCover(stream) ? 'cover art' : type === 'attachment' ? type : `${type} track`;
@@ -105,7 +108,7 @@ export function codecOf({ codec_type, codec_name, codec_tag_string }: Stream): s
   return codec_type === 'data' && !tag?.includes('[') ? (tag ?? codec_name) : (codec_name ?? tag);
 }
 
-/** Text from a file, fit for one line on a terminal. */
+/** Shortens text from a file and replaces its control characters, so that it is safe as one line on a terminal. */
 export function printable(text: string): string {
   return text.slice(0, 160).replace(/\p{Cc}/gu, ' ');
 }

@@ -12,8 +12,8 @@ export interface Tolerance {
   readonly undecodablePackets: number;
   readonly corruptPackets: boolean;
   /**
-   * Recorders stop Matroska within a block. That is harmless `always` if the file announces no length, and else `if_reached`:
-   * if the output has that length.
+   * When a Matroska file may end within a block, as recorders often leave it. It is `always` if the file states no
+   * length, and otherwise `if_reached`, which requires the output to have that length.
    */
   readonly partialBlock?: 'always' | 'if_reached';
 }
@@ -66,7 +66,7 @@ export function hasPlaceholderLength({ nb_frames }: Stream): boolean {
   return numberOf(nb_frames) === 2 ** 30;
 }
 
-/** What to overlook in the log of an encode of this file. */
+/** Returns the complaints to ignore in the log of an encode of this file. */
 export function toleranceOf(probe: Probe): Tolerance {
   const demuxer = demuxerOf(probe);
   const edges = BYTE_STREAM.test(demuxer) ? 2 * tracksOf(probe.streams, 'audio').length : 0;
@@ -107,7 +107,7 @@ export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
   };
 }
 
-/** @throws the fault, unless the user accepts a damaged input */
+/** Turns a fault into a notice if the user accepts a damaged input. @throws MediaError for the fault otherwise */
 export function rejectOrNote(fault: MediaError | undefined, allowDamaged: boolean): Notice[] {
   if (fault === undefined) return [];
   if (!allowDamaged) throw new MediaError(fault.code, fault.message, true);
@@ -119,7 +119,7 @@ export function incomplete(label: string, cause: string): MediaError {
   return new MediaError('input_incomplete', `${label} is incomplete: ${cause}`);
 }
 
-/** `1.1 of 2 s` */
+/** Formats how much of an announced length is present, as in `1.1 of 2 s`. */
 export function partOf(presentSec: number, announcedSec: number): string {
   return `${Number(presentSec.toFixed(1))} of ${Number(announcedSec.toFixed(1))} s`;
 }

@@ -9,7 +9,9 @@ import { hasPlaceholderLength, type Tolerance, toleranceOf } from './damage.js';
 export interface Length {
   /** Zero if unknown. */
   readonly durationSec: number;
-  /** If not, a healthy file can fall short of it, and a shortfall alone is only a notice. */
+  /**
+   * Whether the duration is reliable. If not, a healthy file can fall short of it, and a shortfall alone is a notice.
+   */
   readonly isFirm: boolean;
   /** How long its packets really last, or zero. An output that reaches this needs no notice. */
   readonly packetSpanSec?: number;
@@ -27,13 +29,13 @@ export interface Expected extends Length {
   readonly tolerance: Tolerance;
 }
 
-/** Covers the priming and padding of audio codecs. */
+/** The usual minimum tolerance for a duration, which covers the priming and padding of audio codecs. */
 export const MIN_SLACK_SEC = 0.25;
-/** FLAC states its exact length, which tells a lost frame from an appended tag. */
+/** The tolerance for FLAC. It states its exact length, so a lost frame can be told apart from an appended tag. */
 const FLAC_SLACK_SEC = 0.01;
 const SLACK_FRAMES = 2;
 
-/** `tracks` are those of the output. */
+/** Derives the expectations for an output with these `tracks`. */
 export function expectedOf(probe: Probe, tracks: readonly Track[], container: Container): Expected {
   const isFirm = statesDuration(probe) && container !== 'other';
   const video = tracks.find(({ source }) => typeOf(source) === 'video')?.source;
@@ -84,10 +86,10 @@ export function endOf(probe: Probe, stream: Stream): number {
     const tagged = (tagOf(stream.tags, 'duration') ?? '')
       .split(':')
       .reduce((sum, part) => sum * 60 + numberOf(part), 0);
-    // The tag can survive a cut.
+    // Cap the tag at the file's duration, because a cut file may keep the original's tag.
     return Math.min(tagged, numberOf(probe.format.duration));
   }
-  // These give each stream the duration of the file.
+  // ASF, FLV and RealMedia give each stream the duration of the whole file.
   if (/^(?:asf|flv|rm)$/.test(demuxer) || numberOf(stream.duration) <= 0) return 0;
   // A fragmented MP4 has no frame count, and its duration counts from zero wherever it starts.
   if (demuxer === 'mov' && stream.nb_frames === undefined) return numberOf(stream.duration);
@@ -98,7 +100,7 @@ function isContinuous(stream: Stream): boolean {
   return typeOf(stream) === 'video' || typeOf(stream) === 'audio';
 }
 
-/** From the first packet of a track to its last. Zero if that was not read. */
+/** Returns the seconds from a track's first packet to its last, or zero if the last was not read. */
 function packetSpanOf(stream: Stream): number {
   return isContinuous(stream) && stream.lastSec !== undefined
     ? Math.max(0, stream.lastSec - numberOf(stream.start_time))

@@ -11,7 +11,7 @@ import { type Expected, endOf, MIN_SLACK_SEC, typeOf } from './expected.js';
 interface Shortfall {
   readonly text: string;
   readonly isFirm: boolean;
-  /** The output reaches the input's last packet, so only the header overstates. */
+  /** Whether the output reaches the input's last packet, so that only the input's header overstates the length. */
   readonly hasAllPackets: boolean;
 }
 
@@ -20,6 +20,7 @@ const REACHED_SEC = 0.05;
 const PARTIAL_END = 'the input ends within a block, as live recordings often do; everything before it is encoded';
 
 /**
+ * Verifies an encode's output and log.
  * @param log what the planned command wrote to stderr
  * @returns notices in addition to those of the plan
  * @throws MediaError input_incomplete, input_damaged, output_mismatch
@@ -91,7 +92,10 @@ function matchStreams(expected: Expected, output: Probe): (Stream | undefined)[]
   });
 }
 
-/** A notice only: the header of joined files describes the first. */
+/**
+ * Returns a notice if the output is longer than the input states. That is no error, because the header of concatenated
+ * files describes only the first.
+ */
 function excessOf({ statedSec, slackSec }: Expected, output: Probe): Notice[] {
   const madeSec = numberOf(output.format.duration);
   if (statedSec === 0 || madeSec <= statedSec + Math.max(slackSec, MIN_SLACK_SEC)) return [];

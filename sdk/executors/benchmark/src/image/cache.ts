@@ -18,7 +18,7 @@ export const CACHE_LABEL = 'reelhost.cache';
 const MAX_IMAGES = 100;
 const RETRY_DELAYS_MS = [500, 2_000];
 
-/** As the engine describes it. */
+/** An image as the container engine describes it. */
 export interface CachedImage {
   readonly Id: string;
   readonly Size: number;
@@ -27,9 +27,9 @@ export interface CachedImage {
 
 type PullContext = Pick<TaskContext, 'signal' | 'progress'>;
 
-/** For one job at a time. */
+/** The cache of pulled images. It supports only one job at a time. */
 export class ImageCache {
-  /** By image id. For an image that this process has not used, the time of its pull counts. */
+  /** The time of last use, by image id. An image that this process has not used counts as used when it was pulled. */
   readonly #usedAt = new Map<string, number>();
 
   constructor(
@@ -39,7 +39,10 @@ export class ImageCache {
     private readonly log: Logger,
   ) {}
 
-  /** @throws TaskError `not_allowed`, `pull_failed`, `unsupported_spec`, `container_unavailable` */
+  /**
+   * Returns an image from the cache, and pulls it first if it is missing.
+   * @throws TaskError `not_allowed`, `pull_failed`, `unsupported_spec`, `container_unavailable`
+   */
   async get(source: BenchmarkImage, context: PullContext): Promise<CachedImage> {
     const reference = `${this.registries.allowedOrigin(new URL(source.registry))}/${source.repository}@${source.digest}`;
     const name = `localhost/${this.options['image-cache']}:${createHash('sha256').update(reference).digest('hex')}`;
@@ -50,7 +53,7 @@ export class ImageCache {
       if (image === undefined) throw new TaskError('pull_failed', 'the container engine did not keep the image');
       this.log.info({ event: 'image.pulled', image: reference, bytes: image.Size });
       this.#usedAt.set(image.Id, Date.now());
-      // With the containerd store only the list counts the unpacked layers, and `trim` has gone by it.
+      // Check the size that `trim` used too. With the containerd store, only the image list counts unpacked layers.
       this.#checkSize((await this.trim(context.signal)).get(image.Id) ?? 0);
     }
     this.#checkSize(image.Size);
@@ -58,13 +61,17 @@ export class ImageCache {
     return image;
   }
 
-  /** For an image that the engine refuses to run. The next job pulls it anew. */
+  /** Removes an image that the engine refuses to run, so that the next job pulls it again. */
   async evict(id: string): Promise<void> {
     this.#usedAt.delete(id);
     await removeImage(this.host.engine, id);
   }
 
-  /** A layer that images share counts for each of them. @returns the size of each image, also of removed ones, by id */
+  /**
+   * Removes the least recently used images that exceed the cache's limits. A shared layer counts for each of its
+   * images.
+   * @returns the size of each image by id, including the removed ones
+   */
   async trim(signal: AbortSignal): Promise<ReadonlyMap<string, number>> {
     const { engine } = this.host;
     const filters = { label: [`${CACHE_LABEL}=${this.options['image-cache']}`] };

@@ -25,10 +25,13 @@ export interface Load {
   onBytes(count: number): void;
 }
 
-/** The image arrived whole, and the engine failed. */
+/** Reports that the container engine, rather than the download, failed to load an image. */
 export class LoadFailed extends TaskError {}
 
-/** @throws TaskError `pull_failed`, `not_allowed`. The caller must then abort `signal`, to close the connections. */
+/**
+ * Streams an image into the engine. After a failure the caller must abort `signal`, to close the connections.
+ * @throws TaskError `pull_failed`, `not_allowed`
+ */
 export async function loadImage(engine: Engine, load: Load, signal: AbortSignal): Promise<void> {
   const archive = tar.pack();
   try {
@@ -44,7 +47,7 @@ export async function loadImage(engine: Engine, load: Load, signal: AbortSignal)
   }
 }
 
-/** Best effort, and also after an abort. */
+/** Tries once to remove an image, and ignores errors. It takes no signal, so it also works after an abort. */
 export async function removeImage(engine: Engine, name: string): Promise<void> {
   await engine.once((abortSignal) => engine.docker.getImage(name).remove({ abortSignal })).catch(() => undefined);
 }
@@ -77,7 +80,7 @@ async function pack(archive: tar.Pack, { image, repository, name, labels, onByte
 
 async function send(engine: Engine, body: Readable, abortSignal: AbortSignal): Promise<void> {
   const answer = await text(await engine.docker.loadImage(body, { quiet: true, abortSignal }));
-  // A failure comes inside a 200.
+  // The engine reports a failed load in the body of a 200 response.
   for (const line of answer.split('\n').filter((each) => each.startsWith('{'))) {
     const { error, errorDetail, stream } = JSON.parse(line) as Progress;
     if (error ?? errorDetail) throw new Error(errorDetail?.message ?? error);

@@ -18,7 +18,10 @@ const manifestOrIndex = z.union([
   z.object({ manifests: z.array(descriptor.extend({ platform: platform.nullish() })) }),
 ]);
 const words = z.array(z.string()).nullish();
-/** All that the engine gets. Volumes would escape the disk limit, and labels could pass for ours. */
+/**
+ * The only settings of an image that the engine receives. Volumes would escape the disk limit, and labels could imitate
+ * ours.
+ */
 const runConfig = z.object({
   Entrypoint: words,
   Cmd: words,
@@ -38,7 +41,7 @@ export interface ResolvedImage {
   readonly layers: readonly z.infer<typeof descriptor>[];
 }
 
-/** @throws TaskError `pull_failed`, `unsupported_spec` */
+/** Follows indexes to the image for this architecture. @throws TaskError `pull_failed`, `unsupported_spec` */
 export async function resolveImage(
   repository: Repository,
   reference: string,

@@ -28,7 +28,10 @@ const REFUSALS: Readonly<Record<number, string>> = {
 };
 
 export interface Repository {
-  /** The digest is checked after the last chunk. @throws TaskError `pull_failed`, `not_allowed` */
+  /**
+   * Streams content, and checks its digest only after the last chunk.
+   * @throws TaskError `pull_failed`, `not_allowed`
+   */
   fetch(kind: 'manifests' | 'blobs', digest: string, maxBytes: number): AsyncIterable<Buffer>;
 }
 
@@ -37,7 +40,7 @@ export class Registries {
   readonly #transport: Transport;
 
   constructor(allowed: readonly URL[], ca: string | undefined) {
-    // A server on 127.0.0.1 calls its registry localhost by default.
+    // Treat all loopback names alike, because a server on 127.0.0.1 calls its registry `localhost` by default.
     this.#origins = allowed.flatMap(({ origin, hostname }) =>
       LOOPBACK_NAMES.includes(hostname) ? LOOPBACK_NAMES.map((name) => origin.replace(hostname, name)) : origin,
     );
@@ -47,7 +50,7 @@ export class Registries {
     });
   }
 
-  /** Sends no request yet. @throws TaskError `not_allowed` */
+  /** Returns a reader for the image's repository, without sending a request. @throws TaskError `not_allowed` */
   open({ registry, repository, token }: BenchmarkImage, signal: AbortSignal): Repository {
     const origin = this.allowedOrigin(new URL(registry));
     return {
@@ -62,7 +65,7 @@ export class Registries {
     this.#transport.close();
   }
 
-  /** @throws TaskError `not_allowed` */
+  /** Returns the URL's origin if the owner has allowed it. @throws TaskError `not_allowed` */
   allowedOrigin({ origin }: URL): string {
     if (this.#origins.includes(origin)) return origin;
     throw new TaskError(

@@ -1,4 +1,4 @@
-/** An image whose only program exits with 0. It needs no registry, no compiler and no C library. */
+/** Builds the trial's image, whose only program exits with 0. It needs no registry, compiler or C library. */
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import tar from 'tar-stream';
@@ -17,7 +17,10 @@ const BASE_ADDRESS = 0x40_0000;
 const FILE_HEADER_BYTES = 64;
 const SEGMENT_HEADER_BYTES = 56;
 
-/** Undefined for another architecture. `id` keeps its layer apart from that of a concurrent trial, which removes its own. */
+/**
+ * Builds the image, or returns undefined for an unknown architecture. `id` makes its layer unique, so that a concurrent
+ * trial does not remove this layer along with its own image.
+ */
 export async function trialImage(
   architecture: string,
   id: string,

@@ -1,4 +1,4 @@
-/** Which restrictions an engine would drop, by its own `GET /info`. It starts such containers all the same. */
+/** Finds the restrictions that an engine would ignore, from its `GET /info`. It would still start such containers. */
 import type { EngineIdentity } from './engine-identity.js';
 
 const CONTROLLERS = { MemoryLimit: 'memory', PidsLimit: 'pids', CpuCfsQuota: 'cpu', CPUSet: 'cpuset' } as const;
@@ -28,7 +28,10 @@ export function needsBuiltinSeccomp({ container, support }: ReportedEngine): boo
   return container === 'docker' && seccompOption(support)?.endsWith('=unconfined') === true;
 }
 
-/** Undefined if the engine claims seccomp for containers of this `plan`, and the limits on memory, processes and `cpu`. */
+/**
+ * Returns why the engine cannot confine containers of this `plan`, or undefined if it claims to support seccomp and the
+ * limits on memory, processes and `cpu`.
+ */
 export function enforcementProblem(
   { container, containerMode, support }: ReportedEngine,
   cpu: Limit,

@@ -1,4 +1,4 @@
-/** Which container engine answers, and whether it is one that we support. */
+/** Identifies a container engine, and checks that its version is supported. */
 
 /** The part of `GET /version` and `GET /info` that we read. */
 export interface EngineAnswers {
@@ -11,7 +11,7 @@ export interface EngineAnswers {
   readonly platform: string;
 }
 
-/** An engine in the words of the task's attributes. */
+/** An engine's identity, with the field names of the task's attributes. */
 export interface EngineIdentity {
   readonly container: 'docker' | 'podman';
   readonly containerMode: 'rootful' | 'rootless' | 'vm';
@@ -19,7 +19,7 @@ export interface EngineIdentity {
 }
 
 const NAMES = { docker: 'Docker Engine', podman: 'Podman' } as const;
-/** The oldest versions, as major and minor. */
+/** The oldest supported versions, as major and minor. */
 const OLDEST = { docker: [24, 0], podman: [4, 6] } as const;
 
 /** Versions may end in "+dfsg1" or "-rc1". */

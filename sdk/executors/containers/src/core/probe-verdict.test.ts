@@ -55,11 +55,11 @@ const box: ProbeFacts = {
 };
 const control: ProbeFacts = { ...box, dial: 'connected' };
 
-it('believes an engine whose containers have no way out and all limits', () => {
+it('accepts an engine whose containers are isolated and have all limits', () => {
   expect(probeProblem(control, box, expected)).toBeUndefined();
 });
 
-it('believes nothing when the control reaches nobody either', () => {
+it('rejects an engine if the control container cannot reach its own listener', () => {
   for (const dial of ['silence', 'ECONNREFUSED', 'not tried'])
     expect(probeProblem({ ...control, dial }, box, expected)).toMatch(/cannot prove/);
 });

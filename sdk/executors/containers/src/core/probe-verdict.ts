@@ -1,6 +1,7 @@
 /**
- * Decides from what two probe containers saw whether an engine holds back a hostile program. One has the engine's normal
- * network: it must reach its own listener, or the failures of the other would prove nothing.
+ * Decides from the reports of two probe containers whether an engine contains a hostile program. The control container
+ * has the engine's normal network and must reach its own listener. Otherwise the sandboxed container's failure to reach
+ * that listener would prove nothing.
  */
 import { DELEGATION_FIX } from './enforcement.js';
 
@@ -16,26 +17,26 @@ export interface ProbeFacts {
   readonly interfaces: readonly { readonly name: string; readonly isUp: boolean }[];
   /** The interface of each IPv4 and IPv6 route. */
   readonly routes: readonly string[];
-  /** Device files that not every container has. */
+  /** The device files beyond those that every container has. */
   readonly devices: readonly string[];
-  /** The limits that the kernel keeps; null: none. */
+  /** The limits that the kernel enforces. Null means unlimited. */
   readonly memoryBytes: number | null;
   readonly processes: number | null;
   readonly cores: number | null;
   readonly workspaceBytes: number;
   readonly workspaceFiles: number;
-  /** What a try to write to the root and to make a user namespace ended with. */
+  /** The outcomes of trying to write to the root folder and to create a user namespace. */
   readonly writeToRoot: string;
   readonly userNamespace: string;
   /** Programs and folders that the image lacks. */
   readonly missing: readonly string[];
   /** The listener in the control container. Null if that container has no address. */
   readonly listener: { readonly host: string; readonly port: number } | null;
-  /** The outcome of dialling it: `connected`, `silence`, `not tried` or an error code. */
+  /** The outcome of connecting to the listener: `connected`, `silence`, `not tried` or an error code. */
   readonly dial: string;
 }
 
-/** What was asked of the engine. */
+/** The user and the limits that were requested from the engine. */
 export interface ProbeExpectation {
   readonly user: number;
   readonly memoryBytes: number;
@@ -45,21 +46,26 @@ export interface ProbeExpectation {
   readonly workspaceBytes?: number;
   readonly workspaceFiles?: number;
   /**
-   * Podman's own filter of system calls lets programs make user namespaces, Docker's does not. In one they have
-   * capabilities over nothing but what they make there.
+   * Whether programs may create user namespaces, which Podman's seccomp profile allows and Docker's does not. Inside
+   * one, a program has capabilities only over what it creates there.
    */
   readonly allowsUserNamespaces: boolean;
 }
 
-/** The kernel knows no way. Any other end, like silence, proves nothing. */
+/**
+ * The errors that mean that the kernel has no route. Any other outcome, such as a timeout, does not prove isolation.
+ */
 const NO_WAY: ReadonlySet<string> = new Set(['ENETUNREACH', 'EHOSTUNREACH', 'EADDRNOTAVAIL', 'EAFNOSUPPORT']);
 const NO_CAPABILITY = /^0+$/;
-/** Mounts of every container, and those of them that its user may write to. Rootless engines mount single devices. */
+/**
+ * `USUAL` matches the mounts that every container has, and `WRITABLE` those that its user may write to. Rootless
+ * engines mount each device separately.
+ */
 const USUAL =
   /^\/(?:ws|tmp|(?:proc|sys|dev)(?:\/.+)?|etc\/(?:hosts|hostname|resolv\.conf|passwd|group)|run\/(?:\.containerenv|secrets))?$/;
 const WRITABLE = /^\/(?:ws|tmp|proc\/.+|dev\/.+)$/;
 
-/** @returns undefined when all is proven, else a sentence that says what is not */
+/** Returns the first check that the sandbox fails, as a sentence, or undefined if it passes them all. */
 export function probeProblem(control: ProbeFacts, box: ProbeFacts, expected: ProbeExpectation): string | undefined {
   if (box.missing.length > 0) return `the runtime image lacks ${box.missing.join(', ')}`;
   return (
@@ -81,7 +87,9 @@ function networkProblem(control: ProbeFacts, box: ProbeFacts): string | undefine
   return undefined;
 }
 
-/** Podman gives each container with a read-only root these folders, in memory. With cgroup v1 the last is one too. */
+/**
+ * The tmpfs mounts that Podman adds to a container with a read-only root. With cgroup v1, `/sys/fs/cgroup` is one too.
+ */
 const IN_MEMORY = /^\/(?:run|var\/tmp|sys\/fs\/cgroup)$/;
 
 function rightsProblem(box: ProbeFacts, { user, allowsUserNamespaces }: ProbeExpectation): string | undefined {
@@ -114,7 +122,7 @@ function limitProblem(box: ProbeFacts, expected: ProbeExpectation): string | und
   for (const name of limits) {
     const [found, asked] = [box[name], expected[name]];
     if (asked === undefined) continue;
-    // A page or a thousandth of a core may be lost to rounding.
+    // Allow for rounding, by a thousandth of the limit and, for bytes, one page.
     if (found === null || found > asked * 1.001 + 4_096 * Number(name.endsWith('Bytes')))
       return `the engine ignores the limit on ${LIMIT_NAMES[name]} (${found ?? 'none'} instead of ${asked}); ${DELEGATION_FIX}`;
   }

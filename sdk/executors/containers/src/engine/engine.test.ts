@@ -46,14 +46,14 @@ describe('a call to an engine', () => {
     expect(await inspected).toEqual({ Id: 'i1' });
   });
 
-  it('passes a refusal on at once', async () => {
+  it('throws an error response without retrying', async () => {
     const { path, requests } = await fake({ 'GET /info': json(500, { message: 'broken' }) });
     const engine = new Engine(path);
     await expect(engine.call(() => engine.docker.info())).rejects.toMatchObject({ statusCode: 500 });
     expect(requests).toHaveLength(1);
   });
 
-  it('cuts an answer without an end', async () => {
+  it('drops the connection of an endless response', async () => {
     let onCut: () => void = () => undefined;
     const cut = new Promise<void>((resolve) => {
       onCut = resolve;
@@ -74,7 +74,7 @@ describe('a call to an engine', () => {
     expect(await called).toBe('cancelled');
   });
 
-  it('ends with its op, whatever the engine does', async () => {
+  it('is aborted with its op, whatever the engine does', async () => {
     const { path } = await fake({ 'GET /info': SILENCE });
     const engine = new Engine(path);
     const signal = AbortSignal.timeout(50);
@@ -84,7 +84,7 @@ describe('a call to an engine', () => {
 });
 
 describe('an engine', () => {
-  it('is looked for where its user says, else in the usual places, rootless ones first', () => {
+  it('is searched for at the configured socket, or else at the usual paths, rootless ones first', () => {
     expect(engineSockets('unix:///a.sock', { DOCKER_HOST: 'unix:///b.sock' })).toEqual(['/a.sock']);
     expect(engineSockets(undefined, { DOCKER_HOST: 'unix:///b.sock' })).toEqual(['/b.sock']);
     const usual = engineSockets(undefined, { XDG_RUNTIME_DIR: '/run/user/7' });
@@ -92,7 +92,7 @@ describe('an engine', () => {
     expect(usual.indexOf('/run/user/7/podman/podman.sock')).toBeLessThan(usual.indexOf('/var/run/docker.sock'));
   });
 
-  it('is taken when it is new enough, though others are missing', async () => {
+  it('is chosen if it is new enough, even if other sockets are missing', async () => {
     const { path } = await fake();
     expect(await findEngine(['/nowhere.sock', path], never)).toMatchObject({ container: 'docker', cores: 2 });
   });
@@ -138,7 +138,7 @@ describe('an engine', () => {
     [{ CgroupVersion: '1' }, /cgroup v2/],
     [{ SecurityOptions: ['name=seccomp,profile=unconfined'] }, /seccomp is off/],
     [{ CPUSet: false }, /^fine$/],
-  ])('that is rootless and reports %j is judged by the limits in use', async (info, verdict) => {
+  ])('that is rootless and reports %j is validated against the limits in use', async (info, verdict) => {
     const { path } = await fake({
       'GET /info': json(200, { SecurityOptions: ['name=seccomp', 'name=rootless'], ...info }),
     });
@@ -159,7 +159,7 @@ describe('the output of a container', () => {
   };
   const both = Buffer.concat([framed(1, 'ab'), framed(2, ''), framed(2, 'c')]);
 
-  it('is told apart, however it is cut', async () => {
+  it('is separated into stdout and stderr, however the stream is split', async () => {
     expect(await read([both])).toEqual(['stdout ab', 'stderr c']);
     const bytes = [...both].map((byte) => Buffer.from([byte]));
     expect(await read(bytes)).toEqual(['stdout a', 'stdout b', 'stderr c']);

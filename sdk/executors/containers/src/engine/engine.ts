@@ -1,6 +1,6 @@
 /**
- * Talks to a container engine through dockerode. Each call has a time limit of its own, because an engine that hangs
- * answers nothing at all. A call waits while the engine is away, so a restart of the engine fails no running op.
+ * Calls a container engine through dockerode. Each call has its own timeout, because a hung engine never replies. Calls
+ * are retried while the engine is unavailable, so that an op can survive a restart of the engine.
  */
 import { Agent, type ClientRequestArgs } from 'node:http';
 import type { Socket } from 'node:net';
@@ -10,39 +10,39 @@ import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import Docker from 'dockerode';
 
-/** One call may take this long. */
+/** The default timeout of one attempt. */
 const CALL_MS = 20_000;
-/** An engine may be away this long. */
+/** How long a call is retried while the engine is unavailable. */
 const AWAY_MS = 45_000;
 const AGAIN_MS = 250;
 
-/** dockerode holds a whole answer in memory. Only the output of programs is longer, and that is read as it comes. */
+/** The size limit of a response, which dockerode holds in memory. Program output is streamed, and is exempt. */
 const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
 
-/** The engine gave no answer. It may come back. */
+/** Reports that the engine is unavailable. It may come back. */
 export class EngineAway extends Error {
   override readonly name = 'EngineAway';
 }
 
 /** How long a call may take. */
 export interface CallLimits {
-  /** Ends the call and the waiting. */
+  /** Aborts the call and its retries. */
   readonly signal?: AbortSignal | undefined;
-  /** One try. */
+  /** The timeout of one attempt. */
   readonly callMs?: number;
 }
 
-/** The HTTP status of a refusal. Undefined when the engine gave no answer. */
+/** Returns the HTTP status of the engine's error response, or undefined for any other error. */
 export function statusOf(error: unknown): number | undefined {
   return (error as { statusCode?: number }).statusCode;
 }
 
-/** The engine's refusal as an error of the op. */
+/** Converts the engine's error response to a TaskError, and returns any other error unchanged. */
 export function refused(error: unknown): unknown {
   const status = statusOf(error);
   if (status === undefined) return error;
   const { json, message } = error as { json?: { message?: string }; message: string };
-  // Ids would make the same refusal look new each time.
+  // Mask ids, which would make the same error look new each time.
   const reason = String(json?.message ?? message)
     .replace(/[0-9a-f]{64}/g, '…')
     .slice(0, 500);
@@ -52,7 +52,7 @@ export function refused(error: unknown): unknown {
   });
 }
 
-/** Cuts an answer that is too long. */
+/** An HTTP agent that drops the connection when a response exceeds `MAX_ANSWER_BYTES`. */
 class BoundedAgent extends Agent {
   override createConnection(
     options: ClientRequestArgs,
@@ -69,15 +69,16 @@ export class Engine {
   readonly docker: Docker;
 
   constructor(readonly socketPath: string) {
-    // Without these fields dockerode would add what the environment says about another engine.
+    // Set these fields explicitly, or dockerode would fill them from environment variables about another engine.
     const elsewhere = { host: undefined, port: undefined, ca: undefined, cert: undefined, key: undefined };
     const options = { ...elsewhere, protocol: 'http', socketPath, agent: new BoundedAgent({ keepAlive: false }) };
     this.docker = new Docker(options as Docker.DockerOptions);
   }
 
   /**
-   * Calls the engine. `work` may run several times and gets the signal that ends each call.
-   * @throws the engine's refusal, TaskError `container_unavailable` when it stays away, or the reason of `signal`
+   * Calls the engine, and retries while it is unavailable. `work` may run several times, and receives the signal that
+   * aborts each attempt.
+   * @throws the engine's error, TaskError `container_unavailable` if it stays unavailable, or the reason of `signal`
    */
   async call<T>(work: (abortSignal: AbortSignal) => Promise<T>, limits: CallLimits = {}): Promise<T> {
     const { signal } = limits;
@@ -124,7 +125,7 @@ export class Engine {
   }
 }
 
-/** No answer, or one of an engine that starts or of a proxy before it. */
+/** Converts a connection error to EngineAway, and also a 502 to 504, which a starting engine or its proxy sends. */
 function asAway(error: unknown): unknown {
   if (error instanceof EngineAway || error instanceof TaskError) return error;
   const status = statusOf(error);

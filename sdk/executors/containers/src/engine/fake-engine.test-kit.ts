@@ -1,11 +1,13 @@
-/** A container engine that answers as a test wants, on a Unix socket. It shows how the client takes faults and lies. */
+/**
+ * Fakes a container engine on a Unix socket, so that tests can check how the client handles faults and false replies.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 
-/** Answers one request. `undefined` leaves it without an answer. */
+/** Handles one request. It may leave the request unanswered. */
 export type Answer = (request: IncomingMessage, response: ServerResponse) => void;
 
 export interface FakeEngine {
@@ -34,7 +36,7 @@ const HEALTHY: Readonly<Record<string, Answer>> = {
   'DELETE /containers/*': (_request, response) => response.writeHead(204).end(),
 };
 
-/** Opens one. `answers` replace those of a healthy engine; `output` is what an attached client gets. */
+/** Starts a fake engine. `answers` replace those of a healthy engine, and `output` writes to an attached client. */
 export async function openFakeEngine(
   answers: Readonly<Record<string, Answer>> = {},
   output: (stream: Duplex) => void = (stream) => stream.end(),

@@ -8,11 +8,11 @@ import { type EngineAnswers, type EngineIdentity, identifyEngine } from '../core
 import { Engine } from './engine.js';
 
 const CALL_MS = 10_000;
-/** Only root may enter its folder, so other users get EACCES whether or not the socket exists. */
+/** The socket of rootful Podman. Only root may enter its folder, so others get EACCES even if it does not exist. */
 const ROOTFUL_PODMAN = '/run/podman/podman.sock';
 const ENABLE_PODMAN = "Podman needs this user's own socket; enable it: systemctl --user enable --now podman.socket";
 
-/** The types of dockerode do not know that these calls take options. */
+/** The calls that take options although dockerode's types omit them. */
 interface Asked {
   version(options: object): Promise<EngineAnswers['version'] & { readonly Arch?: string }>;
   info(options: object): Promise<EngineAnswers['info'] & EngineSupport & EngineHost>;
@@ -32,16 +32,19 @@ export interface FoundEngine extends EngineIdentity {
   readonly engine: Engine;
   readonly cores: number;
   readonly memoryBytes: number;
-  /** As images name it, such as `amd64`. */
+  /** The architecture as images name it, such as `amd64`. */
   readonly architecture: string;
   readonly support: EngineSupport;
-  /** Where it stores its data. Undefined if it runs on another machine, such as a VM or the far end of a forwarded socket. */
+  /**
+   * The engine's data folder. Undefined if the engine runs on another machine, as in a VM or behind a forwarded socket.
+   */
   readonly localRootDir?: string | undefined;
 }
 
 /**
- * The sockets where an engine may listen. Rootless ones come first: who breaks out of a container there is only an
- * ordinary user. Docker's current context, which Colima and others set, comes last unless DOCKER_CONTEXT names it.
+ * Lists the sockets where an engine may listen. Rootless engines come first, because a program that escapes their
+ * containers is only an ordinary user. Docker's current context, which Colima and others set, comes last unless
+ * DOCKER_CONTEXT names it.
  */
 export function engineSockets(
   named: string | undefined,
@@ -80,16 +83,16 @@ function contextSockets(folder: string, named: string | undefined): string[] {
 export async function findEngine(sockets: readonly string[], signal: AbortSignal): Promise<FoundEngine | string> {
   let problem: string | undefined;
   for (const socket of sockets) {
-    const found = await look(socket, signal);
+    const found = await checkSocket(socket, signal);
     if (typeof found === 'object') return found;
-    // An engine that was found and refused explains more than a socket that is not there.
+    // Keep the first problem with an engine that exists, because it explains more than a missing socket.
     if (found !== undefined) problem ??= found;
   }
   const where = sockets.length === 1 ? ` at ${sockets[0]}` : '';
   return problem ?? `there is no container engine${where}; install Docker Engine 24 or Podman 4.6, or newer`;
 }
 
-async function look(socket: string, signal: AbortSignal): Promise<FoundEngine | string | undefined> {
+async function checkSocket(socket: string, signal: AbortSignal): Promise<FoundEngine | string | undefined> {
   if (!socket.startsWith('/')) return `only engines behind a Unix socket are used, not ${socket}`;
   try {
     const engine = new Engine(socket);

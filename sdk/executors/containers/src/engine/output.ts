@@ -1,6 +1,6 @@
 /**
- * Separates the two outputs of a container. Both come through one stream, in frames of a kind, a length and bytes. No
- * frame is ever held as a whole, so its length costs no memory.
+ * Separates a container's stdout and stderr. Both arrive on one stream, in frames with a kind, a length and the bytes.
+ * Frames are passed on in pieces, so a large announced length costs no memory.
  */
 import type { Readable } from 'node:stream';
 
@@ -13,7 +13,7 @@ export interface Output {
 const HEADER_BYTES = 8;
 const KINDS: readonly (Output['from'] | undefined)[] = ['stdout', 'stdout', 'stderr'];
 
-/** Reads until the end of the stream. @throws Error when the engine does not keep to the format */
+/** Yields the output until the stream ends. @throws Error if the engine sends an unknown kind of frame */
 export async function* outputs(stream: Readable): AsyncGenerator<Output> {
   let header = Buffer.alloc(0);
   let from: Output['from'] = 'stdout';

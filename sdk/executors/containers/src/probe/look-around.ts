@@ -1,7 +1,7 @@
 /**
- * Runs inside a probe container and prints what it sees as one line of JSON. The first argument lists what the image must
- * have. With no other it is the control: it opens a listener, dials it, and stays up. The sandboxed container also gets
- * that listener's address and port. Nothing else is ever dialled.
+ * Runs inside a probe container, and prints what it observes as one line of JSON. The first argument lists what the
+ * image must have. Without further arguments this is the control container, which opens a listener, connects to it and
+ * keeps running. The sandboxed container also receives that listener's address and port. No other address is contacted.
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -24,7 +24,7 @@ const LISTEN_MS = 60_000;
 const IFF_UP = 1;
 const DEVICES = new Set(['null', 'zero', 'full', 'random', 'urandom', 'tty', 'console', 'ptmx']);
 
-// Without a listener, Node opens its debugger at this signal.
+// Without a handler, Node opens its debugger on this signal.
 process.on('SIGUSR1', () => undefined);
 
 const text = (path: string): string | undefined => {
@@ -37,7 +37,7 @@ const text = (path: string): string | undefined => {
 const lines = (path: string): string[] => (text(path) ?? '').split('\n').filter((line) => line !== '');
 const codeOf = (error: unknown): string => String((error as NodeJS.ErrnoException).code ?? 'failed');
 
-/** The limit in the first file that exists. cgroup v2 comes first. */
+/** Reads a cgroup limit from the first file that exists, so list the cgroup v2 path first. Null means unlimited. */
 function limit(...paths: string[]): number | null {
   const found = paths.map(text).find((value) => value !== undefined);
   const number = Number(found);
@@ -109,7 +109,7 @@ const routes = [
 ];
 const [needs = '[]', host, port] = process.argv.slice(1);
 const listener = host === undefined ? await listen() : { host, port: Number(port) };
-// A sandbox with a network has failed already, and on that network the address may be somebody else's.
+// Do not connect from a sandbox that has a network. It has already failed, and the address may be another host's there.
 const hasFailed = host !== undefined && interfaces.some(({ name, isUp }) => isUp && name !== 'lo');
 const dial = listener === null || hasFailed ? 'not tried' : await reach(listener.host, listener.port);
 const disk = existsSync('/ws') ? statfsSync('/ws') : { blocks: 0, bsize: 0, files: 0 };

@@ -1,6 +1,6 @@
 /**
- * Proves on this computer that the engine holds back a hostile program, before anything is promised. The same program
- * runs in two containers, one on the engine's normal network and one as every command runs.
+ * Checks that the engine contains a hostile program, before the executor offers any work. The same program runs in two
+ * containers: a control on the engine's normal network, and a sandbox with the settings of every command.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -19,19 +19,19 @@ const PROBE_SEC = 30;
 const MAX_ANSWER_BYTES = 256 * 1024;
 const SCRIPT = keepSource(() => readFileSync(builtFile('./look-around.js', import.meta.url)));
 
-/** The containers that will be used. */
+/** The settings of the containers that commands will use, and what the probe must check. */
 export interface ProbePlan extends Omit<ContainerPlan, 'argv' | 'volume' | 'network'> {
   /** Programs and absolute paths that the image must have. The probe itself needs `node`. */
   readonly needs: readonly string[];
-  /** Absolute paths that the image may have. */
+  /** Optional absolute paths to check. `onFound` receives each one that the image has. */
   readonly looksFor?: { readonly paths: readonly string[]; onFound(path: string): void };
-  /** The limits of a volume in memory. Without them it lies on the engine's disk, and the caller bounds it. */
+  /** The limits of a tmpfs volume. Without them the volume is on the engine's disk, and the caller must limit it. */
   readonly workspaceBytes?: number;
   readonly workspaceFiles?: number;
   readonly allowsUserNamespaces: boolean;
 }
 
-/** @returns undefined when all is proven, else a sentence that says what is not */
+/** Runs the probe. Returns a sentence that says what failed, or undefined if the engine passes. */
 export async function probe(
   box: { readonly engine: Engine; readonly removals: Removals },
   plan: ProbePlan,
@@ -59,7 +59,7 @@ export async function probe(
     });
   } catch (error) {
     if (signal.aborted || !(error instanceof TaskError)) throw error;
-    // Podman's report does not show a missing controller. Its runtime refuses the container.
+    // Podman's report does not show a missing cgroup controller, so this error from its runtime is the only sign.
     const fix = namesCgroup(error.message) ? `; ${DELEGATION_FIX}` : '';
     return `the probe could not run: ${error.message}${fix}`;
   } finally {

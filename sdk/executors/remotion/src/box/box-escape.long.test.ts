@@ -95,9 +95,12 @@ describeWithEngine('a hostile project [RB-REM-05]', () => {
     return kit.close;
   });
 
-  it.each(TRIES.map(([name, , end], index) => [name, end, index] as const))('tries in vain %s', (_name, end, index) => {
-    expect(outcomes[index]).toMatch(end);
-  });
+  it.each(TRIES.map(([name, , end], index) => [name, end, index] as const))(
+    'fails when it tries %s',
+    (_name, end, index) => {
+      expect(outcomes[index]).toMatch(end);
+    },
+  );
 
   it('leaves nothing behind but files of its workspace', async () => {
     const session = kit.session();
@@ -108,7 +111,7 @@ describeWithEngine('a hostile project [RB-REM-05]', () => {
     while ((await thingsOf(session, 'command')).length > 0) await sleep(50);
   });
 
-  it('cannot turn a folder into a link fast enough to lead the host astray', async () => {
+  it('cannot redirect the host by racing to replace a folder with a link', async () => {
     const workspace = await kit.open();
     const flip = `
       const fs = require('node:fs');
@@ -149,7 +152,7 @@ describeWithEngine('a hostile project [RB-REM-05]', () => {
     expect(await workspace.list('other', 1)).toEqual([]);
   });
 
-  it('has no name that means a file of ours', async () => {
+  it('cannot pass off its own entries as partial files of the agent', async () => {
     const workspace = await kit.open();
     await sh(workspace, 'mkdir .part-000000000000000000 .part-x; echo x > .part-000000000000000000/y');
     expect((await workspace.room()).quotaBytes).toBeGreaterThan(0);

@@ -1,6 +1,6 @@
 /**
- * What the tests of the box share: a real container engine, named by REELHOST_TEST_ENGINE, and an image that is made from
- * programs of this computer, so that no registry is needed. See `.ci/engine`.
+ * Provides what the sandbox tests share: a real container engine, named by REELHOST_TEST_ENGINE, and an image built
+ * from this computer's programs, so that no registry is needed. See `.ci/engine`.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -26,7 +26,7 @@ import { describe } from 'vitest';
 import type { Boxes, BoxOptions, BoxSession, Command, CommandEnd, Containment, Workspace } from './box.js';
 import { openBoxes } from './boxes.js';
 
-/** Address of the engine. Empty: there is none. */
+/** The engine's address, or an empty string if there is none. */
 export const ENGINE = process.env['REELHOST_TEST_ENGINE'] ?? '';
 const MIB = 1024 ** 2;
 
@@ -35,7 +35,7 @@ export function describeWithEngine(name: string, suite: () => void): void {
   describe.runIf(requires('container-engine'))(name, suite);
 }
 
-/** The engine without our client. */
+/** Returns a plain dockerode client, which bypasses our `Engine`. */
 export function testDocker(engine = ENGINE): Docker {
   return new Docker({ socketPath: engine.replace('unix://', '') });
 }
@@ -79,7 +79,7 @@ export async function testImage(docker = testDocker()): Promise<string> {
     const binaries = join(root, 'usr/local/bin');
     mkdirSync(binaries, { recursive: true });
     for (const program of PROGRAMS) symlinkSync(realpathSync(which(program)), join(binaries, program));
-    // What a setuid program gains is shown by `id`.
+    // Add a setuid copy of `id`, which shows whether a setuid program gains privileges.
     copyFileSync(which('id'), join(binaries, 'id-as-root'));
     chmodSync(join(binaries, 'id-as-root'), 0o4755);
     const template = join(root, 'opt/reelhost/workspace');
@@ -120,20 +120,19 @@ function programFiles(): string[] {
   return [...new Set([...programs, ...(stdout.match(/\/\S+\.so\S*/g) ?? [])])].filter((file) => !file.endsWith(':'));
 }
 
-/** A box with small limits, and sessions in fresh folders. */
+/** A container sandbox with small limits, and sessions in fresh folders. */
 export interface BoxKit {
   readonly boxes: Boxes;
   readonly folder: string;
   readonly options: BoxOptions;
-  /** What was said of the engine, the latest last. */
+  /** Every result that `onContainment` received, the latest last. */
   readonly said: Containment[];
   session(): BoxSession;
   open(session?: BoxSession): Promise<Workspace>;
-  /** Ends the box. Nothing of its sessions stays in the engine. */
+  /** Closes the sandbox, and removes the containers and volumes of its sessions. */
   close(): Promise<void>;
 }
 
-/** Opens a box. */
 export async function openBoxKit(changes: Partial<BoxOptions> = {}): Promise<BoxKit> {
   const folder = mkdtempSync(join(tmpdir(), 'reelhost-box-'));
   const said: Containment[] = [];
@@ -166,7 +165,7 @@ export async function openBoxKit(changes: Partial<BoxOptions> = {}): Promise<Box
     session,
     async open(opened = session()) {
       const workspace = await boxes.open(opened, new AbortController().signal);
-      // The first op makes it.
+      // The first op creates the workspace.
       await workspace.look('.');
       return workspace;
     },
@@ -178,7 +177,7 @@ export async function openBoxKit(changes: Partial<BoxOptions> = {}): Promise<Box
   };
 }
 
-/** Removes what the engine has of the sessions in a folder. */
+/** Removes the containers and volumes of the sessions in a folder. */
 export async function removeSessions(folder: string): Promise<void> {
   if (ENGINE === '') return;
   const docker = testDocker();
@@ -198,7 +197,7 @@ export async function removeSessions(folder: string): Promise<void> {
         .catch(() => undefined);
 }
 
-/** Ids of what the engine has for a session: containers that run, and without a `kind` all containers and volumes. */
+/** Lists the ids of a session's running containers of one `kind`, or without it, of all its containers and volumes. */
 export async function thingsOf(session: BoxSession, kind?: 'workspace' | 'command'): Promise<string[]> {
   const docker = testDocker();
   const label = [`reelhost.folder=${session.dir}`, ...(kind === undefined ? [] : [`reelhost.kind=${kind}`])];
@@ -207,7 +206,7 @@ export async function thingsOf(session: BoxSession, kind?: 'workspace' | 'comman
   return [...containers.map(({ Id }) => Id), ...(volumes ?? []).map(({ Name }) => Name)];
 }
 
-/** Resolves when the engine has nothing of a session any more. */
+/** Resolves when a session's containers and volumes are all gone. */
 export async function whenGone(session: BoxSession): Promise<void> {
   while ((await thingsOf(session)).length > 0) await sleep(100);
 }
@@ -237,7 +236,7 @@ export async function sh(workspace: Workspace, script: string, changes: Partial<
   return { ...end, stdout, stderr };
 }
 
-/** The code and the reason of the TaskError an attempt ends with, or what it answered instead. */
+/** Returns the code and reason of the TaskError that `work` rejects with, or a text with its result if it succeeds. */
 export async function refusalOf(work: Promise<unknown>): Promise<string> {
   try {
     return `succeeded: ${JSON.stringify(await work)?.slice(0, 300)}`;

@@ -1,5 +1,6 @@
 /**
- * The box in which hostile projects run. The ops know only this interface. What stands behind it is a container engine.
+ * Declares the interface of the container sandbox ("box") in which untrusted projects run. The ops know only this
+ * interface, and a container engine implements it.
  */
 import type { Command } from '@reelhost/containers/container-run';
 import type { BoxSession as LabelledSession } from '@reelhost/containers/labels';
@@ -16,7 +17,7 @@ export type { Command };
 /** A session of the broker. `spec` is that of its job, and names the template. */
 export type BoxSession = LabelledSession & { readonly spec?: unknown };
 
-/** What was proven of this computer, in the words of the task's attributes. */
+/** The result of the probe, with the field names of the task's attributes. */
 export type Containment =
   | {
       readonly container: 'docker' | 'podman';
@@ -25,12 +26,12 @@ export type Containment =
       /** A drawback of the image that the owner has accepted. */
       readonly containerCaveat?: string;
     }
-  /** Nothing is offered. The sentence says why, and what to do. */
+  /** Nothing is offered. `containerReason` says why, and what to do. */
   | { readonly container: 'none'; readonly containerReason: string };
 
-/** What the executor's options say about containers. */
+/** The executor's options for containers. */
 export interface BoxOptions extends Quota, ConfiguredLimits {
-  /** Socket of the engine. Undefined: the usual places. */
+  /** The engine's socket. If it is undefined, the usual paths are tried. */
   readonly engine: string | undefined;
   /** Name or digest of the runtime image. */
   readonly image: string;
@@ -39,7 +40,7 @@ export interface BoxOptions extends Quota, ConfiguredLimits {
   readonly priority?: CpuPriority;
   /** Starts a process that kills the commands if this one dies. Without it they run until the next executor starts. */
   readonly guardsCommands?: true;
-  /** Whether the broker has an open workspace session. Without an answer, the workspaces in the engine decide. */
+  /** Whether the broker has an open workspace session. If unknown, any workspace in the engine counts as one. */
   hasOpenSession?(): Promise<boolean | undefined>;
   /** Waits between two checks of the engine, and rejects when `signal` aborts. Default: a timer. */
   sleep?(ms: number, signal: AbortSignal): Promise<void>;
@@ -48,35 +49,35 @@ export interface BoxOptions extends Quota, ConfiguredLimits {
   onContainment(containment: Containment): void;
 }
 
-/** Finds an engine and proves it. It goes on looking until it is closed, and never rejects for lack of an engine. */
+/** Finds an engine and probes it. The search continues until `close`, and a missing engine is never a rejection. */
 export type OpenBoxes = (options: BoxOptions) => Promise<Boxes>;
 
 /** The workspaces of this computer's sessions. */
 export interface Boxes {
   /**
-   * Opens the workspace of a session; the first use of it makes it. It takes over the one that an ended executor left,
+   * Opens a session's workspace, which is created on first use. If an earlier executor left one, this takes it over
    * with its files.
    *
-   * A workspace ends with the folder of its session: when `dir` is gone, the containers and the volume go too. A
-   * cancelled session has no other sign of its end.
+   * When the session's `dir` is gone, the workspace's containers and volume are removed. That is the only sign that a
+   * cancelled session has ended.
    */
   open(session: BoxSession, signal: AbortSignal): Promise<Workspace>;
-  /** Stops looking after the engine. Workspaces stay for the next executor. */
+  /** Stops monitoring the engine. The workspaces of open sessions stay for the next executor. */
   close(): Promise<void>;
 }
 
-/** The files of one session and the commands that run on them. All paths come from outside; an absent one is `not_found`. */
+/** One session's files and the commands that run on them. All paths are untrusted, and a missing one is `not_found`. */
 export interface Workspace extends SessionFiles {
   readonly dialect: Dialect;
-  /** Whether the image has one of the landmarks of core/image-layout.ts. */
-  imageHas(landmark: string): Promise<boolean>;
+  /** Whether the image has this path, which must be one of `MARKER_PATHS` in core/image-layout.ts. */
+  imageHas(markerPath: string): Promise<boolean>;
   /** Files and folders below `path`, at most `depth` levels deep. */
   list(path: unknown, depth: number): Promise<readonly Entry[]>;
-  /** Removes a file or a folder with everything in it. False: nothing was there. */
+  /** Removes a file, or a folder with everything in it. Returns false if nothing was there. */
   remove(path: unknown): Promise<boolean>;
   /** Bytes in use, and processes that run now. */
   usage(): Promise<{ readonly diskUsedBytes: number; readonly openProcesses: number }>;
-  /** Runs one command in a container of its own. Nothing of it stays behind but its files. */
+  /** Runs one command in a container of its own. Only the files that it wrote to the workspace outlive it. */
   run(command: Command): Promise<CommandEnd>;
 }
 
@@ -94,6 +95,6 @@ export interface Entry {
 export interface CommandEnd {
   readonly exitCode: number;
   readonly durationMs: number;
-  /** False when the engine was away for a while. What the command wrote in that time is lost. */
+  /** False if some output may be lost, as when the engine was unavailable for a while. */
   readonly isOutputComplete: boolean;
 }

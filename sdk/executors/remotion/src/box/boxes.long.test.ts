@@ -18,16 +18,16 @@ import {
   whenGone,
 } from './box.test-kit.js';
 
-/** Kills the keeper of a session, as an engine does when it stops. */
-async function killKeeper(session: BoxSession): Promise<Docker.Container> {
+/** Kills the volume container of a session, as an engine does when it stops. */
+async function killVolumeContainer(session: BoxSession): Promise<Docker.Container> {
   const [id] = await thingsOf(session, 'workspace');
-  const keeper = testDocker().getContainer(id as string);
-  await keeper.kill();
-  return keeper;
+  const container = testDocker().getContainer(id as string);
+  await container.kill();
+  return container;
 }
 
-async function emptyVolume(keeper: Docker.Container): Promise<void> {
-  const [{ Source }] = (await keeper.inspect()).Mounts;
+async function emptyVolume(container: Docker.Container): Promise<void> {
+  const [{ Source }] = (await container.inspect()).Mounts;
   for (const name of readdirSync(Source)) rmSync(join(Source, name), { recursive: true });
 }
 
@@ -80,7 +80,7 @@ describeWithEngine('a box in a real container engine', () => {
       expect(await thingsOf(session)).toEqual([]);
     });
 
-    it('ends with the folder of its session, and no other does', async () => {
+    it('is removed when its session folder is gone, and other workspaces stay', async () => {
       const [ended, other] = [kit.session(), kit.session()];
       await Promise.all([kit.open(ended), kit.open(other)]);
       rmSync(ended.dir, { recursive: true });
@@ -106,10 +106,10 @@ describeWithEngine('a box in a real container engine', () => {
       await expect.poll(() => onStdout, { timeout: 60_000 }).toHaveBeenCalled();
       await expect.poll(() => thingsOf(session, 'command'), { timeout: 60_000 }).toHaveLength(1);
       const [command] = await thingsOf(session, 'command');
-      await killKeeper(session);
+      await killVolumeContainer(session);
       await testDocker().getContainer(command).kill();
       expect(await ended).toMatchObject({ code: 'container_unavailable', retryable: true });
-      await killKeeper(session);
+      await killVolumeContainer(session);
       expect(await sh(workspace, 'cat file; exit 137')).toMatchObject({ exitCode: 137, stdout: 'kept\n' });
     });
 
@@ -117,7 +117,7 @@ describeWithEngine('a box in a real container engine', () => {
       const session = kit.session();
       const workspace = await kit.open(session);
       for (const { path } of await workspace.list('.', 1)) await workspace.remove(path);
-      await killKeeper(session);
+      await killVolumeContainer(session);
       expect(await workspace.list('.', 1)).toEqual([]);
     });
 
@@ -130,17 +130,17 @@ describeWithEngine('a box in a real container engine', () => {
       onTestFinished(() => spy.mockRestore());
       const session = kit.session();
       const workspace = await kit.open(session);
-      await killKeeper(session);
+      await killVolumeContainer(session);
       await expect(workspace.look('package.json')).rejects.toThrow('the host has rebooted');
     });
 
     it.each([
-      ['container was removed', (keeper: Docker.Container) => keeper.remove()],
+      ['container was removed', (container: Docker.Container) => container.remove()],
       ['volume was emptied', emptyVolume],
     ])('whose %s is never replaced by an empty one', async (_name, lose) => {
       const session = kit.session();
       const workspace = await kit.open(session);
-      await lose(await killKeeper(session));
+      await lose(await killVolumeContainer(session));
       expect(await refusalOf(workspace.look('package.json'))).toBe('container_unavailable');
       expect(await refusalOf(sh(workspace, 'ls'))).toBe('container_unavailable');
       expect(await refusalOf(kit.open(session).then((again) => again.look('package.json')))).toBe(
@@ -153,7 +153,7 @@ describeWithEngine('a box in a real container engine', () => {
   });
 });
 
-it('says why nothing is offered where no engine is', async () => {
+it('reports why nothing is offered if there is no engine', async () => {
   const kit = await openBoxKit({ engine: '/nowhere/docker.sock', image: 'any' });
   expect(kit.said).toEqual([
     { container: 'none', containerReason: expect.stringMatching(/^there is no container engine at/) },

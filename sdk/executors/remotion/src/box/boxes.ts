@@ -1,4 +1,4 @@
-/** The workspaces of this computer's sessions, in the container engine that was proven (see proof.ts). */
+/** Manages the workspaces of this host's sessions, in a container engine that has passed the probe (proof.ts). */
 
 import { exists, generation, isOurs, isUseless, LABEL } from '@reelhost/containers/labels';
 import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
@@ -8,20 +8,20 @@ import { layoutFor, OWN_LAYOUT } from '../core/image-layout.js';
 import type { Boxes, BoxOptions, BoxSession, Command, CommandEnd, OpenBoxes, Workspace } from './box.js';
 import { commandsOf, runCommand } from './command.js';
 import { throwAsTaskError } from './engine-errors.js';
-import { type Keeper, type KeeperPlan, openKeeper, removeAll } from './keeper.js';
 import { Proof, type Proven } from './proof.js';
 import { imitateReelBolt } from './reelbolt-project.js';
+import { openVolumeContainer, removeAll, type VolumeContainer, type VolumeContainerPlan } from './volume-container.js';
 import { type WorkspaceBox, workspace } from './workspace.js';
 
-/** How often the folders of the sessions are looked at. */
+/** How often the session folders are polled to detect ended sessions. */
 const FOLDERS_MS = 1_000;
-/** `close` is answered after this time, even if the engine hangs. */
+/** How long `close` waits for a workspace's removal, so that it replies even if the engine hangs. */
 const DESTROY_MS = 8_000;
-/** The same when the executor stops. */
+/** How long the executor waits for a workspace's removal when it stops. */
 const LAST_DESTROY_MS = 4_000;
 const GUARD = builtFile('./guard-main.js', import.meta.url).href;
 
-/** Finds an engine and proves it. See OpenBoxes. */
+/** Finds an engine and probes it. See OpenBoxes. */
 export const openBoxes: OpenBoxes = async (options) => {
   const boxes = new EngineBoxes(options);
   await boxes.start();
@@ -29,12 +29,12 @@ export const openBoxes: OpenBoxes = async (options) => {
 };
 
 class EngineBoxes implements Boxes {
-  readonly #keepers = new Map<string, Keeper>();
+  readonly #volumeContainers = new Map<string, VolumeContainer>();
   /** Folders of sessions that have a workspace. */
   readonly #folders = new Set<string>();
-  /** Those whose workspace is being removed. */
+  /** The folders whose workspace is being removed. */
   readonly #ending = new Set<string>();
-  /** By the engine's socket. */
+  /** The guard of each engine, by socket path. */
   readonly #guards = new Map<string, ProgramGuard>();
   readonly #proof: Proof;
   #timer: NodeJS.Timeout | undefined;
@@ -45,19 +45,19 @@ class EngineBoxes implements Boxes {
   }
 
   async start(): Promise<void> {
-    this.#timer = setInterval(() => this.#lookAtFolders(), FOLDERS_MS);
+    this.#timer = setInterval(() => this.#removeEndedWorkspaces(), FOLDERS_MS);
     await this.#proof.start();
   }
 
   async open(session: BoxSession, signal: AbortSignal): Promise<Workspace> {
-    let keeper: Promise<Keeper> | undefined;
-    const open = (): Promise<Keeper> => {
-      keeper ??= this.#keeper(session, box, signal).catch(throwAsTaskError);
-      return keeper;
+    let volumeContainer: Promise<VolumeContainer> | undefined;
+    const open = (): Promise<VolumeContainer> => {
+      volumeContainer ??= this.#volumeContainer(session, box, signal).catch(throwAsTaskError);
+      return volumeContainer;
     };
     const box: WorkspaceBox = {
       dialect: dialectOf(session.spec),
-      imageHas: async (landmark) => (await this.#proof.when(signal)).landmarks.has(landmark),
+      imageHas: async (markerPath) => (await this.#proof.when(signal)).landmarks.has(markerPath),
       ask: async (op, args, body) => (await open()).link.ask(op, args, signal, body).catch(throwAsTaskError),
       run: async (command) => this.#run(session, await open(), command).catch(throwAsTaskError),
       processes: () => this.#processes(session, signal),
@@ -66,39 +66,39 @@ class EngineBoxes implements Boxes {
     return workspace(box);
   }
 
-  /** The keeper of a session. It is opened by the first op that needs it, so `close` never waits for one. */
-  async #keeper(session: BoxSession, box: WorkspaceBox, signal: AbortSignal): Promise<Keeper> {
+  /** Opens a session's volume container. Only ops that need it call this, so `close` never waits for one to start. */
+  async #volumeContainer(session: BoxSession, box: WorkspaceBox, signal: AbortSignal): Promise<VolumeContainer> {
     const proven = await this.#proof.when(signal);
     this.#folders.add(session.dir);
-    const known = this.#keepers.get(session.dir);
+    const known = this.#volumeContainers.get(session.dir);
     const layout = layoutFor(proven.landmarks, box.dialect);
-    const adapt: KeeperPlan['adapt'] = async (link) => {
+    const adapt: VolumeContainerPlan['adapt'] = async (link) => {
       if (box.dialect !== 'reelbolt' || layout !== OWN_LAYOUT) return;
       await imitateReelBolt(workspace({ ...box, ask: (op, args, body) => link.ask(op, args, signal, body) }));
     };
-    const keeper = known ?? (await openKeeper(proven, session, { ...proven, layout, adapt }, signal));
-    this.#keepers.set(session.dir, keeper);
-    return keeper;
+    const volumeContainer = known ?? (await openVolumeContainer(proven, session, { ...proven, layout, adapt }, signal));
+    this.#volumeContainers.set(session.dir, volumeContainer);
+    return volumeContainer;
   }
 
   async close(): Promise<void> {
     clearInterval(this.#timer);
-    for (const { link } of this.#keepers.values()) link.close();
-    // When this host stops, its sessions end a moment before. Nobody may come later to remove their workspaces.
+    for (const { link } of this.#volumeContainers.values()) link.close();
+    // Remove the workspaces of sessions that have just ended, as they do when the host stops. No executor may follow.
     const ended = [...this.#folders].filter((folder) => !exists(folder));
     await Promise.all(ended.map((folder) => this.#destroy(folder, LAST_DESTROY_MS)));
     await this.#proof.close();
     await Promise.all([...this.#guards.values()].map((guard) => guard.stop()));
   }
 
-  async #run(session: BoxSession, keeper: Keeper, command: Command): Promise<CommandEnd> {
+  async #run(session: BoxSession, volumeContainer: VolumeContainer, command: Command): Promise<CommandEnd> {
     const proven = await this.#proof.when(command.signal);
     await this.#guard(proven.engine.socketPath);
     const place = { ...proven, whenProven: (signal: AbortSignal) => this.#proof.when(signal) };
-    return runCommand(place, session, keeper, command);
+    return runCommand(place, session, volumeContainer, command);
   }
 
-  /** Only this process watches what a command writes, so no command may outlive it. */
+  /** Starts a guard that removes the commands if this process dies, because nothing else limits what they write. */
   async #guard(socketPath: string): Promise<void> {
     if (this.options.guardsCommands !== true) return;
     const guard =
@@ -114,7 +114,7 @@ class EngineBoxes implements Boxes {
     let count = 0;
     for (const id of await commandsOf(engine, session, signal)) {
       const container = engine.docker.getContainer(id);
-      // It may have ended in the meantime.
+      // The command may have ended in the meantime.
       const top = await engine.call((abortSignal) => container.top({ abortSignal }), { signal }).catch(() => undefined);
       count += top?.Processes.length ?? 0;
     }
@@ -122,14 +122,14 @@ class EngineBoxes implements Boxes {
   }
 
   /**
-   * Removes the workspace of a session. An engine that hangs or is away does it later: when the folder of the session is
-   * gone, this is tried until it succeeds.
+   * Removes a session's workspace, and waits at most `withinMs`. If the engine hangs or is unavailable, the removal is
+   * retried once the session's folder is gone, until it succeeds.
    * @returns whether all is gone
    */
   async #destroy(folder: string, withinMs = DESTROY_MS): Promise<boolean> {
     this.#folders.add(folder);
-    this.#keepers.get(folder)?.link.close();
-    this.#keepers.delete(folder);
+    this.#volumeContainers.get(folder)?.link.close();
+    this.#volumeContainers.delete(folder);
     const late = AbortSignal.timeout(withinMs);
     const removed = this.#proof
       .when(late)
@@ -144,8 +144,8 @@ class EngineBoxes implements Boxes {
     ]);
   }
 
-  /** A session that was cancelled has no other sign of its end than its folder. */
-  #lookAtFolders(): void {
+  /** Removes the workspaces whose session folder is gone, which is the only sign that a cancelled session has ended. */
+  #removeEndedWorkspaces(): void {
     for (const folder of this.#folders) {
       if (exists(folder) || this.#ending.has(folder)) continue;
       this.#ending.add(folder);
@@ -156,7 +156,9 @@ class EngineBoxes implements Boxes {
     }
   }
 
-  /** Removes what ended sessions and dead executors have left, and nothing of others. */
+  /**
+   * Removes the containers and volumes left by ended sessions and dead executors, and tracks this host's other ones.
+   */
   async #sweep({ engine, removals }: Pick<Proven, 'engine' | 'removals'>, signal: AbortSignal): Promise<void> {
     const { docker } = engine;
     const filters = { label: [LABEL.kind] };

@@ -1,8 +1,8 @@
 /**
  * Runs one command on a workspace, within its quota.
  *
- * Order of events: a workspace that is over its limits runs nothing → the command runs while the disk is watched →
- * its temporary files are removed → what it wrote beyond a limit is cut off → its end is judged.
+ * A workspace that is already over its limits runs nothing. Otherwise the command runs while its disk use is watched.
+ * Afterwards its temporary files are removed, what it wrote beyond a limit is truncated, and its result is classified.
  */
 import { type RunPlace, runContainer } from '@reelhost/containers/container-run';
 import type { Engine } from '@reelhost/containers/engine';
@@ -17,34 +17,36 @@ import { TEMPORARY_FOLDER } from './agent/protocol.js';
 import { agentCommand } from './agent/source.js';
 import type { BoxSession, Command, CommandEnd } from './box.js';
 import { type Breach, breachOf, type Gauges, watchDisk } from './disk-watch.js';
-import type { Keeper } from './keeper.js';
 import type { Proven } from './proof.js';
 import { runInside } from './run-inside.js';
+import type { VolumeContainer } from './volume-container.js';
 
-/** A command's container is of no use to anybody so long after its time limit. */
+/** How long after its time limit a command's container expires. */
 const SPARE_SEC = 60;
-/** Tidying up may delay the error of a stopped command by this time. The next command does the rest. */
+/** How long cleanup may delay the error of a stopped command. The next command finishes the cleanup. */
 const TIDY_MS = 1_000;
-/** The disk is not watched while deleted files are counted, so that may take no longer than this. */
+/** The timeout for counting deleted files. It is short because the disk is not watched meanwhile. */
 const DELETED_FILES_MS = 3_000;
-/** Remotion's own browser, which ReelBolt's image has, passes frames through shared memory. */
+/**
+ * The size of /dev/shm with ReelBolt's image. It has Remotion's own browser, which passes frames through shared memory.
+ */
 const REELBOLT_SHM_BYTES = 1024 ** 3;
 /**
- * Node 22 and later keep compiled code here, beside the bundler's cache, so it lasts as long as the session. It has a file
- * for each module, so a workspace with a smaller quota goes without.
+ * Where Node 22 and later cache compiled code. It is beside the bundler's cache, so it lasts as long as the session. It
+ * has a file for each module, so a workspace with a quota below these minimums does not get one.
  */
 const COMPILE_CACHE = { folder: 'node_modules/.cache/node', minBytes: 512 * 1024 ** 2, minFiles: 20_000 };
 /** With a new home folder, npm would look for an update of itself in every command. */
 const NO_NPM_UPDATE = 'npm_config_update_notifier=false';
 
-/** @throws TaskError, see CommandEnd */
+/** Runs a command on a session's workspace. @throws TaskError, see CommandEnd */
 export async function runCommand(
   place: Proven & RunPlace,
   session: BoxSession,
-  { link, volume }: Keeper,
+  { link, volume }: VolumeContainer,
   command: Command,
 ): Promise<CommandEnd> {
-  // Without its keeper the volume would be a new and empty one, so this fails then.
+  // This request fails if the workspace is lost. The command would otherwise run on a new, empty volume.
   const before = await link.ask('room', {}, command.signal);
   const { keeperRestarts } = link;
   const early = breachOf(before);
@@ -59,7 +61,7 @@ export async function runCommand(
     deletedBytes: () => deletedBytes(place.engine, session, giveUp.signal),
   };
   let breach: Breach | undefined;
-  // A command that cannot be watched may not go on either.
+  // Also stop the command if its disk use cannot be watched.
   const watched = watchDisk(gauges, before, over.signal).then(
     (found) => {
       breach = found;
@@ -83,7 +85,7 @@ export async function runCommand(
   const [ran] = await Promise.allSettled([
     runContainer(
       place,
-      { ...place, ...surroundings(place, session), labels, volume, slice: place.commandSlice },
+      { ...place, ...containerOptions(place, session), labels, volume, slice: place.commandSlice },
       {
         ...command,
         signal: AbortSignal.any([command.signal, stop.signal]),
@@ -103,13 +105,13 @@ export async function runCommand(
     await watched;
     const after = await link.ask('room', {}, tidying);
     const late = breachOf(after);
-    // What others do to the disk takes nothing from a command that has done its work.
+    // A command that has finished fails only for its own quota, not because others have used up the disk's reserve.
     const exceeded = ran.status === 'rejected' ? breach : late === 'quota' ? late : undefined;
     if (exceeded !== undefined || late === 'quota') await link.ask('trim', { sinceMs: before.atMs }, tidying);
     if (exceeded !== undefined) throw breachError(exceeded, place);
     if (ran.status === 'rejected') throw ran.reason;
     const { exitCode, durationMs, isOutputComplete } = ran.value;
-    // What stopped the keeper has killed the command too, unless we saw the command succeed.
+    // Whatever stopped the volume container has killed the command too, unless we saw the command succeed.
     if (link.keeperRestarts !== keeperRestarts && (exitCode !== 0 || !isOutputComplete)) throw interruptionError();
     const { saysNoSpace, saysNoSharedMemory } = hints;
     const problem = commandProblem({ ...ran.value, ...after, saysNoSpace, saysNoSharedMemory });
@@ -131,22 +133,24 @@ export async function commandsOf(engine: Engine, session: BoxSession, signal: Ab
   return running.map(({ Id }) => Id);
 }
 
-function surroundings({ landmarks, quota }: Proven, session: BoxSession): Partial<ContainerPlan> {
+function containerOptions({ landmarks, quota }: Proven, session: BoxSession): Partial<ContainerPlan> {
   const dialect = dialectOf(session.spec);
   const isTheirImage = layoutFor(landmarks, dialect) === REELBOLT_LAYOUT;
   const mountAt = isTheirImage || dialect === 'reelbolt' ? REELBOLT_WORKSPACE : WORKSPACE;
-  const hasRoom = quota.workspaceBytes >= COMPILE_CACHE.minBytes && quota.workspaceFiles >= COMPILE_CACHE.minFiles;
+  const hasSpace = quota.workspaceBytes >= COMPILE_CACHE.minBytes && quota.workspaceFiles >= COMPILE_CACHE.minFiles;
   return {
     mountAt,
-    variables: [NO_NPM_UPDATE, ...(hasRoom ? [`NODE_COMPILE_CACHE=${mountAt}/${COMPILE_CACHE.folder}`] : [])],
+    variables: [NO_NPM_UPDATE, ...(hasSpace ? [`NODE_COMPILE_CACHE=${mountAt}/${COMPILE_CACHE.folder}`] : [])],
     temporaryFolder: `${mountAt}/${TEMPORARY_FOLDER}`,
-    // The kernel keeps this limit, also for /tmp, even while nobody can stop the command.
+    // The kernel enforces this limit, also in /tmp, even while the executor cannot stop the command.
     maxFileBytes: Math.max(quota.workspaceBytes, TMP_BYTES),
     ...(isTheirImage && { shmBytes: REELBOLT_SHM_BYTES }),
   };
 }
 
-/** 0 if it cannot be told. The reserve still holds then. */
+/**
+ * Returns the size of the command's deleted but open files, or 0 if that is unknown. The reserve still applies then.
+ */
 async function deletedBytes(engine: Engine, session: BoxSession, giveUp: AbortSignal): Promise<number> {
   const signal = AbortSignal.any([giveUp, AbortSignal.timeout(DELETED_FILES_MS)]);
   try {

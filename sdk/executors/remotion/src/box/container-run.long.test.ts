@@ -23,7 +23,7 @@ describeWithEngine('a command in the box', () => {
     });
   });
 
-  it('gets all its output through, whatever it is', async () => {
+  it('delivers all its output, whatever the bytes are', async () => {
     const seen = { stdout: 0, stderr: 0 };
     await sh(workspace, 'head -c 20000000 /dev/zero; head -c 20000000 /dev/urandom >&2', {
       onStdout: (chunk) => (seen.stdout += chunk.length),
@@ -32,13 +32,13 @@ describeWithEngine('a command in the box', () => {
     expect(seen).toEqual({ stdout: 20_000_000, stderr: 20_000_000 });
   });
 
-  it('is dead when its time is over, though it ignores signals', async () => {
+  it('is killed at its timeout, even if it ignores signals', async () => {
     const script = 'trap "" TERM INT HUP; while true; do sleep 1; done';
     expect(await refusalOf(sh(workspace, script, { timeoutSec: 1 }))).toBe('timeout');
     expect(await thingsOf(session, 'command')).toEqual([]);
   });
 
-  it('is dead when the op is cancelled, and the next one works', async () => {
+  it('is killed when the op is cancelled, and the next command works', async () => {
     const stop = new AbortController();
     const onStdout = (): void => stop.abort();
     const ran = sh(workspace, 'echo up; sleep 600 & sleep 600', { signal: stop.signal, onStdout });

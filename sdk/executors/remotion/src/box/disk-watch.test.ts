@@ -34,17 +34,17 @@ async function watch(...states: [visible: number, deleted: number, others: numbe
   return { breach: await watchDisk(gauges, usage(), over.signal), ...asked };
 }
 
-it('lets a command be while it is within its quota', async () =>
+it('does not stop a command that is within its quota', async () =>
   expect(await watch([1, 0, 0], [7, 0, 0])).toMatchObject({ breach: undefined, censuses: 0 }));
 
-it('notices the quota at the next look', async () =>
+it('detects an exceeded quota at the next poll', async () =>
   expect(await watch([7, 0, 0], [9, 0, 0])).toMatchObject({ breach: 'quota' }));
 
-it('adds deleted files to the visible ones', async () =>
+it('counts deleted but open files towards the quota', async () =>
   expect(await watch([0, 5, 0], [4, 5, 0])).toMatchObject({ breach: 'quota' }));
 
 it('does not blame a command for what others write', async () =>
   expect(await watch([1, 0, 10], [2, 0, 11])).toMatchObject({ breach: undefined, censuses: 1 }));
 
-it('stops a command at the reserve, whoever wrote', async () =>
+it('stops a command when the disk reserve is reached, whichever program used the space', async () =>
   expect(await watch([1, 0, 20])).toMatchObject({ breach: 'reserve' }));

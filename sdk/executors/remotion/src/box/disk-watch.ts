@@ -1,26 +1,32 @@
 /**
- * Watches what a command writes. Walking the workspace is slow and asking for the disk's free space is not, so the walk
- * runs when the disk has lost more than the quota has left, and now and then, because others may free space meanwhile.
- * A loss that the walk cannot explain is somebody else's, or lies in files that the command has deleted and keeps open.
- * Space that a project hides on purpose, as in deleted files that are only mapped, counts against the reserve alone.
+ * Watches how much a command writes. Walking the workspace is slow, whereas reading the disk's free space is fast. The
+ * walk therefore runs when the disk has lost more space than the quota has left, and also periodically, because other
+ * programs may free space meanwhile.
+ *
+ * Lost space that the walk cannot explain was used by another program, or by files that the command has deleted but
+ * keeps open. Space that a project hides on purpose, as in deleted files that are only mapped, counts only against the
+ * reserve.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Disk, Usage } from './agent/protocol.js';
 
-/** A command can exceed a limit by what the disk takes in this time. */
-const LOOK_MS = 100;
+/** How often free space is polled. A command can exceed a limit by what it writes in this time. */
+const POLL_MS = 100;
 const WALK_MS = 2_000;
-/** Looking for deleted files starts a process in the command's container, so a smaller loss is not worth it. */
+/**
+ * The smallest unexplained loss of space that justifies counting deleted files, which starts a process in the
+ * container.
+ */
 const UNEXPLAINED_BYTES = 256 * 1024 ** 2;
 
-/** The ways to look at a workspace. */
+/** The measurements that the watch can take of a workspace. */
 export interface Gauges {
   disk(): Promise<Disk>;
   measure(): Promise<Usage>;
   deletedBytes(): Promise<number>;
 }
 
-/** Which limit is exceeded: that of the session, or the free space that the engine's disk keeps. */
+/** A limit violation: the session's quota, or the reserve of free space on the engine's disk. */
 export type Breach = 'quota' | 'reserve';
 
 export function breachOf({ freeBytes, freeFiles, diskBytes }: Usage): Breach | undefined {
@@ -28,7 +34,7 @@ export function breachOf({ freeBytes, freeFiles, diskBytes }: Usage): Breach | u
   return diskBytes < 0 ? 'reserve' : undefined;
 }
 
-/** Resolves at the first breach, or with undefined after `over`. `usage` is that before the command. */
+/** Resolves with the first violated limit, or with undefined when `over` aborts. `before` is the usage at the start. */
 export async function watchDisk(gauges: Gauges, before: Usage, over: AbortSignal): Promise<Breach | undefined> {
   let usage = before;
   let walkedAt = performance.now();
@@ -36,7 +42,7 @@ export async function watchDisk(gauges: Gauges, before: Usage, over: AbortSignal
   let leftBytes = usage.freeBytes;
   // This sum stays the same while only the visible files of this workspace change.
   let level = usage.diskBytes + usage.usedBytes;
-  while (await sleep(LOOK_MS, true, { signal: over }).catch(() => false)) {
+  while (await sleep(POLL_MS, true, { signal: over }).catch(() => false)) {
     const { diskBytes, diskFiles } = await gauges.disk();
     const mayBeOver = usage.diskBytes - diskBytes > leftBytes || usage.diskFiles - diskFiles > usage.freeFiles;
     if (diskBytes >= 0 && !mayBeOver && performance.now() - walkedAt < WALK_MS) continue;

@@ -41,7 +41,7 @@ describeWithEngine('a workspace on disk', () => {
     ['many files', ''],
     ['files in folders that it has closed', `fs.chmodSync(name, 0); fs.chmodSync('d' + n, 0)`],
     ['files that it has deleted', 'fs.unlinkSync(name)'],
-  ])('stops a command that writes %s, and takes back the excess', async (_name, opened) => {
+  ])('stops a command that writes %s, and truncates the excess', async (_name, opened) => {
     const workspace = await kit.open();
     await sh(workspace, 'head -c 150000000 /dev/zero > older; sleep 0.1');
     expect(await refusalOf(sh(workspace, '', { argv: writer(opened) }))).toBe('disk_full workspace');
@@ -50,7 +50,7 @@ describeWithEngine('a workspace on disk', () => {
     await workspace.clear();
   });
 
-  it('stops a command that makes names without end, and runs none until they are gone', async () => {
+  it('stops a command that creates too many entries, and runs no other until they are removed', async () => {
     const workspace = await kit.open();
     const links = `fs.mkdirSync('d'); fs.writeFileSync('f', '');
       for (let n = 0; n < 20_000; n++) fs.linkSync('f', 'd/' + n);

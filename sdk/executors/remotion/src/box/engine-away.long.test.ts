@@ -21,7 +21,7 @@ describeWithEngine('an engine that goes away and comes back', () => {
     };
   });
 
-  it('fails no command that runs, and says that output is missing', async () => {
+  it('fails no running command, and marks its output as incomplete', async () => {
     const workspace = await kit.open();
     let isAway: Promise<void> | undefined;
     const ran = await sh(workspace, 'echo first; sleep 2; echo lost; sleep 3; echo last; exit 5', {
@@ -37,7 +37,7 @@ describeWithEngine('an engine that goes away and comes back', () => {
     expect((await workspace.look('package.json')).exists).toBe(true);
   });
 
-  it('keeps ops waiting until it is proven again', async () => {
+  it('keeps ops waiting until it has passed the probe again', async () => {
     const workspace = await kit.open();
     const startedSoFar = await watchStarts();
     await gate.goAway();

@@ -1,13 +1,13 @@
-/** A socket before a real engine. It can go away, hang, or cut the connections that are open. */
+/** Proxies a real engine's socket, so that a test can make the engine hang or become unavailable. */
 import { rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 
-/** What happens to connections. */
+/** Controls what happens to the proxied connections. */
 export interface EngineGate {
   readonly path: string;
   /** Cuts all connections and refuses new ones. */
   goAway(): Promise<void>;
-  /** Takes everything and answers nothing, also on open connections. */
+  /** Accepts connections but forwards nothing, even on those that are already open. */
   hang(): void;
   comeBack(): Promise<void>;
   close(): Promise<void>;

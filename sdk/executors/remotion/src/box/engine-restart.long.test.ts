@@ -69,7 +69,7 @@ describeWithEngine('an engine that ends and starts again', () => {
     expect(await refusalOf(sh(workspace, 'ls'))).toBe('container_unavailable');
   });
 
-  it('keeps the offer for half a minute, then it is withdrawn until the engine is proven again', async () => {
+  it('stays offered for half a minute, and is then withdrawn until it passes the probe again', async () => {
     const before = kit.said.length;
     await gate.goAway();
     await sleep(20_000);

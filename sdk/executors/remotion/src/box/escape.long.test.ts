@@ -36,7 +36,7 @@ describeWithEngine('a project that uses up', () => {
     ['the processor', 'for n in 1 2 3 4 5 6 7 8; do while true; do :; done & done; wait', 'timeout', 5],
     ['the log, with ten gigabytes', `head -c ${10 * GIB} /dev/zero`, 'timeout', 15],
     ['the log, with both outputs', 'yes >&2 & yes', 'timeout', 10],
-  ])('%s is contained, and its neighbour works on', async (_name, script, end, timeoutSec) => {
+  ])('%s is contained, and another session keeps working', async (_name, script, end, timeoutSec) => {
     const session = kit.session();
     const workspace = await kit.open(session);
     const memoryBefore = process.memoryUsage().rss;

@@ -1,6 +1,6 @@
 /**
- * Runs in a guard process once the executor has ended, however that happened, and removes the containers of its commands.
- * The guard waits for the executor's whole life, so it loads no client library.
+ * Removes the containers of the executor's commands from a guard process, once the executor has ended for any reason.
+ * It loads no client library, because the guard stays in memory for the executor's whole life.
  */
 import { request } from 'node:http';
 

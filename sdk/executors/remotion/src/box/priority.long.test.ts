@@ -8,7 +8,7 @@ import { describeWithEngine, openBoxKit, sh, testDocker } from './box.test-kit.j
 afterEach(() => vi.restoreAllMocks());
 
 describeWithEngine('--priority lowest on an engine that reports to be rootless under systemd', () => {
-  it("puts a command's container into the top slice, but neither the keeper nor the probe", async () => {
+  it("puts a command's container into the top slice, but not the volume container or the probe", async () => {
     const info = await testDocker().info();
     vi.spyOn(Docker.prototype, 'info').mockResolvedValue({
       ...info,

@@ -1,10 +1,12 @@
 /**
- * Keeps an engine that has passed the probe.
+ * Finds a container engine, probes it, and monitors it. "Proven" means that an engine has passed the probe.
  *
- * Order of events: an engine is found → what dead executors left is removed → the runtime image is there → the probe
- * proves the engine and tells the image's layout → the box is offered. Then the engine's stream of events is read. When it ends, the engine has ended or
- * starts again, so everything is proven anew. Ops wait for that. An engine that stays away loses the offer.
- * So does one whose disk is full (engine-space.ts), but it stays proven, so that workspaces can still be removed.
+ * Once an engine is found, the leftovers of dead executors are removed and the runtime image is looked up. The probe
+ * then checks the sandbox and detects the image's layout, and the sandbox is offered. When the engine's event stream
+ * ends, the engine has stopped or is restarting, so these steps are repeated while ops wait.
+ *
+ * The offer is withdrawn if the engine stays unavailable. It is also withdrawn if the engine's disk is full
+ * (engine-space.ts), but that engine stays proven, so that workspaces can still be removed.
  */
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -20,17 +22,17 @@ import type { ImageInspectInfo } from 'dockerode';
 import { commandLimits } from '../core/command-limits.js';
 import { commandSlice } from '../core/command-slice.js';
 import { announcedDigest } from '../core/image-digest.js';
-import { judgeImage, LANDMARKS, type Landmarks, missingImage } from '../core/image-layout.js';
+import { MARKER_PATHS, type MarkerPaths, missingImage, validateImage } from '../core/image-layout.js';
 import type { Quota } from './agent/protocol.js';
 import type { BoxOptions, Containment } from './box.js';
 import { EngineSpace } from './engine-space.js';
 
-/** An engine may be away this long before the offer is withdrawn. An op waits somewhat longer. */
+/** How long an engine may be unavailable before the offer is withdrawn. An op waits somewhat longer. */
 const AWAY_MS = 30_000;
 const OP_WAITS_MS = 45_000;
 const AGAIN_MS = 500;
-/** An engine or an image that is missing is looked for again after this time. */
-const LOOK_MS = 15_000;
+/** How often to check again for a missing engine or image. */
+const POLL_MS = 15_000;
 /** The delay after a failed probe doubles between these limits, because the probe costs seconds. */
 const FIRST_PROBE_DELAY_MS = 15_000;
 const MAX_PROBE_DELAY_MS = 300_000;
@@ -42,13 +44,13 @@ export interface Proven {
   readonly removals: Removals;
   /** Id of the runtime image. */
   readonly image: string;
-  readonly landmarks: Landmarks;
+  readonly landmarks: MarkerPaths;
   readonly quota: Quota;
   readonly memoryBytes: number;
   readonly processes: number;
   readonly cores: number;
   readonly builtinSeccomp: boolean;
-  /** The keeper and the probe stay in the engine's default slice, because they have short time limits. */
+  /** The systemd slice of commands. The volume container and the probe use the default, as their timeouts are short. */
   readonly commandSlice: string | undefined;
 }
 
@@ -60,7 +62,7 @@ interface Passed {
   readonly space: EngineSpace;
 }
 
-/** The engine of this computer, if it has one that holds. */
+/** Tracks this host's container engine, and whether it has passed the probe. */
 export class Proof {
   readonly #closed = new AbortController();
   readonly #removals = new Map<string, Removals>();
@@ -68,25 +70,30 @@ export class Proof {
   #waiting = new Set<() => void>();
   #reported = '';
   #reason = 'the container engine was not looked for yet';
-  #looking: Promise<void> = Promise.resolve();
+  #monitoring: Promise<void> = Promise.resolve();
   /** Whether the latest attempt got as far as the probe. */
   #hasProbed = false;
   #probeDelayMs = FIRST_PROBE_DELAY_MS;
 
-  /** `onFound` runs before anything is offered, and also if nothing will be: volumes take space on the disk. */
+  /**
+   * `onFound` runs for each engine found, before the probe and whatever its result, so that leftover volumes are freed.
+   */
   constructor(
     private readonly options: BoxOptions,
     private readonly onFound: (found: Pick<Proven, 'engine' | 'removals'>, signal: AbortSignal) => Promise<void>,
   ) {}
 
-  /** Resolves with the first result. */
+  /** Starts monitoring, and resolves after the first check. */
   start(): Promise<void> {
     return new Promise((resolve) => {
-      this.#looking = this.#look(resolve);
+      this.#monitoring = this.#monitor(resolve);
     });
   }
 
-  /** The engine, as soon as it is proven. @throws TaskError `container_unavailable`, or the reason of `signal` */
+  /**
+   * Waits until an engine has passed the probe.
+   * @throws TaskError `container_unavailable`, or the reason of `signal`
+   */
   async when(signal: AbortSignal): Promise<Proven> {
     const late = AbortSignal.any([signal, this.#closed.signal, AbortSignal.timeout(OP_WAITS_MS)]);
     while (this.#proven === undefined) {
@@ -105,25 +112,25 @@ export class Proof {
     return this.#proven;
   }
 
-  /** Stops looking. */
+  /** Stops monitoring the engine. */
   async close(): Promise<void> {
     this.#closed.abort();
-    await this.#looking;
+    await this.#monitoring;
     await Promise.all([...this.#removals.values()].map((removals) => removals.close()));
   }
 
-  async #look(onFirst: () => void): Promise<void> {
+  async #monitor(onFirst: () => void): Promise<void> {
     const { signal } = this.#closed;
-    let patientUntil = 0;
+    let graceUntil = 0;
     while (!signal.aborted) {
       const result = await this.#prove().catch((error: Error) => `the container engine failed: ${error.message}`);
       if (signal.aborted) break;
       if (typeof result === 'string') {
         this.#reason = result;
-        const isPatient = performance.now() < patientUntil;
-        if (!isPatient) this.#report({ container: 'none', containerReason: result });
+        const isInGracePeriod = performance.now() < graceUntil;
+        if (!isInGracePeriod) this.#report({ container: 'none', containerReason: result });
         onFirst();
-        await this.#sleep(isPatient ? AGAIN_MS : this.#takeRetryDelayMs(), signal);
+        await this.#sleep(isInGracePeriod ? AGAIN_MS : this.#takeRetryDelayMs(), signal);
         continue;
       }
       const { proven, events } = result;
@@ -136,13 +143,13 @@ export class Proof {
       changed.abort();
       this.#proven = undefined;
       this.#reason = 'the container engine is unreachable';
-      patientUntil = performance.now() + AWAY_MS;
+      graceUntil = performance.now() + AWAY_MS;
     }
     onFirst();
   }
 
   #takeRetryDelayMs(): number {
-    if (!this.#hasProbed) return LOOK_MS;
+    if (!this.#hasProbed) return POLL_MS;
     const delayMs = this.#probeDelayMs;
     this.#probeDelayMs = Math.min(2 * delayMs, MAX_PROBE_DELAY_MS);
     return delayMs;
@@ -202,12 +209,12 @@ export class Proof {
     if (unfit !== undefined) return unfit;
     const hasOpenSession = async (): Promise<boolean> => (await this.options.hasOpenSession?.()) === true;
     const space = new EngineSpace(found.localRootDir, reserveBytes, hasOpenSession);
-    // It is opened before the probe, so no end of the engine goes unnoticed.
+    // Open the event stream before the probe, so that a restart of the engine cannot go unnoticed.
     const events = await this.#events(engine);
     try {
       this.#hasProbed = true;
       const problem =
-        (await this.#probe(proven, found.container, landmarks)) ?? judgeImage(image, landmarks, pairing).problem;
+        (await this.#probe(proven, found.container, landmarks)) ?? validateImage(image, landmarks, pairing).problem;
       if (problem !== undefined) throw new Error(problem);
     } catch (error) {
       events.destroy();
@@ -215,17 +222,17 @@ export class Proof {
       return (await space.shortage()) ?? (error as Error).message;
     }
     const { container, containerMode } = found;
-    const { caveat } = judgeImage(image, landmarks, pairing);
+    const { caveat } = validateImage(image, landmarks, pairing);
     const offer = { container, containerMode, runtimeImageDigest: announcedDigest(image, known) };
     const containment = { ...offer, ...(caveat !== undefined && { containerCaveat: caveat }) };
     return { proven, containment, events, space };
   }
 
-  /** Adds the landmarks of the image to `landmarks`. */
+  /** Runs the probe, and adds the marker paths that the image has to `markerPaths`. */
   #probe(proven: Proven, container: FoundEngine['container'], landmarks: Set<string>): Promise<string | undefined> {
     const allowsUserNamespaces = container === 'podman';
     const plan = { ...proven, allowsUserNamespaces, labels: labels('probe', 60) };
-    const looksFor = { paths: LANDMARKS, onFound: (path: string) => void landmarks.add(path) };
+    const looksFor = { paths: MARKER_PATHS, onFound: (path: string) => void landmarks.add(path) };
     return probe(proven, { ...plan, needs: ['sleep', 'cp'], looksFor }, this.#closed.signal);
   }
 
@@ -239,17 +246,19 @@ export class Proof {
     }
   }
 
-  /** Tells when a name of an image changes its meaning. It ends with the engine. */
+  /**
+   * Opens a stream of the events that can change which image a name refers to. The stream ends when the engine stops.
+   */
   async #events(engine: Engine): Promise<Readable> {
     const filters = { type: ['image' as const], event: ['tag', 'untag', 'delete'] };
     const events = await engine.once((abortSignal) => engine.docker.getEvents({ filters, abortSignal }), {
       signal: this.#closed.signal,
     });
-    // An error is an end too. Whoever reads it later is told.
+    // Keep an error from crashing the process. The code that reads the stream later still receives it.
     return (events as Readable).on('error', () => undefined);
   }
 
-  /** Returns when the engine has ended or the name of the runtime image means another one. */
+  /** Returns when the engine has stopped, or when the runtime image's name no longer refers to the probed image. */
   async #untilChanged({ engine, image }: Proven, events: Readable): Promise<void> {
     const { signal } = this.#closed;
     const stop = (): void => void events.destroy();

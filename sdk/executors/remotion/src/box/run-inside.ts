@@ -4,7 +4,11 @@ import { outputs } from '@reelhost/containers/output';
 
 const MAX_OUTPUT = 1_000;
 
-/** It may run twice. @returns the start of its standard output @throws TaskError `container_unavailable` */
+/**
+ * Runs a program, possibly more than once, because the call is retried.
+ * @returns the start of its standard output
+ * @throws TaskError `container_unavailable`
+ */
 export async function runInside(
   engine: Engine,
   container: string,

@@ -67,7 +67,7 @@ describeWithEngine('the files of a workspace', () => {
     expect((await read(workspace, 'note')).toString()).toBe('old');
   });
 
-  it('are seen by commands, and the other way round', async () => {
+  it('are visible to commands, and files that commands write are visible to ops', async () => {
     await write(workspace, 'from-host', 'host');
     const { stdout } = await sh(workspace, 'cat from-host; echo box > from-box; mkdir -p folder/inner');
     expect(stdout).toBe('host');
@@ -115,12 +115,12 @@ describeWithEngine('the files of a workspace', () => {
     '.reelhost-tmp/a',
     7,
     null,
-  ])('have no path %j', async (path) => {
+  ])('reject the path %j', async (path) => {
     expect(await refusalOf(workspace.look(path))).toBe('invalid_path');
     expect(await refusalOf(workspace.remove(path))).toBe('invalid_path');
   });
 
-  it('are refused by name when something else is there', async () => {
+  it('are refused with an error if the path has another kind of entry', async () => {
     await write(workspace, 'file', 'x');
     expect(await refusalOf(workspace.source('missing'))).toBe('not_found');
     expect(await refusalOf(workspace.source('node_modules'))).toBe('invalid_path');

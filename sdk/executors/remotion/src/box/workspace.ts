@@ -1,4 +1,4 @@
-/** The files of a session in the volume of its keeper container, as ops use them. The agent there does the work. */
+/** Implements the file operations of a workspace, by sending requests to the agent in its volume container. */
 import { randomBytes } from 'node:crypto';
 import { TaskError } from '@reelhost/sdk';
 import type { IncomingFile, OutgoingFile, TargetFile } from '@reelhost/session-ops/session/session-files';
@@ -9,22 +9,22 @@ import { AgentRefusal, type Answered } from './agent/link.js';
 import { type AgentOps, MAX_BODY_BYTES, TEMPORARY_FOLDER } from './agent/protocol.js';
 import type { Command, CommandEnd, Entry, Workspace } from './box.js';
 
-/** Our own refusals. Those of the file system keep their codes, which the ops know. */
+/** The agent's own error codes, which become the op's error code unchanged. The others come from the file system. */
 const OP_CODES: ReadonlySet<string> = new Set(['invalid_path', 'output_too_large']);
 
-/** What a workspace needs. */
+/** The sandbox operations on which a workspace is built. */
 export interface WorkspaceBox {
   readonly dialect: Dialect;
-  imageHas(landmark: string): Promise<boolean>;
-  /** Asks the agent. */
+  imageHas(markerPath: string): Promise<boolean>;
+  /** Sends a request to the agent. */
   ask<K extends keyof AgentOps>(op: K, args: AgentOps[K]['ask'], body?: Buffer): Promise<Answered<K>>;
   run(command: Command): Promise<CommandEnd>;
-  /** Processes of commands that run now. */
+  /** Counts the processes of the running commands. */
   processes(): Promise<number>;
   destroy(): Promise<void>;
 }
 
-/** The workspace as one op sees it. */
+/** Builds the workspace object for one op. */
 export function workspace(box: WorkspaceBox): Workspace {
   const { ask } = box;
   const at = async <T>(path: unknown, work: (names: string[]) => Promise<T>): Promise<T> => {
@@ -110,7 +110,7 @@ export function workspace(box: WorkspaceBox): Workspace {
     async room() {
       const { freeBytes, freeFiles } = await ask('room', {});
       if (freeFiles <= 0) throw new TaskError('disk_full', 'the workspace has too many files and folders');
-      // The agent keeps each write out of the disk's reserve.
+      // Report no disk limit here, because the agent checks each write against the disk's reserve.
       return { quotaBytes: Math.max(0, freeBytes), diskBytes: async () => Number.POSITIVE_INFINITY };
     },
     clear: () => box.destroy(),

@@ -1,4 +1,4 @@
-/** The memory and processes of one command. ReelBolt's engine sizes renders for the limits of its desktop runner. */
+/** Chooses a command's memory and process limits. ReelBolt's engine sizes renders for its desktop runner's limits. */
 import type { Pairing } from './image-layout.js';
 
 export interface CommandLimits {
@@ -16,7 +16,7 @@ const PAIRED_MEMORY_SHARE = 0.8;
 /** The limit counts threads, and the bundler, each tab of the browser and ffmpeg size their thread pools by the CPUs. */
 const PROCESSES_PER_CPU = 64;
 
-/** `machine` is the container engine's. A command sees all of its CPUs. Its memory is 0 if it is unknown. */
+/** Returns a command's limits. `machine` is the engine's, whose CPUs a command all sees. Its memory is 0 if unknown. */
 export function commandLimits(
   configured: ConfiguredLimits,
   pairing: Pairing,

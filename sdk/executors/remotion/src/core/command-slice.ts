@@ -11,9 +11,9 @@ interface EngineReport {
 }
 
 /**
- * A container's low CPU weight counts only among its siblings, and in the top slice of the user's systemd those are the
- * owner's programs. On a rootful engine that name would take the container out of its administrator's limits, and the
- * cgroupfs driver would read it as a path.
+ * Chooses the systemd slice of a command. A container's low CPU weight counts only among its siblings, and in the top
+ * slice of the user's systemd those are the owner's programs. On a rootful engine that slice would take the container
+ * out of its administrator's limits, and the cgroupfs driver would read the name as a path.
  * @returns undefined for the engine's default
  */
 export function commandSlice(priority: CpuPriority | undefined, engine: EngineReport): string | undefined {

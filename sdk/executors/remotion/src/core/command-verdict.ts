@@ -1,13 +1,13 @@
 /**
- * Why a command in the box failed: for want of memory, of room on a disk, or of shared memory. The kernel tells the first.
- * A program that met a full disk may have tidied up, so its own words count too. A project that lies there only misleads
- * itself.
+ * Decides whether a command failed for lack of memory, disk space or shared memory. The kernel reports a lack of
+ * memory. A program that hit a full disk may have deleted its files, so its output counts as evidence too. A project
+ * that prints false errors only misleads itself.
  */
 
 /** What is known of a command that ended by itself. */
 export interface CommandFacts {
   readonly exitCode: number;
-  /** The kernel killed one of its processes. */
+  /** Whether the kernel killed one of its processes for lack of memory. */
   readonly ranOutOfMemory: boolean;
   readonly saysNoSpace: boolean;
   readonly saysNoSharedMemory: boolean;
@@ -16,17 +16,17 @@ export interface CommandFacts {
   readonly freeFiles: number;
 }
 
-/** An error of the op. `reason` goes into its details. The message of a `memory_limit` follows the words that say so. */
+/** An op's error. `reason` goes into its details. A `memory_limit` message gets a prefix that says "out of memory". */
 export interface CommandProblem {
   readonly code: 'memory_limit' | 'disk_full';
   readonly reason: 'memory' | 'shared_memory' | 'workspace' | 'workspace_or_tmp';
   readonly message: string;
 }
 
-/** 128 + SIGBUS: a page of shared memory could not be had. 128 + SIGXFSZ: a file met its limit. */
+/** The exit codes for SIGBUS, when shared memory runs out, and for SIGXFSZ, when a file reaches its size limit. */
 const BUS_ERROR = 135;
 const FILE_TOO_LARGE = 153;
-/** Less than this is no room. */
+/** A workspace with less free space than this counts as full. */
 const PAGE_BYTES = 4_096;
 
 export const WORKSPACE_FULL: CommandProblem = {
@@ -35,7 +35,7 @@ export const WORKSPACE_FULL: CommandProblem = {
   message: 'the workspace is full; remove files that are no longer needed',
 };
 
-/** @returns undefined when the exit code says enough */
+/** Returns the resource that a failed command ran out of, or undefined if it succeeded or none did. */
 export function commandProblem(facts: CommandFacts): CommandProblem | undefined {
   const { exitCode, freeBytes, freeFiles } = facts;
   if (exitCode === 0) return undefined;
@@ -55,26 +55,26 @@ export function commandProblem(facts: CommandFacts): CommandProblem | undefined 
   return undefined;
 }
 
-/** Enough for a line that was cut in two. */
+/** How many characters of earlier output are searched again, to match a line that is split across two chunks. */
 const CARRIED = 300;
 const MAX_READ = 64 * 1024 ** 2;
 /**
- * Errors as Node and other programs print them. A compiler shows lines of the project, and those may name the same
- * errors: then the op must answer with the compiler's output.
+ * These patterns match errors only in the form that Node and other programs print. A compiler quotes source lines,
+ * which may name the same errors, and the op must then return the compiler's output.
  */
 const NO_SPACE =
   /ENOSPC: no space left on device, \w|: no space left on device(?: \([^\n)]{1,20}\))?\s*$|\bkind: StorageFull\b/im;
 const NO_SHARED_MEMORY =
   /: No space left on device(?<=\/dev\/shm[^\n]{0,230})|\bBus error(?: \(core dumped\))?\s*$|\bsignal "?SIGBUS\b/m;
 
-/** Reads what a command says about room. */
+/** Scans a command's output for errors about disk space and shared memory. */
 export class SpaceHints {
   saysNoSpace = false;
   saysNoSharedMemory = false;
   #carried = '';
   #read = 0;
 
-  /** The next output, one character per byte. */
+  /** Scans the next piece of output, decoded with one character per byte. */
   add(text: string): void {
     if (this.#read > MAX_READ) return;
     this.#read += text.length;

@@ -1,5 +1,6 @@
 /**
- * Engine clients disagree on a few words of the workspace ops. The template that a session names tells which one speaks.
+ * Detects the dialect of a session from the template that it names. Engine clients differ in a few details of the
+ * workspace ops.
  *
  * - `reelbolt`: ReelBolt's engine. It expects its own file names, and spellings that its runner accepts.
  * - `released`: `@reelhost/engine`. Up to 0.2.0 it hands `directory` and `invalid_path` to its callers unchanged.
@@ -7,7 +8,7 @@
  */
 export type Dialect = 'reelbolt' | 'released' | 'plain';
 
-/** `spec` is that of the job. */
+/** Returns the dialect of the client that sent a job with this `spec`. */
 export function dialectOf(spec: unknown): Dialect {
   const { template } = Object(spec) as Record<string, unknown>;
   const { name } = Object(template) as Record<string, unknown>;
@@ -19,8 +20,8 @@ export function dialectOf(spec: unknown): Dialect {
 const MAX_COMMAND_SEC = 21_600;
 
 /**
- * The arguments of an op of ReelBolt's engine in our spelling. Its agents write them, and a refusal can end their
- * workflow. The result is checked like any other arguments.
+ * Converts the op arguments of ReelBolt's engine to the form that we accept. Its agents write them, and an error can
+ * end their workflow. The result is validated like any other arguments.
  */
 export function respelled(op: string, args: unknown): unknown {
   if (typeof args !== 'object' || args === null) return args;

@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { checkExec, checkRender } from './exec-allow-list.js';
 
-const judge = (line: string | readonly string[]): string => {
+const validate = (line: string | readonly string[]): string => {
   const [command = '', ...args] = typeof line === 'string' ? line.split(' ') : line;
   const verdict = checkExec(command, args);
   return 'code' in verdict ? verdict.code : verdict.argv.join(' ');
 };
 
 describe('a workspace session may run', () => {
-  it('the commands of the document and no others [RB-REM-04]', () => {
+  it('the documented commands and no others [RB-REM-04]', () => {
     for (const name of ['build', 'render', 'typecheck', 'compositions', 'lint']) {
-      expect(judge(`npm run ${name}`)).toBe(`npm run ${name}`);
+      expect(validate(`npm run ${name}`)).toBe(`npm run ${name}`);
     }
     for (const name of ['render', 'still', 'compositions']) {
-      expect(judge(`npx remotion ${name}`)).toMatch(`node_modules/.bin/remotion ${name}`);
+      expect(validate(`npx remotion ${name}`)).toMatch(`node_modules/.bin/remotion ${name}`);
     }
     // The message names all that is allowed.
     const refusal = checkExec('npm', ['install']);
@@ -46,7 +46,7 @@ describe('a workspace session may run', () => {
     ['npm run build -- --log=verbose', 'npm run build -- --log=verbose'],
     ['npm run render -- Main --frames=0-9', 'npm run render -- Main --frames=0-9'],
   ])('%s', (line, argv) => {
-    expect(judge(line)).toBe(argv.startsWith('npm') ? argv : `node_modules/.bin/remotion ${argv}`);
+    expect(validate(line)).toBe(argv.startsWith('npm') ? argv : `node_modules/.bin/remotion ${argv}`);
   });
 });
 
@@ -94,7 +94,7 @@ describe('a workspace session may not run [RB-REM-04] [RB-REM-12]', () => {
     ['npx', 'remotion', 'render', 'Main', '--props={"a":1}\u0000'],
     ['npx', 'remotion', 'render', ...Array.from({ length: 257 }, () => 'a')],
     ['npx', 'remotion', 'render', 'a'.repeat(70_000)],
-  ])('%s', (line) => expect(judge(line)).toBe('exec_not_allowed'));
+  ])('%s', (line) => expect(validate(line)).toBe('exec_not_allowed'));
 
   it.each([
     'npx remotion render Main /etc/cron.d/a',
@@ -111,7 +111,7 @@ describe('a workspace session may not run [RB-REM-04] [RB-REM-12]', () => {
     'npx remotion render Main --browser-executable /usr/bin/id',
     'npx remotion render Main /workspace/../etc/a',
     'npx remotion render Main /workspaces/a',
-  ])('%s, because it names a path outside', (line) => expect(judge(line)).toBe('invalid_path'));
+  ])('%s, because it names a path outside', (line) => expect(validate(line)).toBe('invalid_path'));
 });
 
 describe('a render', () => {

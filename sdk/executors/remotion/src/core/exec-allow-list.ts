@@ -1,8 +1,8 @@
 /**
  * Decides from the text alone which commands a workspace session may run (Remotion workspace ops, exec allowlist).
  *
- * This refuses mistakes and tricks early. It isolates nothing, because `npm run build` runs a script that the project
- * wrote. The container is the wall.
+ * The check rejects mistakes and tricks early. It provides no isolation, because `npm run build` runs a script that the
+ * project wrote. The container is the security boundary.
  */
 import { LAYOUT_CHECK } from './image-layout.js';
 import { type Argument, fileProblem, type Refusal, readArguments, refuse } from './remotion-arguments.js';
@@ -15,7 +15,9 @@ const REMOTION_COMMANDS: readonly string[] = ['render', 'still', 'compositions']
 const LAYOUT_CHECK_ARGUMENT = /^--[a-z][a-z-]{0,30}=[\w.,-]{1,200}$/;
 const MAX_LAYOUT_CHECK_ARGUMENTS = 8;
 
-/** The program that `npx remotion` finds. Where it is missing, npx would ask a registry and wait for a minute. */
+/**
+ * The program behind `npx remotion`. It is run directly, because if it is missing, npx waits a minute for a registry.
+ */
 const REMOTION = 'node_modules/.bin/remotion';
 
 /** A command that may run. */
@@ -30,7 +32,7 @@ export interface Allowed {
   readonly needs?: string;
 }
 
-/** Judges a command of the op `exec`. */
+/** Validates a command of the op `exec`. */
 export function checkExec(command: string, args: readonly string[]): Allowed | Refusal {
   const [first, name = '', ...rest] = args;
   if (command === 'npm' && first === 'run' && NPM_SCRIPTS.includes(name)) return checkScript(name, rest);
@@ -61,7 +63,10 @@ function checkLayoutCheck(args: readonly string[]): Allowed | Refusal {
   return { argv: ['node', LAYOUT_CHECK, ...args], needs: LAYOUT_CHECK };
 }
 
-/** A silent render would look stalled. The flag for the log also overrides the project's configuration. */
+/**
+ * Builds a render command that prints progress, because a silent render would look stalled. The `--log` flag also
+ * overrides the project's configuration.
+ */
 function renderWithProgress(read: readonly Argument[]): Allowed {
   const isQuiet = ({ flag, value }: Argument): boolean =>
     flag === 'quiet' || flag === 'q' || (flag === 'log' && value === 'error');
@@ -75,12 +80,12 @@ function textsOf(read: readonly Argument[]): string[] {
   return read.flatMap(({ texts }) => texts);
 }
 
-/** Where renders go. It is Remotion's own choice. */
+/** The folder for renders, which is also Remotion's default. */
 const OUTPUT_FOLDER = 'out';
 /** Flags that say where the result goes. */
 const OUTPUT_FLAGS: readonly string[] = ['output', 'sequence', 'separate-audio-to'];
 
-/** Judges the arguments of the op `render`. `output` is the file that it makes. */
+/** Validates the arguments of the op `render`. In the result, `output` is the file that the render writes. */
 export function checkRender(
   composition: string,
   outputName: string,

@@ -1,7 +1,7 @@
 /**
- * The digest that a runner announces for the image `name`. Only a registry's digest is the same in every image store: an
- * id is the configuration's digest in Docker's classic store and the manifest's in containerd's. One image can have
- * several registry digests, in any order, so the name decides.
+ * Chooses the digest that a runner announces for the image `name`. Only a registry's digest is the same in every image
+ * store: an id is the configuration's digest in Docker's classic store and the manifest's in containerd's. One image
+ * can have several registry digests, in any order, so the one for the repository in `name` is preferred.
  */
 export function announcedDigest(
   name: string,

@@ -1,15 +1,15 @@
-/** Where a runtime image keeps its project and its packages, and which images a host may use. */
+/** Describes where a runtime image keeps its project and its packages, and decides which images a host may use. */
 import type { Dialect } from './dialect.js';
 
 /** The folders of one kind of image. */
 export interface ImageLayout {
-  /** A new workspace begins as a copy of it. */
+  /** The folder that each new workspace is copied from. */
   readonly template: string;
-  /** Never copied: a workspace has one link for each package. */
+  /** The folder of the packages. A workspace has a link to each package instead of a copy. */
   readonly packages: string;
 }
 
-/** What `reelhost runtime build` makes. */
+/** The layout of the image that `reelhost runtime build` makes. */
 export const OWN_LAYOUT: ImageLayout = { template: '/opt/reelhost/workspace', packages: '/opt/reelhost/node_modules' };
 /** ReelBolt's image (upstream commit 655af9d2). */
 export const REELBOLT_LAYOUT: ImageLayout = {
@@ -23,25 +23,29 @@ export const LAYOUT_CHECK = `${REELBOLT_LAYOUT.template}/reelbolt/check-layout.m
 export const REELBOLT_IMAGE = 'ghcr.io/reelbolt/reelbolt-sandbox-runtime';
 
 /** The paths that tell images apart. */
-export const LANDMARKS: readonly string[] = [OWN_LAYOUT.template, REELBOLT_LAYOUT.packages, LAYOUT_CHECK];
+export const MARKER_PATHS: readonly string[] = [OWN_LAYOUT.template, REELBOLT_LAYOUT.packages, LAYOUT_CHECK];
 
-/** The landmarks that an image has. */
-export type Landmarks = ReadonlySet<string>;
+/** The marker paths that an image has. */
+export type MarkerPaths = ReadonlySet<string>;
 
-/** An image that is built on ReelBolt's has both layouts. Then the session's dialect decides. */
-export function layoutFor(found: Landmarks, dialect: Dialect): ImageLayout {
+/** Chooses a session's layout. An image that is built on ReelBolt's has both layouts, and then the dialect decides. */
+export function layoutFor(found: MarkerPaths, dialect: Dialect): ImageLayout {
   const prefersOwn = dialect !== 'reelbolt' && found.has(OWN_LAYOUT.template);
   return found.has(REELBOLT_LAYOUT.packages) && !prefersOwn ? REELBOLT_LAYOUT : OWN_LAYOUT;
 }
 
-/** `no`: the host is not paired with a ReelBolt platform. Otherwise, whether its owner allows our image. */
+/** Whether the host is paired with a ReelBolt platform, and if so, whether its owner allows our own image. */
 export type Pairing = 'no' | 'needs_their_image' | 'allows_own_image';
 
 export const USE_THEIR_IMAGE = `pull ${REELBOLT_IMAGE} and name it with --image in args of the executor`;
 const LACKS = "lacks packages and fonts that ReelBolt's agents use";
 
-/** `problem`: nothing is offered. `caveat`: it is, with a drawback. */
-export function judgeImage(name: string, found: Landmarks, pairing: Pairing): { problem?: string; caveat?: string } {
+/** Validates an image. With a `problem` nothing is offered, and with a `caveat` the image is offered with a warning. */
+export function validateImage(
+  name: string,
+  found: MarkerPaths,
+  pairing: Pairing,
+): { problem?: string; caveat?: string } {
   if (found.has(REELBOLT_LAYOUT.packages)) return {};
   if (!found.has(OWN_LAYOUT.template))
     return { problem: `the runtime image lacks both ${OWN_LAYOUT.template} and ${REELBOLT_LAYOUT.packages}` };
@@ -52,7 +56,7 @@ export function judgeImage(name: string, found: Landmarks, pairing: Pairing): { 
   };
 }
 
-/** Why nothing is offered without the image `name`. */
+/** Returns the message for a missing runtime image, with the fix. */
 export function missingImage(name: string, pairing: Pairing): string {
   const isPulled = name.includes('/') || name.includes('@');
   const otherwise = isPulled ? 'pull it' : 'make it with "reelhost runtime build"';

@@ -1,11 +1,11 @@
-/** Decides which files of a `hydrate` are brought, and whether they can lie beside each other. */
+/** Decides which files a `hydrate` downloads, and checks that their paths do not conflict. */
 import { readWorkspacePath } from '@reelhost/sdk/workspace-path';
 import { allowingDash } from './workspace-names.js';
 
-/** Lower than any character of a path, so that a folder's files come right after its own name in order. */
+/** Sorts before every character of a path, so that a folder's files come directly after the folder's own name. */
 const SEPARATOR = '\0';
 
-/** One entry for each file, or why the paths do not fit together. Of `a/b` and `./a//b` the last one counts. */
+/** Returns one entry per file, or why the paths are invalid. Of equal paths, like `a/b` and `./a//b`, the last wins. */
 export function readManifest<File extends { readonly path: string }>(manifest: readonly File[]): File[] | string {
   const byName = new Map<string, File>();
   for (const file of manifest) {

@@ -9,7 +9,7 @@ import { REELBOLT_WORKSPACE } from './image-layout.js';
 const MAX_ARGUMENT = 65_536;
 const MAX_ARGUMENTS = 256;
 
-/** A refusal with its code and a sentence. */
+/** Why a command or an argument is rejected. */
 export interface Refusal {
   readonly code: 'exec_not_allowed' | 'invalid_path';
   readonly message: string;
@@ -20,24 +20,26 @@ export interface Argument {
   /** Without dashes. Undefined for a word. */
   readonly flag: string | undefined;
   readonly value: string | undefined;
-  /** What the program gets. */
+  /** The arguments that are passed to the program. */
   readonly texts: readonly string[];
 }
 
-/** ReelBolt's engine sends it with every render. Remotion has no such option, and finds its browser without it. */
+/**
+ * A flag that ReelBolt's engine sends with every render. Remotion has no such option, and finds its browser without it.
+ */
 const IGNORED_FLAG = 'chromium-executable';
-/** Their values are never files. */
+/** The flags whose values are never paths. */
 const TEXT_FLAGS: ReadonlySet<string> = new Set(['metadata', 'user-agent', 'public-path']);
-/** Flags whose next argument is a word, not their value. Others count as taking one, which only the op `render` notices. */
+/** The flags that take no value. All others are assumed to take one, which matters only to the op `render`. */
 const SWITCHES: ReadonlySet<string> = new Set(['quiet', 'q', 'muted', 'overwrite', 'sequence']);
 const JSON_TEXT = /^\s*['"]?[{[]/;
-/** Absolute, a home folder, a drive, a URL, or through a parent folder. */
+/** Matches a path that is absolute, starts at a home folder or a drive, is a URL, or contains `..`. */
 const OUTSIDE = /^[/\\~]|^[a-z]:[/\\]|^file:|^[a-z]{1,16}:\/\/|(?:^|[/\\])\.\.(?:[/\\]|$)/i;
 
 /** Makes a refusal of an argument or a command. */
 export const refuse = (message: string): Refusal => ({ code: 'exec_not_allowed', message });
 
-/** Judges arguments, and keeps their order. */
+/** Parses and validates arguments, and keeps their order. */
 export function readArguments(args: readonly string[]): readonly Argument[] | Refusal {
   if (args.length > MAX_ARGUMENTS) return refuse(`a command has at most ${MAX_ARGUMENTS} arguments`);
   if (args.some((text) => text.length > MAX_ARGUMENT))
@@ -62,13 +64,15 @@ export function readArguments(args: readonly string[]): readonly Argument[] | Re
   return read;
 }
 
-/** Not every session has its workspace where ReelBolt's agents believe it is. */
+/**
+ * Makes a path under `/workspace` relative. ReelBolt's agents assume that mount point, but not every session has it.
+ */
 function relative(path: string): string {
   const isInside = path === REELBOLT_WORKSPACE || path.startsWith(`${REELBOLT_WORKSPACE}/`);
   return isInside ? `.${path.slice(REELBOLT_WORKSPACE.length)}` : path;
 }
 
-/** Why a path may not be used. */
+/** Returns why a path may not be used, or undefined if it may. */
 export function fileProblem(path: string): Refusal | undefined {
   const problem = workspacePathProblem(path);
   return problem && { code: 'invalid_path', message: `${JSON.stringify(path.slice(0, 200))}: ${problem.message}` };

@@ -10,14 +10,14 @@ it('reads stages and frames, also from half lines', () => {
   expect(progress.feed('Encoded 60/60\n')).toEqual({ stage: 'encode', percent: 95, detail: 'frame 60 of 60' });
 });
 
-it('never falls, and takes a repeated line for no progress', () => {
+it('never decreases, and does not count a repeated line as progress', () => {
   const progress = new RenderProgress();
   progress.feed('Rendered 60/60\n');
   expect(progress.feed('Bundling 1%\n')?.percent).toBe(80);
   expect(progress.feed('Bundling 1%\n')).toBeUndefined();
 });
 
-it('stays small and calm when a project prints what it likes', () => {
+it('stays bounded whatever a project prints', () => {
   const progress = new RenderProgress();
   for (let count = 0; count < 1_000; count += 1) progress.feed('9'.repeat(10_000));
   expect(progress.feed('\nRendered 5/0\n')?.percent).toBe(80);
@@ -25,7 +25,7 @@ it('stays small and calm when a project prints what it likes', () => {
   expect(progress.feed(`Rendered 1/2, time remaining: ${'a'.repeat(500)}\n`)).toBeUndefined();
 });
 
-it('leaves the error that stands between the lines of progress', () => {
+it('keeps an error that is printed between progress lines', () => {
   const printed = 'Bundling 100%\nRendered 4/60, time remaining: 27s\n\nError: title is not defined\n at Main.tsx:2';
   expect(withoutProgress(printed)).toBe('Error: title is not defined\n at Main.tsx:2');
 });

@@ -1,17 +1,17 @@
 /**
- * Reads the progress of a render from what Remotion prints. The project can print the same lines, so they are a claim:
- * nothing depends on them, their length is bounded, and progress never falls.
+ * Reads the progress of a render from what Remotion prints. The project can print the same lines, so they are
+ * untrusted: their length is bounded, and the reported progress never decreases.
  */
 
-/** Remotion's lines when no terminal is there. */
+/** Matches the progress lines that Remotion prints without a terminal. */
 const LINE = /^(?:Bundling (\d{1,3})%|(Rendered|Encoded) (\d{1,9})\/(\d{1,9})(?:, time remaining: [^\r\n]{0,40})?)$/;
-/** Longer lines are none of Remotion's. */
+/** A longer line cannot be one of Remotion's progress lines. */
 const MAX_LINE = 200;
 
 /** The part of the whole that each stage takes, in percent: from, to. */
 const SHARES = { bundle: [0, 10], render: [10, 80], encode: [80, 95] } as const;
 
-/** Progress in the words of the protocol. */
+/** A progress report, with the protocol's field names. */
 export interface RenderReport {
   readonly stage: 'bundle' | 'render' | 'encode';
   readonly percent: number;
@@ -26,7 +26,7 @@ export function withoutProgress(text: string): string {
     .join('\n');
 }
 
-/** Reads a stream piece by piece. */
+/** Parses a render's output for progress, piece by piece. */
 export class RenderProgress {
   #rest = '';
   #percent = 0;
@@ -37,7 +37,7 @@ export class RenderProgress {
   feed(text: string): RenderReport | undefined {
     const lines = (this.#rest + text).split(/[\r\n]+/);
     const rest = lines.pop() ?? '';
-    // The end of a line that is too long looks like no line of Remotion either.
+    // Keep one character beyond the limit, so that an overlong line is still rejected when its end arrives.
     this.#rest = rest.length > MAX_LINE ? rest.slice(0, MAX_LINE + 1) : rest;
     let found: RenderReport | undefined;
     for (const line of lines) found = this.#read(line) ?? found;

@@ -1,12 +1,18 @@
-/** Names that a gateway chooses for a workspace session. */
+/** Validates the names that a gateway chooses for a workspace session. */
 import { fileProblem } from './remotion-arguments.js';
 
-/** Media sessions refuse a leading dash, which ffmpeg would read as an option. File ops pass no name to a program. */
+/**
+ * Prefixes `./` to a path with a leading dash, so that it passes the path check. That check rejects such names because
+ * ffmpeg would read them as options, but file ops pass no name to a program.
+ */
 export function allowingDash(path: unknown): unknown {
   return typeof path === 'string' && path.startsWith('-') ? `./${path}` : path;
 }
 
-/** The image has one template, so these fields select nothing. The protocol still refuses any that looks like a host path. */
+/**
+ * Returns an error if a name in the spec looks like a host path. The protocol requires this check, although the image
+ * has only one template and these fields select nothing.
+ */
 export function specProblem(spec: unknown): string | undefined {
   const { template, executionId } = Object(spec) as Record<string, unknown>;
   const { name, version } = Object(template) as Record<string, unknown>;

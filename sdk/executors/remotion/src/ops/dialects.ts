@@ -1,9 +1,9 @@
-/** Lets each engine client use its own words in the ops; see core/dialect.ts. */
+/** Adapts the ops to the dialect of each engine client; see core/dialect.ts. */
 import { TaskError } from '@reelhost/sdk';
 import { respelled } from '../core/dialect.js';
 import type { WorkspaceOp } from './services.js';
 
-/** The op `name` as the client of a session expects it. */
+/** Wraps the op `name`, so that it accepts the arguments and throws the errors that the session's client expects. */
 export function inDialect(name: string, op: WorkspaceOp): WorkspaceOp {
   return async (args, run) => {
     const { dialect } = run.files;

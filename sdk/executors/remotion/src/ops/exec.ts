@@ -1,4 +1,4 @@
-/** The op `exec`: runs a command of the allow-list in a container of its own. */
+/** Implements the op `exec`, which runs a command from the allow-list in a container of its own. */
 
 import { OutputEnds } from '@reelhost/containers/output-ends';
 import { awakeClock } from '@reelhost/daemon/internal';
@@ -17,9 +17,15 @@ import type { WorkspaceOp } from './services.js';
  * times as much, and both streams must fit into one message of 4 MiB.
  */
 export const OUTPUT_BYTES = 256 * 1024;
-/** Of all streams together. The SDK cuts a message at 4,000 characters, and drops details over 16 KiB. */
+/**
+ * The bytes of output, over all streams, in an error. The SDK cuts a message at 4,000 characters, and drops details
+ * over 16 KiB.
+ */
 const ERROR_OUTPUT_BYTES = { message: 3_000, details: 14_000 };
-/** At the op's time limit the broker answers by itself, without the output. So the command is stopped this much earlier. */
+/**
+ * How long before the op's timeout the command is stopped. At the timeout the broker replies itself, without the
+ * output.
+ */
 const ANSWER_MS = 2_000;
 
 const execArgs = z.object({
@@ -68,7 +74,7 @@ export const exec: WorkspaceOp = async (args, run) => {
   return { exitCode, stdout: printed, stderr: stderr.text(), durationMs, ...(truncated ? { truncated } : {}) };
 };
 
-/** The protocol has one code for whatever is not on the allow-list. */
+/** Parses the op's arguments. Malformed ones are `exec_not_allowed` too, because the protocol has only that code. */
 function readExec(args: unknown): z.infer<typeof execArgs> {
   try {
     return parseArgs(execArgs, args);
@@ -81,7 +87,7 @@ function notAllowed(why: string): TaskError {
   return new TaskError('exec_not_allowed', `${ENGINE_PHRASES.refusedCommand}: ${why}`);
 }
 
-/** Adds what a stopped command wrote to its error. Only the message reaches a gateway. */
+/** Adds a stopped command's output to its error's details, and to its message, because only that reaches a gateway. */
 export function withOutput(error: unknown, streams: Readonly<Record<string, OutputEnds>>): unknown {
   if (!(error instanceof TaskError)) return error;
   const used = Object.entries(streams).filter(([, stream]) => stream.total > 0);

@@ -1,4 +1,4 @@
-/** The ops on files of the workspace: `writeFile`, `readFile`, `listFiles`, `deletePath`, `status`. */
+/** Implements the workspace ops `writeFile`, `readFile`, `listFiles`, `deletePath` and `status`. */
 import { createHash } from 'node:crypto';
 import { TaskError } from '@reelhost/sdk';
 import { writeWhole } from '@reelhost/session-ops/internal';
@@ -18,7 +18,7 @@ const pathArgs = z.object({ path: z.string() });
 export const writeFile: WorkspaceOp = async (args, run) => {
   const { path, content, encoding } = parseArgs(writeArgs, args);
   const bytes = Buffer.from(content, encoding ?? 'utf8');
-  // Node decodes what it can and drops the rest without a word.
+  // Validate base64 here, because Node silently drops what it cannot decode.
   if (encoding === 'base64' && (content.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(content)))
     throw new TaskError('invalid_args', 'args.content: expected base64');
   await writeWhole(await run.files.target(path), bytes);
@@ -29,7 +29,7 @@ export const writeFile: WorkspaceOp = async (args, run) => {
 export const readFile: WorkspaceOp = async (args, run) => ({ ...(await read(args, run)), truncated: false });
 
 /**
- * {path?, depth?} → {entries: [{path, kind, bytes}]} by path, without a depth all that lies below.
+ * {path?, depth?} → {entries: [{path, kind, bytes}]}, sorted by path. Without a depth it lists all levels.
  * @throws TaskError not_found, and output_too_large when the answer does not fit
  */
 export const listFiles: WorkspaceOp = async (args, run) => {
@@ -44,7 +44,7 @@ export const listFiles: WorkspaceOp = async (args, run) => {
   return { entries };
 };
 
-/** {path} → {deleted}: whether there was something. A folder goes with everything in it. */
+/** {path} → {deleted}, which is false if the path did not exist. A folder is deleted with everything in it. */
 export const deletePath: WorkspaceOp = async (args, run) => ({
   deleted: await run.files.remove(parseArgs(pathArgs, args).path),
 });

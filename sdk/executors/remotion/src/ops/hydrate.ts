@@ -1,4 +1,4 @@
-/** The op `hydrate`: brings a workspace back from the engine's journal. */
+/** Implements the op `hydrate`, which restores a workspace's files from the engine client's journal. */
 import { createHash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { TaskError } from '@reelhost/sdk';
@@ -8,9 +8,9 @@ import { z } from 'zod';
 import { readManifest } from '../core/manifest.js';
 import type { WorkspaceOp, WorkspaceRun } from './services.js';
 
-/** Files that are brought at the same time. */
+/** The number of files that are downloaded concurrently. */
 const AT_ONCE = 8;
-/** What is read at once to compare a file. */
+/** The block size for reading an existing file to compare its hash. */
 const BLOCK_BYTES = 1 << 20;
 
 const hydrateArgs = z.object({
@@ -24,8 +24,8 @@ const hydrateArgs = z.object({
 });
 
 /**
- * {manifest: [{path, sha256, url}]} → {restored, skipped}. Each file appears when it is whole and has its digest. After
- * a failure the same op can run again, and then brings only what is missing.
+ * {manifest: [{path, sha256, url}]} → {restored, skipped}. Each file appears only when it is complete and matches its
+ * digest. After a failure the same op can run again, and then downloads only what is missing.
  * @throws TaskError invalid_path, stage_failed, file_too_large, disk_full
  */
 export const hydrate: WorkspaceOp = async (args, run) => {
@@ -33,9 +33,9 @@ export const hydrate: WorkspaceOp = async (args, run) => {
   if (typeof manifest === 'string') throw new TaskError('invalid_path', manifest);
   const failure = new AbortController();
   const signal = AbortSignal.any([run.signal, failure.signal]);
-  // Each transfer listens several times. Node would warn of a leak.
+  // Each transfer adds several listeners to the signal, so Node would warn of a leak.
   setMaxListeners(0, signal);
-  // Asking for the room removes partial files, so it is asked once, before any begins.
+  // Call `room` once, before any download begins, because it also removes partial files.
   const room = await run.files.room();
   const files = { ...run.files, room: async () => room };
   const each: WorkspaceRun = { ...run, files, signal, progress: () => undefined };
@@ -74,7 +74,7 @@ async function isThere(
   { files, services }: WorkspaceRun,
 ): Promise<boolean> {
   const { exists, bytes } = await files.look(path);
-  // A file with holes may claim any size, and reading them would take hours.
+  // Do not hash a file that is larger than the quota. A sparse file can have any size, and could take hours to read.
   if (!exists || bytes > services.sessionQuotaBytes) return false;
   const file = await (await files.source(path)).open();
   try {

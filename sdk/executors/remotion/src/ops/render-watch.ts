@@ -6,7 +6,7 @@ import type { Allowed } from '../core/exec-allow-list.js';
 import { RenderProgress } from '../core/render-progress.js';
 import type { WorkspaceRun } from './services.js';
 
-/** Progress is reported this often at most. */
+/** The minimum time between two progress reports. */
 const REPORT_MS = 250;
 
 /** Runs a command, and watches it if it is a render. @throws TaskError `timeout` without progress, and what `run` throws */
@@ -26,7 +26,7 @@ export async function runWatched(
       new TaskError('timeout', `the render made no progress for ${stallSec} s; ${where}`, { retryable: true }),
     );
   };
-  // A script that has printed no progress may never do so, and still work.
+  // For a script, start the stall timer only at its first progress line, because a healthy script may never print one.
   let cancelWatch = shown === 'possible' ? undefined : awakeClock.after(stallSec * 1_000, onStall);
   let reportedAt = Number.NEGATIVE_INFINITY;
   try {

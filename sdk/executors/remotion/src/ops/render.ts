@@ -1,8 +1,8 @@
 /**
- * The op `render`: renders a composition in a container of its own and publishes the result.
+ * Implements the op `render`, which renders a composition in a container of its own and publishes the result.
  *
- * A render that makes no progress for a while is stopped with everything it started. A browser that does not start gets
- * a second try, because that often helps.
+ * A render that makes no progress for a while is stopped with everything it started. If the browser does not start, the
+ * render is retried once, because that often helps.
  */
 
 import { OutputEnds } from '@reelhost/containers/output-ends';
@@ -20,9 +20,9 @@ import type { WorkspaceOp, WorkspaceRun } from './services.js';
 
 /** Largest render (Presigned URLs, default size caps). */
 const MAX_RENDER_BYTES = 2 * 1024 ** 3;
-/** What an error message carries of the output, in characters. */
+/** How many characters of the output an error message includes. */
 const MESSAGE_LENGTH = 3_000;
-/** The share of the whole that rendering takes; the rest is for publishing. */
+/** The progress percentage at which rendering ends and publishing begins. */
 const RENDERED_PERCENT = 95;
 /** What Remotion says about a browser that does not answer. */
 const NO_BROWSER =
@@ -45,9 +45,9 @@ export const render: WorkspaceOp = async (args, run) => {
   const { compositionId, args: flags, putUrl, outputName } = parseArgs(renderArgs, args);
   const verdict = checkRender(compositionId, outputName, flags ?? []);
   if ('code' in verdict) throw new TaskError(verdict.code, verdict.message);
-  // A folder of this name is refused, because it would go with everything in it.
+  // Reject a folder at the output path first, because the removal below would delete everything in it.
   await run.files.target(verdict.output);
-  // An old result must not pass for the new one.
+  // Remove an old result, so that it cannot be mistaken for the new one.
   await run.files.remove(verdict.output);
   let tried = await attempt(verdict, run);
   if (tried.lacksBrowser) tried = await attempt(verdict, run);
@@ -78,7 +78,7 @@ async function attempt(command: Allowed, run: WorkspaceRun): Promise<Attempt> {
     const text = withoutProgress(output.text()).trim();
     return { end, output: text, lacksBrowser: end.exitCode !== 0 && NO_BROWSER.test(text) };
   } catch (error) {
-    // The output of a stalled render is only its progress.
+    // Add no output to a timeout, because a stalled render has printed only its progress.
     throw error instanceof TaskError && error.code === 'timeout' ? error : withOutput(error, { output });
   }
 }

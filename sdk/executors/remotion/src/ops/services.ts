@@ -1,4 +1,4 @@
-/** What the ops of a workspace session need besides the services of every session executor. */
+/** Declares what the ops of a workspace session need besides the services of every session executor. */
 import type { Op, OpRun, Services } from '@reelhost/session-ops/ops/op';
 import type { BoxSession, Workspace } from '../box/box.js';
 
@@ -10,10 +10,10 @@ export interface WorkspaceOwnServices extends Pick<Services, 'diskReserveBytes'>
   readonly stallSec: number;
 }
 
-/** All services of its ops. */
+/** All the services that workspace ops can use. */
 export type WorkspaceServices = Services & WorkspaceOwnServices;
 
-/** What an op gets. Its files are the workspace that `openFiles` opened. */
+/** The context of a running op. Its `files` is the workspace that `openFiles` opened. */
 export type WorkspaceRun = OpRun<WorkspaceServices> & { readonly files: Workspace };
 
 /** An op on a workspace. */

@@ -1,8 +1,8 @@
 /**
  * Builds the runtime image and tries it before any executor uses it.
  *
- * Order of events: the base is imported if there is a folder for it → the recipe is built → the box is proven with the
- * new image → one frame is rendered in it → the image gets its name. So a build that fails leaves the old image in use.
+ * It imports the base if a folder is given, builds the recipe, runs the probe with the new image, and renders one
+ * frame. Only then does the image get its name, so a failed build leaves the old image in use.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,9 +16,9 @@ import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import type { BoxOptions, Containment } from '../box/box.js';
 import { openBoxes } from '../box/boxes.js';
 
-/** The recipe lies beside `dist/` and `src/`. */
+/** The folder with the image's build files, beside `dist/` and `src/`. */
 const RECIPE = fileURLToPath(new URL('../../runtime-image', import.meta.url));
-/** One frame of the template. */
+/** The command that renders one frame of the template. */
 const STILL = ['node_modules/.bin/remotion', 'still', 'Main', 'out/still.png'];
 const STILL_SEC = 300;
 
@@ -28,15 +28,15 @@ export interface BuildOrder {
   readonly image: string;
   /** A folder with a root file system. It takes the place of a base image from a registry. */
   readonly folder: string | undefined;
-  /** The base image. Undefined: that of the recipe. */
+  /** The base image. Default: the recipe's. */
   readonly base: string | undefined;
-  /** The version of Remotion. Undefined: that of the recipe. */
+  /** The version of Remotion. Default: the recipe's. */
   readonly remotion: string | undefined;
-  /** Shows what happens now. */
+  /** Prints a line of progress. */
   say(line: string): void;
 }
 
-/** The repository and the tag of an image's name, and the base that is made for it. A port is no tag. */
+/** Splits an image's name into repository and tag, and derives the name of its imported base. A port is not a tag. */
 export function readImageName(name: string): { readonly repo: string; readonly tag: string; readonly base: string } {
   const [, repo = name, tag = 'latest'] = /^(.+):([^:/]+)$/.exec(name) ?? [];
   return { repo, tag, base: `${repo}-base` };
@@ -71,7 +71,7 @@ export async function buildRuntime(found: FoundEngine, order: BuildOrder, box: B
       )?.Id;
     const [old, made] = [await idOf(order.image), await idOf(candidate)];
     await docker.getImage(candidate).tag({ repo: name.repo, tag: name.tag });
-    // Sessions that still use the old one keep it.
+    // Ignore a failed removal, because the engine keeps an old image that sessions still use.
     if (old !== undefined && old !== made)
       await docker
         .getImage(old)
@@ -83,7 +83,7 @@ export async function buildRuntime(found: FoundEngine, order: BuildOrder, box: B
   }
 }
 
-/** The limits of the box in which the image is tried. */
+/** The settings of the container sandbox in which the image is tested. */
 export type BoxSettings = Omit<BoxOptions, 'image' | 'log' | 'onContainment'>;
 
 async function tryImage(image: string, settings: BoxSettings): Promise<void> {
@@ -121,14 +121,14 @@ async function withFolder(
 ): Promise<void> {
   const { execa } = await import('execa');
   const tar = execa('tar', ['-C', folder, '--numeric-owner', '--no-xattrs', '-c', '.'], {
-    // Apple's tar packs extended attributes, which Docker refuses, and `._` files.
+    // Stop Apple's tar from packing `._` files. `--no-xattrs` omits its extended attributes, which Docker refuses.
     env: { COPYFILE_DISABLE: '1' },
     stdio: ['ignore', 'pipe', 'inherit'],
     buffer: false,
     cleanup: false,
     reject: false,
   });
-  // execa discards output that nobody reads at once.
+  // Pipe tar's output immediately, because execa discards output that has no reader.
   const answers = (await send(tar.stdout.pipe(new PassThrough()))) as Readable;
   for await (const line of createInterface({ input: answers })) {
     const { stream, error } = JSON.parse(line) as { stream?: string; error?: string };

@@ -21,7 +21,7 @@ it.each([
   [['biuld'], 'Allowed choices are build, show, remove.'],
   [['build', 'now'], 'too many arguments'],
   [['show', '--color'], "unknown option '--color'"],
-])('the wrong command line %j gets its mistake and the way to the help', async (argv, mistake) => {
+])('the invalid command line %j prints its error and points to the help', async (argv, mistake) => {
   expect(await runRuntime(argv)).toBe(2);
   expect(said).toMatch(/^reelhost: .+\n\(see: reelhost runtime --help\)\n$/);
   expect(said).toContain(mistake);
@@ -54,7 +54,7 @@ describeWithEngine('with a real engine', () => {
     expect(said).toContain('removed 0 images');
   });
 
-  it('nobody accepts the license by accident', async () => {
+  it('nothing is built unless the license is accepted', async () => {
     expect(await run('build')).toBe(2);
     expect(said).toContain('https://www.remotion.dev/license');
     expect(await run('show')).toBe(78);

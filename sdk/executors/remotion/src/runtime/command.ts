@@ -1,4 +1,4 @@
-/** `reelhost runtime build|show|remove`: the image in which workspace sessions run. */
+/** Implements `reelhost runtime build|show|remove`, which manage the image in which workspace sessions run. */
 import { createInterface } from 'node:readline/promises';
 import { refused, statusOf } from '@reelhost/containers/engine';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
@@ -118,7 +118,7 @@ async function show({ engine, container }: FoundEngine, _values: Values, { image
   return ExitCode.done;
 }
 
-/** Removes what runs in the image and what ended sessions left, then the image. What a running executor uses stays. */
+/** Removes the image, its containers and the volumes of ended sessions. It refuses while an executor uses the image. */
 async function remove({ engine }: FoundEngine, _values: Values, { image }: Settings): Promise<number> {
   const { docker } = engine;
   const label = [LABEL.kind];

@@ -1,9 +1,8 @@
 /**
- * The agent that reads and writes the files of one workspace. It is the only program of its container, and the project
- * cannot reach it. The host sends its source at the start, so it always has the version of the host. Its argument is the
- * quota.
+ * Reads and writes the files of one workspace. This agent runs in the volume container, where the project cannot reach
+ * it. The host sends its source on each start, so both have the same version. Its argument is the quota.
  *
- * It follows no link of the project (folders.ts), takes regular files only and never waits for one.
+ * It follows no link that the project made (folders.ts), and opens only regular files, without blocking.
  */
 import {
   type BigIntStats,
@@ -38,7 +37,9 @@ import { type AgentOps, FILES_GONE, frame, type Look, type Names, type Quota, TE
 import { Ledger } from './quota.js';
 import { copyTemplate, packagePath } from './template.js';
 
-/** A file that is written begins with this name in the root. An op may not name it. */
+/**
+ * Matches the temporary name, in the workspace's root, of a file that is being written. An op may not use such a name.
+ */
 const PART = /^\.part-[0-9a-f]{18}$/;
 const MAX_ENTRIES = 20_000;
 const MAX_LIST_BYTES = 3 * 1024 ** 2;
@@ -71,7 +72,10 @@ function lookIn(folder: number, name: string): Look {
   return { kind: 'file', bytes: Number(stats.size), state: stateOf(stats) };
 }
 
-/** A link to a package is listed as what it leads to, but not entered: packages have more entries than a listing. */
+/**
+ * Returns the kind and size to list for a link. A link to a package is listed as its target but is not entered, because
+ * packages have more entries than a listing may hold.
+ */
 function lookThrough(path: string): Pick<Look, 'bytes'> & { readonly kind: string } {
   try {
     return aboveReadable(path.split('/'), lookIn);
@@ -91,13 +95,13 @@ function list(names: Names, depth: number): Buffer {
       throw new Refusal('output_too_large', 'the listing is too long; list a folder further down, or fewer levels');
   };
   const visit = (folder: number, prefix: string, left: number): void => {
-    // Names are bytes here: one that is not UTF-8 is listed, though no path can name it.
+    // Read names as bytes, so that one that is not UTF-8 is still listed, although no path can name it.
     for (const name of readdirSync(inside(folder, '.'), 'buffer')) {
       const real = Buffer.concat([Buffer.from(inside(folder, '')), name]);
       const stats = lstatSync(real, { throwIfNoEntry: false });
       if (stats === undefined) continue;
       const path = prefix + name.toString();
-      // An op that was stopped may have left it. A later op removes it.
+      // Hide temporary files, which a stopped op may have left. A later op removes them.
       if (PART.test(path) || path === TEMPORARY_FOLDER) continue;
       if (stats.isFile()) add(path, 'file', stats.size);
       else if (stats.isSymbolicLink()) {
@@ -110,7 +114,7 @@ function list(names: Names, depth: number): Buffer {
         try {
           opened(real, FOLDER, (next) => visit(next, `${path}/`, left - 1));
         } catch (error) {
-          // Somebody removed or closed it meanwhile.
+          // Ignore file system errors, because the folder may have been removed or made unreadable meanwhile.
           if (error instanceof Refusal) throw error;
         }
       }
@@ -133,7 +137,7 @@ type Answer<K extends keyof AgentOps> = AgentOps[K]['answer'] | Buffer;
 type Ops = {
   readonly [K in keyof AgentOps]: (ask: AgentOps[K]['ask'], body: Buffer) => Answer<K> | Promise<Answer<K>>;
 };
-/** The answers. A buffer is the body of an answer. */
+/** The handler of each request. A returned buffer becomes the body of the response. */
 const OPS: Ops = {
   look: ({ names }) =>
     names.length === 0
@@ -171,7 +175,7 @@ const OPS: Ops = {
         renameSync(partPath(part), inside(folder, name));
       } catch (error) {
         if (codeOf(error) === 'EISDIR') throw invalid('it is a folder');
-        // The answer to an earlier request may have been lost.
+        // A missing source is fine if an earlier request renamed it and its response was lost.
         if (codeOf(error) !== 'ENOENT') throw error;
         if (!lookIn(folder, name).state.startsWith(`${file}:`))
           throw new Refusal('changed', 'the file was removed while it was written');
@@ -181,7 +185,7 @@ const OPS: Ops = {
   drop: ({ part }) => unlessMissing({}, () => unlinkSync(partPath(part)) ?? {}),
   list: ({ names, depth }) => list(names, depth),
   remove: async ({ names }) => {
-    // The folder above must stay open while its entry is removed.
+    // Keep the parent folder open while its entry is removed, because the entry's path uses that descriptor.
     const open = unlessMissing(undefined, () =>
       inFolder(names.slice(0, -1), false, (folder) => openSync(inside(folder, '.'), FOLDER)),
     );
@@ -216,7 +220,7 @@ const OPS: Ops = {
 
 let hasSeenFiles = false;
 
-/** A keeper also starts on a volume that was emptied while it was stopped. Nothing may read or write that volume. */
+/** Rejects a volume that was emptied while its container was stopped. The container would still start on it. */
 function requireFiles(): void {
   hasSeenFiles ||= readdirSync(ROOT).length > 0;
   if (!hasSeenFiles) throw new Refusal(FILES_GONE, 'the volume is empty');
@@ -237,7 +241,7 @@ async function answer(head: Buffer, body: Buffer): Promise<void> {
   for (const piece of frame(Buffer.from(JSON.stringify(said)), content)) process.stdout.write(piece);
 }
 
-/** Reads exactly as many bytes as are asked for. */
+/** Reads stdin in pieces of exactly the size that is passed to `next`. */
 async function* pieces(): AsyncGenerator<Buffer, void, number> {
   let held: Buffer[] = [];
   let have = 0;

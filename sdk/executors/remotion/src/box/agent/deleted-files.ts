@@ -1,6 +1,6 @@
 /**
- * Runs beside a command, in its container, and prints the bytes of the workspace's files that are deleted but still open.
- * They take space, and no walk finds them.
+ * Runs beside a command, in its container, and prints the total size of the workspace's files that are deleted but
+ * still open. They take space, although a walk of the folders does not find them.
  */
 import { readdirSync, statSync } from 'node:fs';
 

@@ -1,6 +1,6 @@
 /**
- * How the agent reaches an entry of the workspace. The project may have left anything there, and one of its processes may
- * still run. So each folder is opened through the one before, and no link is followed.
+ * Opens the entries of a workspace safely for the agent. The project may have left anything there, and one of its
+ * processes may still run. Each folder is therefore opened through its parent's descriptor, and no link is followed.
  */
 import { closeSync, constants, lstatSync, mkdirSync, openSync } from 'node:fs';
 import type { Names } from './protocol.js';
@@ -8,7 +8,7 @@ import type { Names } from './protocol.js';
 export const ROOT = '/ws';
 export const FOLDER = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 
-/** An answer with a code of our own, or of the file system. */
+/** An error that the agent sends to the host, with one of our codes or one of the file system's. */
 export class Refusal extends Error {
   constructor(
     readonly code: string,
@@ -23,12 +23,12 @@ export const codeOf = (error: unknown): string => String((error as NodeJS.ErrnoE
 export const isName = (name: string | undefined): name is string =>
   name !== undefined && name !== '' && name !== '.' && name !== '..' && !name.includes('/');
 
-/** The path of an entry of an open folder. It leads there whatever happens to the folder's name. */
+/** Returns the path of an entry in an open folder. The path stays valid even if the folder is renamed or replaced. */
 export function inside(folder: number, name: string): string {
   return `/proc/self/fd/${folder}/${name}`;
 }
 
-/** Calls `work` with a file or folder that is open meanwhile. */
+/** Opens a file or folder, passes its descriptor to `work`, and closes it. */
 export function opened<T>(path: string | Buffer, flags: number, work: (descriptor: number) => T): T {
   const descriptor = openSync(path, flags, 0o644);
   try {
@@ -75,14 +75,14 @@ function makeFolder(path: string): void {
   }
 }
 
-/** Calls `work` with the open folder above an entry, and the name of the entry. */
+/** Calls `work` with the descriptor of an entry's parent folder, and the entry's name. */
 export function above<T>(names: Names, make: boolean, work: (folder: number, name: string) => T): T {
   const name = names.at(-1);
   if (!isName(name)) throw invalid('it is the workspace itself');
   return inFolder(names.slice(0, -1), make, (folder) => work(folder, name));
 }
 
-/** What `work` gives, or `otherwise` where something on the way is missing. */
+/** Returns the result of `work`, or `otherwise` if it fails with ENOENT. */
 export function unlessMissing<T>(otherwise: T, work: () => T): T {
   try {
     return work();

@@ -1,7 +1,7 @@
 /**
- * The host's end of the connection to an agent. It starts the agent in the keeper container when it is needed, and again
- * when the engine or the agent was away. It also restarts a keeper that has stopped, as all do when their engine restarts.
- * Every request may be sent twice (see protocol.ts).
+ * Connects the host to a workspace's agent. It starts the agent in the volume container on demand, and again after the
+ * engine or the agent was unavailable. It also restarts a stopped volume container, because an engine restart stops
+ * them all. Every request may be sent twice (see protocol.ts).
  */
 import type { Duplex } from 'node:stream';
 import { type Engine, EngineAway, statusOf } from '@reelhost/containers/engine';
@@ -19,14 +19,14 @@ import {
 } from './protocol.js';
 import { agentCommand } from './source.js';
 
-/** Removing a large tree takes longest. */
+/** The timeout of one request. It must allow for removing a large tree, which takes longest. */
 const ANSWER_MS = 60_000;
 const NOTHING = Buffer.alloc(0);
 
 /** An answer with its body. */
 export type Answered<K extends keyof AgentOps> = AgentOps[K]['answer'] & { readonly body: Buffer };
 
-/** A refusal of the agent: a code of the file system, or one of our own. */
+/** An error from the agent, with one of our codes or one of the file system's. */
 export class AgentRefusal extends Error {
   override readonly name = 'AgentRefusal';
   constructor(
@@ -48,10 +48,10 @@ interface Connection {
   end(error: Error): void;
 }
 
-/** Asks the agent of one workspace. */
+/** Sends requests to the agent of one workspace. */
 export class AgentLink {
   #connection: Promise<Connection> | undefined;
-  #keeperRestarts = 0;
+  #containerRestarts = 0;
 
   constructor(
     private readonly engine: Engine,
@@ -59,12 +59,15 @@ export class AgentLink {
     private readonly quota: Quota,
   ) {}
 
-  /** How often a request has found the keeper stopped. */
+  /** How often a request has found the volume container stopped. */
   get keeperRestarts(): number {
-    return this.#keeperRestarts;
+    return this.#containerRestarts;
   }
 
-  /** @throws AgentRefusal, or TaskError `container_unavailable` when the workspace is lost or the engine stays away */
+  /**
+   * Sends a request and returns its response.
+   * @throws AgentRefusal, or TaskError `container_unavailable` if the workspace is lost or the engine stays unavailable
+   */
   async ask<K extends keyof AgentOps>(
     op: K,
     ask: AgentOps[K]['ask'],
@@ -105,9 +108,10 @@ export class AgentLink {
 
   async #open(onEnd: () => void): Promise<Connection> {
     const stream = await this.#start().catch(async (error: unknown) => {
-      // Engines refuse this in different words when the keeper is gone or does not run.
+      // Treat any error response as a possibly stopped or missing container, because engines word those errors
+      // differently.
       if (statusOf(error) === undefined) throw error;
-      await this.#restartKeeper();
+      await this.#restartContainer();
       return this.#start();
     });
     const waiting: Waiting[] = [];
@@ -125,16 +129,19 @@ export class AgentLink {
     return connection;
   }
 
-  /** Does nothing if the keeper runs. It never creates one, because the engine would replace a missing volume. */
-  async #restartKeeper(): Promise<void> {
-    const keeper = this.engine.docker.getContainer(this.keeper);
+  /**
+   * Starts the volume container if it has stopped. It never creates one, because the engine would then replace a
+   * missing volume with an empty one.
+   */
+  async #restartContainer(): Promise<void> {
+    const container = this.engine.docker.getContainer(this.keeper);
     try {
-      const { State, Config } = await keeper.inspect();
+      const { State, Config } = await container.inspect();
       if (State.Running) return;
       // Nothing flushes the volume, so a power failure may have truncated files that an op has reported as written.
       if (isFromEarlierBoot({ Labels: Config.Labels, State: State.Status })) throw lost('the host has rebooted');
-      this.#keeperRestarts += 1;
-      await keeper.start();
+      this.#containerRestarts += 1;
+      await container.start();
     } catch (error) {
       if (statusOf(error) === 404) throw lost('its container or its volume was removed');
       // 304: an earlier request has started it meanwhile.

@@ -1,20 +1,20 @@
 /**
- * What the host and the agent in a workspace say to each other. The host asks, the agent answers in the same order.
+ * Defines the messages between the host and a workspace's agent. The agent answers requests in the order received.
  *
- * A frame is two lengths (big endian, 32 bits), a JSON head and a body. No request depends on an earlier one, so each
- * may be sent again when the connection or the agent was lost.
+ * A frame has two lengths (big endian, 32 bits), a JSON head and a body. No request depends on the state of a
+ * connection, so each may be sent again after the connection or the agent was lost.
  */
 import type { ImageLayout } from '../../core/image-layout.js';
 
 /** Names from the root of the workspace to an entry. Never empty, `.` or `..`, and without a slash. */
 export type Names = readonly string[];
 
-/** What lies at a path. */
+/** The result of inspecting a path. */
 export interface Look {
   readonly kind: 'file' | 'folder' | 'missing';
   /** Size of a file, else 0. */
   readonly bytes: number;
-  /** Changes with each write to the file. */
+  /** A fingerprint that changes with each write to the file. */
   readonly state: string;
 }
 
@@ -32,9 +32,9 @@ export interface Quota {
   readonly reserveBytes: number;
 }
 
-/** What is free on the disk of the workspace. Others use it too. */
+/** The free bytes and inodes on the workspace's disk, which other programs use too. */
 export interface Disk {
-  /** Without the reserve, so it may be negative. */
+  /** The free bytes minus the reserve, so it may be negative. */
   readonly diskBytes: number;
   readonly diskFiles: number;
 }
@@ -45,33 +45,33 @@ export interface Usage extends Disk {
   /** What is left of the quota. Negative when it is exceeded. */
   readonly freeBytes: number;
   readonly freeFiles: number;
-  /** The clock of the file system, UTC milliseconds. The engine may run in a virtual machine. */
+  /** The time of the measurement in UTC milliseconds, by the agent's clock. The engine may run in a virtual machine. */
   readonly atMs: number;
 }
 
-/** All requests with their answers. Bodies are in brackets. */
+/** The agent's requests and their responses. */
 export interface AgentOps {
   look: { ask: { names: Names }; answer: Look };
-  /** [the bytes that were read]. `state` must be that of the file now. */
+  /** Returns file content in the response's body. Fails unless `state` is still the file's current one. */
   read: { ask: { names: Names; state: string; position: number; length: number }; answer: object };
   /** Makes the folders above a file that will be written. */
   prepare: { ask: { names: Names }; answer: Look };
-  /** [the bytes to write]. Writes into a file without a name of its own; position 0 begins it. `file` is its number. */
+  /** Writes the request's body to the temporary file `part`, which position 0 creates. `file` is its inode number. */
   write: { ask: { part: string; position: number }; answer: { file: string } };
-  /** Gives a written file its name. Saying it again is fine. */
+  /** Renames a temporary file to its final name. Repeating the request is safe. */
   finish: { ask: { part: string; file: string; names: Names }; answer: object };
-  /** Removes a written file that got no name. */
+  /** Removes a temporary file that will not be finished. */
   drop: { ask: { part: string }; answer: object };
-  /** [JSON: Entry[]] */
+  /** Lists a folder. The response's body is an `Entry[]` as JSON. */
   list: { ask: { names: Names; depth: number }; answer: object };
   remove: { ask: { names: Names }; answer: { removed: boolean } };
-  /** Removes temporary files and written files that got no name, then measures. */
+  /** Removes unfinished files and the temporary files of commands, and then measures the workspace. */
   room: { ask: object; answer: Usage };
-  /** Walks the workspace. */
+  /** Measures the workspace by walking all its entries. */
   measure: { ask: object; answer: Usage };
-  /** One system call. */
+  /** Reads the disk's free space, which takes only one system call. */
   disk: { ask: object; answer: Disk };
-  /** Cuts the largest files that were changed since then, until the quota and the reserve hold again. */
+  /** Truncates the largest files changed since `sinceMs`, to take back what exceeds the quota or the reserve. */
   trim: { ask: { sinceMs: number }; answer: object };
   /** Copies the template of the image into the workspace. */
   fill: { ask: ImageLayout; answer: object };
@@ -80,7 +80,7 @@ export interface AgentOps {
 /** The head of an answer: its fields, or an error of the file system or of the agent. */
 export type AgentAnswer = { readonly code: string; readonly message: string } | { readonly code?: undefined };
 
-/** A frame with its lengths. A short one is a single piece, because each piece takes a way of its own. */
+/** Encodes a frame as buffers to write. A short frame is one buffer, because each write is forwarded separately. */
 export function frame(head: Buffer, body: Buffer): Buffer[] {
   const lengths = Buffer.alloc(8);
   lengths.writeUInt32BE(head.length, 0);

@@ -1,6 +1,6 @@
 /**
  * Counts what a workspace holds, and keeps the agent's own writes within the quota. No engine limits a volume on disk
- * without root, so this is the only count. A file counts with its blocks, once for all its names.
+ * without root, so nothing else enforces the quota. A file counts by its blocks, and only once for all its hard links.
  */
 import {
   chmodSync,
@@ -18,20 +18,20 @@ import {
 import { codeOf, inside, Refusal, ROOT } from './folders.js';
 import type { Disk, Quota, Usage } from './protocol.js';
 
-/** Opens an entry without the right to read it. Node has no name for it. */
+/** The Linux flag that opens an entry without read permission. Node has no constant for it. */
 const O_PATH = 0o10000000;
 /** Each level keeps a descriptor and some stack frames. A deeper tree counts as having too many entries. */
 const MAX_DEPTH = 1_024;
-/** The most that an entry or a write takes besides its bytes. */
+/** The disk space assumed for a new entry, in addition to its content. */
 const BLOCK_BYTES = 4_096;
-/** `trim` leaves this much too much, so that the workspace is still full for whoever asks why a command was stopped. */
+/** The excess that `trim` leaves, so that the workspace still shows as full after a command was stopped for that. */
 const TRIM_SLACK_BYTES = 64 * 1024;
-/** The kernel's clock for files is coarse. */
+/** The tolerance for change times, because the kernel's clock for files is coarse. */
 const TICK_MS = 10;
 
-/** The account of one workspace. */
+/** Tracks how much of its quota one workspace has left. */
 export class Ledger {
-  /** The last measurement less the writes since. The host measures after each command, so it is never too high. */
+  /** The free quota at the last measurement, minus the agent's writes since. The host measures after each command. */
   #free: { bytes: number; files: number } | undefined;
 
   constructor(private readonly quota: Quota) {}
@@ -56,7 +56,7 @@ export class Ledger {
     return { ...this.disk(), usedBytes, freeBytes: this.#free.bytes, freeFiles: this.#free.files, atMs: Date.now() };
   }
 
-  /** Books a write before it is made. @throws ENOSPC */
+  /** Deducts a write from the free quota before it is made. @throws ENOSPC */
   charge(writtenBytes: number, files: number): void {
     const bytes = writtenBytes + files * BLOCK_BYTES;
     if (bytes === 0) return;
@@ -67,7 +67,7 @@ export class Ledger {
     this.#free = { bytes: this.#free.bytes - bytes, files: this.#free.files - files };
   }
 
-  /** Gives back what a stopped command wrote beyond the quota or into the reserve. Older files stay whole. */
+  /** Truncates the files that a stopped command wrote beyond the quota or into the reserve. Older files stay whole. */
   trim(sinceMs: number): void {
     const seen = new Set<number>();
     const changed: { ino: number; bytes: number }[] = [];
@@ -99,8 +99,8 @@ export class Ledger {
 }
 
 /**
- * Visits every entry while `visit` returns true. `walkTree` of the daemon would not do: it leaves closed folders open,
- * and the modes belong to the project.
+ * Visits every entry while `visit` returns true. The daemon's `walkTree` is unsuitable, because it changes the modes of
+ * unreadable folders for good, and those modes belong to the project.
  * @returns whether all were visited
  */
 function walk(visit: (stats: Stats, path: Buffer) => boolean, from: Buffer = Buffer.from(ROOT), depth = 0): boolean {
@@ -126,15 +126,15 @@ function walk(visit: (stats: Stats, path: Buffer) => boolean, from: Buffer = Buf
   try {
     return withRights(from, 0o500, walkFolder);
   } catch (error) {
-    // A running command has removed, replaced or closed it meanwhile.
+    // A running command has meanwhile removed or replaced the folder, or made it unreadable.
     if (['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'].includes(codeOf(error))) return true;
-    // Out of descriptors: too deep.
+    // Running out of descriptors means that the tree is too deep.
     if (codeOf(error) === 'EMFILE') return false;
     throw error;
   }
 }
 
-/** Calls `work` with an open entry. If its owner lacks `rights`, it has them meanwhile. @throws ELOOP for a link */
+/** Calls `work` with an open entry, and temporarily grants its owner any missing `rights`. @throws ELOOP for a link */
 function withRights<T>(path: Buffer, rights: number, work: (descriptor: number) => T): T {
   const descriptor = openSync(path, O_PATH | constants.O_NOFOLLOW);
   const own = `/proc/self/fd/${descriptor}`;

@@ -1,4 +1,7 @@
-/** The source of the agent as one text. Its imports of ours are built in, because it starts where no file of ours is. */
+/**
+ * Bundles the agent's source and our modules that it imports into one text, because the container has none of our
+ * files.
+ */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -7,7 +10,7 @@ import { builtFile } from '@reelhost/session-ops/built-file';
 import { type KeptSource, keepSource } from '@reelhost/session-ops/internal';
 
 const { resolve } = createRequire(import.meta.url);
-/** Without a listener, Node opens its debugger at this signal. */
+/** Without a handler, Node opens its debugger on this signal. */
 const NO_DEBUGGER = "process.on('SIGUSR1', () => {});";
 const SCRIPTS: Record<'agent' | 'deleted-files', KeptSource> = {
   agent: keepSource(() => inlined(fileURLToPath(builtFile('./agent.js', import.meta.url)))),
@@ -20,7 +23,7 @@ export function agentCommand(module: keyof typeof SCRIPTS): string[] {
   return ['node', '--max-old-space-size=64', '--input-type=module', '-e', NO_DEBUGGER + source];
 }
 
-/** The text of a module. What it imports of ours becomes part of it. */
+/** Returns a module's source, with its imports of our own modules inlined as data URLs. */
 function inlined(file: string): string {
   return readFileSync(file, 'utf8').replace(
     /(from )'(\.[^']+|@reelhost\/[^']+)'/g,

@@ -1,6 +1,6 @@
 /**
- * The template and the packages of the image, as the agent sees them. The packages are never copied: `node_modules` of a
- * workspace is a real folder with one link for each. So Remotion's caches have a place there, and last for one session.
+ * Copies the image's template into a workspace, and links its packages. A workspace's `node_modules` is a real folder
+ * with one link per package, so Remotion can write its caches there, and they last for one session.
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
@@ -9,7 +9,9 @@ import { above, inside, invalid, Refusal, ROOT } from './folders.js';
 import type { Names } from './protocol.js';
 
 const PACKAGES = 'node_modules';
-/** Remotion may write there. The entries of the second are linked one by one, because it holds the browser. */
+/**
+ * The folders that Remotion writes to. The entries of `DOWNLOADS` are linked one by one, because it holds the browser.
+ */
 const CACHE = '.cache';
 const DOWNLOADS = '.remotion';
 
@@ -18,7 +20,7 @@ export async function copyTemplate({ template, packages }: ImageLayout): Promise
   const entries = readdirSync(template).map((name) => `${template}/${name}`);
   await copy(entries.filter((path) => path !== packages));
   if (!entries.includes(packages)) return;
-  // An earlier try may have begun.
+  // Remove the links that an earlier attempt may have made.
   rmSync(`${ROOT}/${PACKAGES}`, { recursive: true, force: true });
   linkEach(packages, `${ROOT}/${PACKAGES}`);
 }
@@ -42,8 +44,8 @@ function linkEach(from: string, to: string): void {
 }
 
 /**
- * The real path in the image, if `names` leads through a link to the package of the same name. Any other link is the
- * project's. The image is read-only, so the path stays what it is.
+ * Returns the real path in the image if `names` leads through a link to the package of the same name. Any other link is
+ * the project's, and gives undefined. The image is read-only, so the path cannot change afterwards.
  * @throws ENOENT when the package has no such entry
  */
 export function packagePath(names: Names): string | undefined {

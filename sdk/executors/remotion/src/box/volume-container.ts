@@ -1,7 +1,7 @@
 /**
- * The workspace of one session in the engine: a volume on its disk, and a keeper container that holds it. A file in the session's
- * folder names the keeper. It says to each later executor that there was a workspace, so a lost one is never replaced by
- * an empty one.
+ * Creates and removes a session's workspace in the engine: a volume on its disk, and a volume container that keeps it
+ * mounted and runs the agent. A marker file in the session's folder names that container. It shows later executors that
+ * a workspace existed, so a lost one is never replaced by an empty one.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -19,20 +19,21 @@ import type { Quota } from './agent/protocol.js';
 import type { BoxSession } from './box.js';
 import { runInside } from './run-inside.js';
 
-const MARK = 'workspace';
-/** The longest life of a session; one render may take six hours. A keeper that nobody removes ends by itself. */
-const KEEPER_SEC = 24 * 3_600;
-/** The agent needs little. The rest is page cache for what it writes. */
+const MARKER_FILE = 'workspace';
+/** The longest life of a session, in which one render may take six hours. A volume container then exits by itself. */
+const MAX_LIFE_SEC = 24 * 3_600;
+/** The volume container's memory. The agent needs little, and the rest is page cache for what it writes. */
 const AGENT_BYTES = 512 * 1024 ** 2;
 const AGENT_PROCESSES = 64;
 /**
- * Docker gives a new volume to root, whose owner needs no capability to open it to our user. Users of the host cannot
- * reach it, because the engine's folders above it are closed. Podman gives it to our user at once.
+ * A script that makes a new volume writable for our user. Docker gives the volume to root, which as its owner needs no
+ * capability to change the mode. Users of the host still cannot reach it, because they cannot enter the engine's
+ * folders above it. Podman gives the volume to our user from the start.
  */
 const OPEN_VOLUME = `if (fs.statSync('${WORKSPACE}').uid === 0) fs.chmodSync('${WORKSPACE}', 0o1777)`;
 
-/** What a new workspace gets. */
-export interface KeeperPlan {
+/** The image, quota and template of a new workspace. */
+export interface VolumeContainerPlan {
   readonly image: string;
   readonly builtinSeccomp: boolean;
   readonly quota: Quota;
@@ -41,32 +42,32 @@ export interface KeeperPlan {
   adapt(link: AgentLink): Promise<void>;
 }
 
-/** A workspace that exists. */
-export interface Keeper {
+/** The volume of an existing workspace, and the connection to its agent. */
+export interface VolumeContainer {
   readonly volume: string;
   readonly link: AgentLink;
 }
 
 /** Opens the workspace of a session, or makes it. @throws TaskError `container_unavailable` */
-export async function openKeeper(
+export async function openVolumeContainer(
   box: { readonly engine: Engine; readonly removals: Removals },
   session: BoxSession,
-  plan: KeeperPlan,
+  plan: VolumeContainerPlan,
   signal: AbortSignal,
-): Promise<Keeper> {
-  const mark = join(session.dir, MARK);
-  const known = await readFile(mark, 'utf8').catch(() => undefined);
-  // A session runs one op at a time, so commands that still run are those of a dead executor. Without a mark, the rest is
-  // what it had begun.
+): Promise<VolumeContainer> {
+  const markerFile = join(session.dir, MARKER_FILE);
+  const known = await readFile(markerFile, 'utf8').catch(() => undefined);
+  // A session runs one op at a time, so any command that still runs belongs to a dead executor. Without a marker file,
+  // also remove the half-created workspace that it may have left.
   await removeAll(box, session.dir, known === undefined ? undefined : 'command', signal);
   const name = known ?? `reelhost-${randomUUID()}`;
-  const keeper = { volume: name, link: new AgentLink(box.engine, name, plan.quota) };
+  const container = { volume: name, link: new AgentLink(box.engine, name, plan.quota) };
   if (known === undefined) {
     await create(box.engine, name, session, plan, signal);
-    await fill(keeper.link, plan, signal);
-    writeWhole(mark, name);
+    await fill(container.link, plan, signal);
+    writeWhole(markerFile, name);
   }
-  return keeper;
+  return container;
 }
 
 /** Removes the containers of a session, and its volume unless a `kind` is named. */
@@ -92,17 +93,17 @@ async function create(
   engine: Engine,
   name: string,
   session: BoxSession,
-  { image, builtinSeccomp }: KeeperPlan,
+  { image, builtinSeccomp }: VolumeContainerPlan,
   signal: AbortSignal,
 ): Promise<void> {
   const { docker } = engine;
-  const labels = sessionLabels('workspace', session, KEEPER_SEC);
+  const labels = sessionLabels('workspace', session, MAX_LIFE_SEC);
   const volume = { Name: name, Driver: 'local', Labels: { ...labels } };
   await engine.call((abortSignal) => docker.createVolume({ ...volume, abortSignal }), { signal });
   const plan: ContainerPlan = {
     image,
     builtinSeccomp,
-    argv: ['sleep', String(KEEPER_SEC)],
+    argv: ['sleep', String(MAX_LIFE_SEC)],
     labels,
     memoryBytes: AGENT_BYTES,
     processes: AGENT_PROCESSES,
@@ -114,13 +115,13 @@ async function create(
   try {
     await engine.call((abortSignal) => docker.getContainer(name).start({ abortSignal }), { signal });
   } catch (error) {
-    // The answer to an earlier try was lost.
+    // 304 means that an earlier attempt started the container and its reply was lost.
     if (statusOf(error) !== 304) throw refused(error);
   }
   await runInside(engine, name, { Cmd: ['node', '-e', OPEN_VOLUME], User: '0:0' }, signal);
 }
 
-async function fill(link: AgentLink, plan: KeeperPlan, signal: AbortSignal): Promise<void> {
+async function fill(link: AgentLink, plan: VolumeContainerPlan, signal: AbortSignal): Promise<void> {
   try {
     await link.ask('fill', plan.layout, signal);
     await plan.adapt(link);
