@@ -57,7 +57,7 @@ class EngineBoxes implements Boxes {
     };
     const box: WorkspaceBox = {
       dialect: dialectOf(session.spec),
-      imageHas: async (markerPath) => (await this.#proof.when(signal)).landmarks.has(markerPath),
+      imageHas: async (markerPath) => (await this.#proof.when(signal)).markerPaths.has(markerPath),
       ask: async (op, args, body) => (await open()).link.ask(op, args, signal, body).catch(throwAsTaskError),
       run: async (command) => this.#run(session, await open(), command).catch(throwAsTaskError),
       processes: () => this.#processes(session, signal),
@@ -71,7 +71,7 @@ class EngineBoxes implements Boxes {
     const proven = await this.#proof.when(signal);
     this.#folders.add(session.dir);
     const known = this.#volumeContainers.get(session.dir);
-    const layout = layoutFor(proven.landmarks, box.dialect);
+    const layout = layoutFor(proven.markerPaths, box.dialect);
     const adapt: VolumeContainerPlan['adapt'] = async (link) => {
       if (box.dialect !== 'reelbolt' || layout !== OWN_LAYOUT) return;
       await imitateReelBolt(workspace({ ...box, ask: (op, args, body) => link.ask(op, args, signal, body) }));

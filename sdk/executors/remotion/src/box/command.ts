@@ -48,7 +48,7 @@ export async function runCommand(
 ): Promise<CommandEnd> {
   // This request fails if the workspace is lost. The command would otherwise run on a new, empty volume.
   const before = await link.ask('room', {}, command.signal);
-  const { keeperRestarts } = link;
+  const { containerRestarts } = link;
   const early = breachOf(before);
   if (early !== undefined) throw breachError(early, place);
 
@@ -112,7 +112,8 @@ export async function runCommand(
     if (ran.status === 'rejected') throw ran.reason;
     const { exitCode, durationMs, isOutputComplete } = ran.value;
     // Whatever stopped the volume container has killed the command too, unless we saw the command succeed.
-    if (link.keeperRestarts !== keeperRestarts && (exitCode !== 0 || !isOutputComplete)) throw interruptionError();
+    if (link.containerRestarts !== containerRestarts && (exitCode !== 0 || !isOutputComplete))
+      throw interruptionError();
     const { saysNoSpace, saysNoSharedMemory } = hints;
     const problem = commandProblem({ ...ran.value, ...after, saysNoSpace, saysNoSharedMemory });
     if (problem !== undefined) throw problemError(problem, { exitCode });
@@ -133,9 +134,9 @@ export async function commandsOf(engine: Engine, session: BoxSession, signal: Ab
   return running.map(({ Id }) => Id);
 }
 
-function containerOptions({ landmarks, quota }: Proven, session: BoxSession): Partial<ContainerPlan> {
+function containerOptions({ markerPaths, quota }: Proven, session: BoxSession): Partial<ContainerPlan> {
   const dialect = dialectOf(session.spec);
-  const isTheirImage = layoutFor(landmarks, dialect) === REELBOLT_LAYOUT;
+  const isTheirImage = layoutFor(markerPaths, dialect) === REELBOLT_LAYOUT;
   const mountAt = isTheirImage || dialect === 'reelbolt' ? REELBOLT_WORKSPACE : WORKSPACE;
   const hasSpace = quota.workspaceBytes >= COMPILE_CACHE.minBytes && quota.workspaceFiles >= COMPILE_CACHE.minFiles;
   return {

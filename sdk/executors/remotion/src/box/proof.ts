@@ -44,7 +44,7 @@ export interface Proven {
   readonly removals: Removals;
   /** Id of the runtime image. */
   readonly image: string;
-  readonly landmarks: MarkerPaths;
+  readonly markerPaths: MarkerPaths;
   readonly quota: Quota;
   readonly memoryBytes: number;
   readonly processes: number;
@@ -193,12 +193,12 @@ export class Proof {
     const { image, pairing, workspaceBytes, workspaceFiles, reserveBytes } = this.options;
     const known = await this.#image(engine);
     if (known === undefined) return missingImage(image, pairing);
-    const landmarks = new Set<string>();
+    const markerPaths = new Set<string>();
     const proven: Proven = {
       engine,
       removals,
       image: known.Id,
-      landmarks,
+      markerPaths,
       quota: { workspaceBytes, workspaceFiles, reserveBytes },
       ...commandLimits(this.options, pairing, found),
       cores: found.cores,
@@ -214,7 +214,7 @@ export class Proof {
     try {
       this.#hasProbed = true;
       const problem =
-        (await this.#probe(proven, found.container, landmarks)) ?? validateImage(image, landmarks, pairing).problem;
+        (await this.#probe(proven, found.container, markerPaths)) ?? validateImage(image, markerPaths, pairing).problem;
       if (problem !== undefined) throw new Error(problem);
     } catch (error) {
       events.destroy();
@@ -222,17 +222,17 @@ export class Proof {
       return (await space.shortage()) ?? (error as Error).message;
     }
     const { container, containerMode } = found;
-    const { caveat } = validateImage(image, landmarks, pairing);
+    const { caveat } = validateImage(image, markerPaths, pairing);
     const offer = { container, containerMode, runtimeImageDigest: announcedDigest(image, known) };
     const containment = { ...offer, ...(caveat !== undefined && { containerCaveat: caveat }) };
     return { proven, containment, events, space };
   }
 
   /** Runs the probe, and adds the marker paths that the image has to `markerPaths`. */
-  #probe(proven: Proven, container: FoundEngine['container'], landmarks: Set<string>): Promise<string | undefined> {
+  #probe(proven: Proven, container: FoundEngine['container'], markerPaths: Set<string>): Promise<string | undefined> {
     const allowsUserNamespaces = container === 'podman';
     const plan = { ...proven, allowsUserNamespaces, labels: labels('probe', 60) };
-    const looksFor = { paths: MARKER_PATHS, onFound: (path: string) => void landmarks.add(path) };
+    const looksFor = { paths: MARKER_PATHS, onFound: (path: string) => void markerPaths.add(path) };
     return probe(proven, { ...plan, needs: ['sleep', 'cp'], looksFor }, this.#closed.signal);
   }
 

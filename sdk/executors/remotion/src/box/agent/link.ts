@@ -55,12 +55,12 @@ export class AgentLink {
 
   constructor(
     private readonly engine: Engine,
-    private readonly keeper: string,
+    private readonly containerName: string,
     private readonly quota: Quota,
   ) {}
 
   /** How often a request has found the volume container stopped. */
-  get keeperRestarts(): number {
+  get containerRestarts(): number {
     return this.#containerRestarts;
   }
 
@@ -134,7 +134,7 @@ export class AgentLink {
    * missing volume with an empty one.
    */
   async #restartContainer(): Promise<void> {
-    const container = this.engine.docker.getContainer(this.keeper);
+    const container = this.engine.docker.getContainer(this.containerName);
     try {
       const { State, Config } = await container.inspect();
       if (State.Running) return;
@@ -150,7 +150,7 @@ export class AgentLink {
   }
 
   async #start(): Promise<Duplex> {
-    const exec = await this.engine.docker.getContainer(this.keeper).exec({
+    const exec = await this.engine.docker.getContainer(this.containerName).exec({
       Cmd: [...agentCommand('agent'), JSON.stringify(this.quota)],
       AttachStdin: true,
       AttachStdout: true,
