@@ -19,4 +19,10 @@ test.each([
   ['a long result with exit codes as data', { files: Array(30_000).fill({ exitCode: 1 }), exitCode: 0 }, null],
 ])('%s', (_what, result, reason) => {
   expect(programFailure(JSON.stringify(result))).toBe(reason);
+  // An executor without an SDK chooses its own whitespace, and the broker keeps the text.
+  expect(programFailure(JSON.stringify(result, null, '\t'))).toBe(reason);
+});
+
+test('whitespace may stand on both sides of the colon', () => {
+  expect(programFailure('{ "exitCode" :\r\n2 , "stderr" : "disk full" }')).toBe('disk full');
 });

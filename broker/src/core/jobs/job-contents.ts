@@ -40,8 +40,8 @@ function readNames(args: string): { op: string; title: string } {
   };
 }
 
-/** Matches a non-zero `exitCode` at any depth, so that most results need no scan. */
-const FAILED = /"exitCode":-?[1-9]/;
+/** Matches a non-zero `exitCode` at any depth, so that most results need no scan. A result keeps its sender's spaces. */
+const FAILED = /"exitCode"\s*:\s*-?[1-9]/;
 const MAX_REASON = 300;
 
 /**
