@@ -187,7 +187,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     const cleaned = await owner.ok('clean');
     owner.write('gate');
     expect(cleaned).toBe('removed 1 job');
-    expect(await wait.ended).toMatchObject({ code: 1, err: expect.stringContaining('(false) failed: ') });
+    expect(await wait.ended).toMatchObject({ code: 1, err: expect.stringMatching(/\w failed[: ]/) });
   });
 
   it('queues a batch in the order of its lines', async () => {

@@ -15,8 +15,8 @@ test('wait names a failed job as a notification does, on standard error alone', 
   await owner.ok('stop', '--wait');
   for (const { code, out, err } of [during, await owner.run('wait', other, id)]) {
     expect(code).toBe(1);
-    expect(err).toContain(`${id.slice(0, 8)} (sh job.sh, step text) failed: `);
-    expect(err).toContain(`${other.slice(0, 8)} (rome/1.jpg) failed: `);
+    expect(err).toContain(`sh job.sh, step text: ${id.slice(0, 8)} failed: `);
+    expect(err).toContain(`rome/1.jpg: ${other.slice(0, 8)} failed: `);
     expect(err).not.toContain('hunter2');
     expect(out).not.toContain('"what"');
   }

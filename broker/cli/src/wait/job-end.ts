@@ -78,8 +78,8 @@ export function remarkEnd(end: JobEnd, isRecord: boolean): void {
   else if (end.result?.text === SKIPPED) remark(`${name} is skipped`);
   else if (end.error !== undefined) {
     const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;
-    const what = end.what === undefined ? '' : ` (${printable(end.what, MAX_NAME_SHOWN)})`;
-    remark(`${name}${what} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
+    const what = end.what === undefined ? '' : `${printable(end.what, MAX_NAME_SHOWN)}: `;
+    remark(`${what}${name} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
   }
 }
 
