@@ -11,6 +11,7 @@ import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { fullDiskCode, LOGIN_SOCKET_VARIABLE, outputDirOf, SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { LifeLock } from '@reelhost/daemon/life-lock';
+import { readLocalOrder } from '@reelhost/daemon/local-run';
 import { ownVersion } from '@reelhost/daemon/own-version';
 import { Refusal } from '@reelhost/daemon/refusal';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/work-gate';
@@ -81,6 +82,7 @@ export async function serveLocked(
     hostClockMs: startHostClock(stateDirectory, log),
     takeClaim: (jobId) => orders.takeClaim(jobId),
     copyOrder: (orderId, jobId) => orders.copy(orderId, jobId),
+    hasEncodeOrder: (jobId) => readLocalOrder(stateDirectory, jobId) !== null,
     isPaused: () => !readGate(stateDirectory).isOpen,
     reloadPolicy: () => {
       const next = readPolicyFile(options.policy, socketLocation.path);
@@ -144,7 +146,8 @@ export async function serveLocked(
       privacy === true || (privacy === 'auto' && lacksLookup) ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
       (socket, foreignTest) => {
-        const serve = (isForeign: boolean): void => driver.accept(socket.resume(), executorSocket, isForeign);
+        const serve = (isForeign: boolean, isUnidentified = false): void =>
+          driver.accept(socket.resume(), executorSocket, isForeign, isUnidentified);
         if (foreignTest === undefined) serve(false);
         else lookups.identify(socket, foreignTest, serve);
       },
@@ -330,13 +333,17 @@ export function createEngine(
   settings: Settings,
   opened: Omit<OpenedJournal, 'mark'>,
   directories: SessionDirectories,
-  rules: Pick<World, 'policy' | 'hostClockMs' | 'reloadPolicy' | 'isPaused' | 'takeClaim' | 'copyOrder'> = {
+  rules: Pick<
+    World,
+    'policy' | 'hostClockMs' | 'reloadPolicy' | 'isPaused' | 'takeClaim' | 'copyOrder' | 'hasEncodeOrder'
+  > = {
     hostClockMs: 0,
     policy: {},
     reloadPolicy: () => ({}),
     isPaused: () => false,
     takeClaim: () => false,
     copyOrder: () => undefined,
+    hasEncodeOrder: () => false,
   },
 ): Engine {
   const { journal, path, instance, generation, nextSeq, setAside, lost } = opened;

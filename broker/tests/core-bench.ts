@@ -290,6 +290,7 @@ export class CoreBench {
       isPaused: () => this.paused,
       takeClaim: (id: string) => this.claims.delete(id),
       copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
+      hasEncodeOrder: () => false,
       policy: this.policy,
       reloadPolicy: () => this.policy,
       hasPins: (sessionId: string) => this.pinned.has(sessionId),

@@ -84,6 +84,8 @@ export interface World {
   takeClaim(jobId: string): boolean;
   /** Gives a job a durable copy of its schedule's order. If the copy fails, the job fails with `no_order`. */
   copyOrder(orderId: string, jobId: string): void;
+  /** Whether the owner's `run` or watch has stored an order under this id. */
+  hasEncodeOrder(jobId: string): boolean;
 }
 
 export interface Processes {

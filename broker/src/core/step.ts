@@ -39,6 +39,7 @@ export type Input =
       readonly from: ConnectionId;
       readonly socket?: string | undefined;
       readonly isForeign: boolean;
+      readonly isUnidentified?: boolean;
     }
   | { readonly kind: 'closed'; readonly from: ConnectionId }
   /** An executor has not answered a `ping` in time; it was last seen `silentMs` ago. */
@@ -130,7 +131,7 @@ export class Engine {
     if (backMs > CLOCK_STEP_MS) clockSetBack(core);
     switch (input.kind) {
       case 'connected':
-        return peerConnected(core, input.from, input.socket ?? null, input.isForeign);
+        return peerConnected(core, input.from, input.socket ?? null, input.isForeign, input.isUnidentified);
       case 'gateChanged':
         return readGate(core);
       case 'sessionUnpinned':

@@ -17,7 +17,7 @@ interface Waiter {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
   readonly foreignTest: ForeignTest;
-  readonly onKnown: (isForeign: boolean) => void;
+  readonly onKnown: (isForeign: boolean, isUnidentified: boolean) => void;
 }
 
 /**
@@ -48,7 +48,7 @@ export class PeerLookups {
    * Looks up the peer's user, and passes the result of `foreignTest` to `onKnown`. Closes the connection instead if the
    * queue of lookups is full or too slow. The socket must be paused.
    */
-  identify(socket: Socket, foreignTest: ForeignTest, onKnown: (isForeign: boolean) => void): void {
+  identify(socket: Socket, foreignTest: ForeignTest, onKnown: Waiter['onKnown']): void {
     socket.on('error', () => undefined);
     const timer = setTimeout(() => this.#refuse(waiter), this.limits.helloTimeoutMs);
     const waiter = { socket, timer, foreignTest, onKnown };
@@ -84,7 +84,7 @@ export class PeerLookups {
       this.log.warn({ event: 'peer.unidentified', reason: `${problem}; the peer counts as another user` });
     this.#problem = problem;
     if (this.#isClosed || socket.destroyed) socket.destroy();
-    else onKnown(isForeign);
+    else onKnown(isForeign, problem !== undefined);
     await ended;
     this.#running--;
     this.#startLookups();

@@ -183,6 +183,12 @@ test.runIf(canRun && requires('mount'))(
     expect(await host.chain('own')).toMatchObject(trusted('own'));
     const onTwin = [...asUser(OWNER), 'env', `TAY_SOCKET_PATH=${host.socket}.me`];
     expect([await host.isOwner(asUser(OWNER)), await host.isOwner(onTwin)]).toEqual([false, true]);
+    // The owner's CLI of 0.3.0 orders an encode like this, and enqueues it on the shared socket.
+    const id = 'a'.repeat(32);
+    const order = 'mkdir -pm700 home/state/orders; echo \'{"schema":"reelhost.run/1"}\' >"home/state/orders/$0.json"';
+    const ordering = [...asUser(OWNER), 'sh', '-ec', `umask 077; ${order}; exec "$@"`, id];
+    const encode = { type: 'enqueue', task: 'reelhost.run.v1', args: {}, options: { id } };
+    expect(await host.ask(ordering, encode)).toMatchObject({ type: 'enqueued' });
     expect(await host.doctor()).toMatchObject({
       state: 'warn',
       message: expect.stringContaining('perl is not in'),
@@ -269,6 +275,30 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the 
   expect(readFileSync(output, 'utf8')).toBe('newer');
   expect(await host.cli('retry', cancelled, '--wait')).toMatchObject({ code: 0 });
   expect(readFileSync(output, 'latin1')).toMatch(/^RIFF/);
+});
+
+test.runIf(canRun && requires('system-ffmpeg'))("another user cannot reuse a forgotten encode's id", async () => {
+  const host = await startHost(
+    () => '[broker]\nargs = ["--socket-mode", "0660", "--retain-jobs", "0"]\n[[executor]]\nname = "ffmpeg"\n',
+  );
+  const asStranger = (request) => host.ask(asUser(STRANGER), request);
+  await host.cli('pause');
+  const { out: id } = await host.cli('run', '--detach', '--', '-y', '-f', 'lavfi', '-i', 'sine=d=0.1', 'out.wav');
+  await host.cli('cancel', id);
+  await eventually(async () => expect((await host.cli('jobs', '--json')).out).not.toContain(id));
+  // The broker keeps recent jobs in its memory too.
+  await host.cli('restart', 'broker', '--wait');
+  const output = join(host.dir, 'out.wav');
+  writeFileSync(output, 'newer');
+  chownSync(output, OWNER, OWNER);
+  await host.cli('resume');
+
+  const request = { type: 'enqueue', task: 'reelhost.run.v1', args: {}, options: { id } };
+  const reply = await asStranger(request);
+  await host.cli('wait', id);
+  expect(readFileSync(output, 'latin1').slice(0, 5)).toBe('newer');
+  expect(reply).toMatchObject({ error: { code: 'invalid_enqueue', message: expect.stringContaining('owner') } });
+  expect(await host.ask(asUser(OWNER), request)).toMatchObject({ type: 'enqueued' });
 });
 
 test.runIf(canRun)("another user cannot replace, rename or run the owner's scheduled command", async () => {

@@ -14,7 +14,7 @@ import { dependencyFault, failedDependency, isNeedless, link } from '../jobs/dep
 import { DEPENDENCY_BYTES } from '../jobs/dependency-results.js';
 import { sameArgs } from '../jobs/job-contents.js';
 import { jobText } from '../jobs/job-view.js';
-import { isForeignSubmitter } from '../jobs/ownership.js';
+import { isForeignSubmitter, takesOwnersEncode } from '../jobs/ownership.js';
 import { sendOutcome } from '../jobs/pacing.js';
 import { measureSecrets } from '../jobs/secret-placeholders.js';
 import { watchJob } from '../jobs/subscribers.js';
@@ -66,6 +66,8 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
     const same = step === undefined && sameDefinition(known.definition, requested) && sameArgs(core, known, args);
     return answerKnown(core, peer, request, known, same, secrets);
   }
+  if (takesOwnersEncode(core, peer, task, id))
+    return refuse(core, peer, request, 'invalid_enqueue', `the id ${id} belongs to an encode of the host's owner`);
   const fault = definitionFault(core, definition);
   if (fault !== undefined) return refuse(core, peer, request, 'invalid_enqueue', fault);
   const session = sessionId === null ? null : findSession(core, sessionId);

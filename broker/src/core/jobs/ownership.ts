@@ -3,7 +3,7 @@
  * commands. A job that another user has influenced is marked as `foreign`, so that no command uses its result or
  * output. See docs/security.md.
  */
-import { hasCommandOrder } from '@reelhost/protocol/internal';
+import { hasCommandOrder, LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import { findJob } from '../lookup.js';
 import type { ForeignPart, Job, JobError } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
@@ -48,6 +48,14 @@ export function outcomeErrorFor(peer: Peer, { error, definition }: Job): JobErro
  */
 export function isForeignSubmitter(core: Core, peer: Peer, jobId: string): boolean {
   return peer.isForeign && !(hasCommandOrder(jobId) && core.world.takeClaim(jobId));
+}
+
+/**
+ * Whether a new job of another user would run the owner's encode, whose order can outlast its job in the journal. An
+ * unidentified peer is exempt, because the owner's CLI of 0.3.0 uses the shared socket and writes no claim for `run`.
+ */
+export function takesOwnersEncode(core: Core, peer: Peer, task: string, jobId: string): boolean {
+  return peer.isForeign && !peer.isUnidentified && task === LOCAL_RUN_TASK && core.world.hasEncodeOrder(jobId);
 }
 
 /**
