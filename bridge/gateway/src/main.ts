@@ -24,7 +24,8 @@ import { authorityKey, createAuthority } from './auth/authority.js';
 import { followCertificate } from './auth/certificate-files.js';
 import { DAY_MS } from './core/limits.js';
 import { BucketMisconfigured } from './files/bucket.js';
-import { bucketOptions, FileError, type FileStore, openBucket, openLocalFiles } from './files/index.js';
+import { BucketRefused } from './files/bucket-refused.js';
+import { bucketOptions, type FileStore, openBucket, openLocalFiles } from './files/index.js';
 import { type Flags, readFlags } from './flags.js';
 import { type Gateway, startGateway } from './gateway.js';
 import { guidance, writeWorkerConfig } from './guidance.js';
@@ -178,8 +179,7 @@ async function checkedBucket(url: string, flags: Flags, log: EventLog): Promise<
     // A policy may allow only the prefixes that the clients use.
     .list('runner-staging/')
     .catch((error: Error) => {
-      const isRefused = error instanceof FileError && error.code === 'store_refused';
-      if (isRefused || error instanceof BucketMisconfigured) throw error;
+      if (error instanceof BucketRefused || error instanceof BucketMisconfigured) throw error;
       log('warn', 'bucket.unchecked', { reason: error.message });
     });
   return openBucket(options);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { collectGarbage, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test, vi } from 'vitest';
 import { BucketMisconfigured, bucketOptions, openBucket } from './bucket.js';
+import { answerFilesCall } from './files-api.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' };
 const scope = new Scope();
@@ -91,6 +92,18 @@ test.each([
     .catch((cause) => cause);
   expect(error).toBeInstanceOf(BucketMisconfigured);
   expect(error.message).toContain('AWS_ACCESS_KEY_ID');
+});
+
+test.each([
+  [501, 'NotImplemented'],
+  [400, 'InvalidRequest'],
+])('a program catches the lasting refusal %i %s as store_failed, and the API answers 424', async (status, code) => {
+  const { url } = await store([status, code], [status, code]);
+  const bucket = openBucket(bucketOptions(url, KEYS));
+  await expect(bucket.move('a', 'b')).rejects.toMatchObject({ name: 'FileError', code: 'store_failed', status: 502 });
+  const call = { method: 'POST', path: '/files/move', query: new URLSearchParams(), body: { from: 'a', to: 'b' } };
+  const answer = await answerFilesCall(bucket, call);
+  expect([answer.status, JSON.parse(answer.text).error]).toEqual([424, 'store_refused']);
 });
 
 test.each([

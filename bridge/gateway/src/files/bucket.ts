@@ -8,6 +8,7 @@ import { isStoreAway } from '@reelhost/media/internal';
 import { AwsV4Signer } from 'aws4fetch';
 import { sendToStore } from '../outgoing.js';
 import { type BucketCredentials, type BucketOptions, defaultRegion } from './bucket-options.js';
+import { BucketRefused } from './bucket-refused.js';
 import { checkKey, FileError, type FileStore, keyPath, type StoredFile, URL_LIFE_SEC } from './file-store.js';
 
 export { type BucketOptions, bucketOptions } from './bucket-options.js';
@@ -59,7 +60,7 @@ function refusal(method: string, { status, text, code }: Reply): FileError {
   if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
   // A 400 without an S3 code may come from a proxy, which says nothing about the store.
   const isLasting = status === 501 || (status === 400 && code !== '' && !isTransientStoreAnswer(status, text));
-  if (isLasting) return new FileError('store_refused', said);
+  if (isLasting) return new BucketRefused(said);
   return isStoreAway(status) ? new BucketAway('store_failed', said) : new FileError('store_failed', said);
 }
 

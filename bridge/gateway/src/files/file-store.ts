@@ -41,7 +41,7 @@ export interface FileStore {
   presign(order: UrlOrder): Promise<string>;
   /** At most 1,000 files whose keys begin with `prefix`, in ordinal order, after the key `after`. Only the last page is empty. */
   list(prefix: string, after?: string): Promise<readonly StoredFile[]>;
-  /** Gives an object its final key. Whatever had that key is replaced. @throws FileError no_such_file, store_refused */
+  /** Gives an object its final key. Whatever had that key is replaced. @throws FileError no_such_file */
   move(from: string, to: string): Promise<void>;
   /** Removes objects. Missing ones are no error. */
   remove(keys: readonly string[]): Promise<void>;

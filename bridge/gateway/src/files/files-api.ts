@@ -2,6 +2,7 @@
  * The engine's routes for files, below `/internal/v1/files`. The caller has checked the internal token and read the
  * body. `openapi.json` describes them.
  */
+import { BucketRefused } from './bucket-refused.js';
 import { checkKey, FileError, type FileStore } from './file-store.js';
 
 /** A request with its checked token. `path` begins with `/files`. */
@@ -23,9 +24,14 @@ export async function answerFilesCall(store: FileStore, call: FilesCall): Promis
   try {
     return { status: 200, text: JSON.stringify(await route(store, call)) };
   } catch (error) {
-    const known = error instanceof FileError ? error : new FileError('store_failed', 'the store failed unexpectedly');
+    const known = asAnswered(error);
     return { status: known.status, text: JSON.stringify({ error: known.code, message: known.message }) };
   }
+}
+
+function asAnswered(error: unknown): FileError {
+  if (error instanceof BucketRefused) return new FileError('store_refused', error.message);
+  return error instanceof FileError ? error : new FileError('store_failed', 'the store failed unexpectedly');
 }
 
 async function route(store: FileStore, { method, path, query, body = {} }: FilesCall): Promise<object> {

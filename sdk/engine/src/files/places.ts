@@ -186,9 +186,9 @@ export function isMissingObject(error: unknown): boolean {
   return hasStatus(error, 404);
 }
 
-/** Whether the bucket has refused a call, and would refuse it again. */
+/** Whether the bucket has refused a call, and would refuse it again. A gateway answers 424, and `openBucket` sets `isLasting`. */
 export function isLastingRefusal(error: unknown): boolean {
-  return hasStatus(error, 424);
+  return hasStatus(error, 424) || (error instanceof Error && 'isLasting' in error && error.isLasting === true);
 }
 
 /** The gateway's store and a bucket throw different classes. */
