@@ -62,6 +62,8 @@ export interface Scan {
 export interface Skipped {
   readonly file: string;
   readonly reason: string;
+  /** Whether an error has kept the entry from being read, so that it may be or hold a file that the watch takes. */
+  readonly isUnreadable?: boolean;
 }
 
 const MAX_DEPTH = 32;
@@ -154,7 +156,7 @@ export function scanFolder(
       } catch (error) {
         // A subfolder may disappear during the scan, or belong to another user.
         const { code } = error as NodeJS.ErrnoException;
-        if (code !== 'ENOENT') skipped.push({ file, reason: `it cannot be read (${code})` });
+        if (code !== 'ENOENT') skipped.push({ file, reason: `it cannot be read (${code})`, isUnreadable: true });
       }
     }
   };

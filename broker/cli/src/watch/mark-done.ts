@@ -12,7 +12,7 @@ import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { configuredWatches } from './configured-watches.js';
 import { feedOf } from './feed.js';
-import type { WatchedFile } from './folder.js';
+import type { Skipped, WatchedFile } from './folder.js';
 import { claimForMarks, longerResults } from './marked-names.js';
 import type { Memo } from './memory.js';
 import { stemOf } from './out-names.js';
@@ -34,6 +34,8 @@ interface Plan {
   readonly files: readonly WatchedFile[];
   /** The files whose record shows a failed or unfinished job. */
   readonly skipped: readonly WatchedFile[];
+  /** The files and folders that cannot be read. Once they can, the watch runs their files again. */
+  readonly unreadable: readonly Skipped[];
 }
 
 /** @throws CommandError */
@@ -77,12 +79,14 @@ function planOf(setup: Setup, isDryRun: boolean): Plan {
   const records = new Records(setup, isDryRun);
   const files: WatchedFile[] = [];
   const skipped: WatchedFile[] = [];
-  for (const file of records.list([]).files.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+  const scan = records.list([]);
+  for (const file of scan.files.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     const memo = records.memory.of(file.name);
     if (memo !== undefined && memo.state !== 'done') skipped.push(file);
     else if (memo?.identity !== records.identities.of(file)) files.push(file);
   }
-  return { setup, records, results: new ResultNames(setup.out), files, skipped };
+  const unreadable = scan.skipped.filter(({ isUnreadable }) => isUnreadable);
+  return { setup, records, results: new ResultNames(setup.out), files, skipped, unreadable };
 }
 
 /** Includes the files of the other tasks with this output folder, because they compete for the same names. */
@@ -94,11 +98,14 @@ function claimOutNames({ setup, records: { outNames }, results }: Plan, all: rea
 }
 
 function mark(plan: Plan, dryRun: boolean): void {
-  const { setup, records, files, skipped } = plan;
+  const { setup, records, files, skipped, unreadable } = plan;
   const { folder, out, feed, reporter } = setup;
   const remarks = [
     ...(knowsResults(setup) ? files.flatMap(({ name, path }) => missingResultWarning(name, path, plan) ?? []) : []),
     ...skipped.map(({ name }) => `note: ${name} is not marked, because its last job has failed or is unfinished`),
+    ...unreadable.map(
+      ({ file, reason }) => `warning: ${file} is not marked, because ${reason}; make it readable, and mark again`,
+    ),
   ];
   try {
     if (files.length > 0) records.memory.addAll(files.map((file) => memoOf(file, records)));
