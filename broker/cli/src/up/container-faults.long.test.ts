@@ -174,6 +174,33 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     await owner.sees('TERM');
   });
 
+  test('is asked to stop if it prints right after a crash of its executor', async ({ owner, onTestFinished }) => {
+    await owner.up('');
+    await owner.ok('submit', '--', ...owner.command('job', ENDLESS));
+    await owner.sees('started');
+    const [client, { commands: executor }, [id]] = [
+      await clientOf(owner),
+      await owner.pids(),
+      await owner.containers(),
+    ];
+    const read = (pid: number, file: string): string => readFileSync(`/proc/${pid}/${file}`, 'utf8');
+    const written = (): number => Number(/wchar: (\d+)/.exec(read(client, 'io'))[1]);
+    const [guardian] = [...processTable()].find(
+      ([pid, { parent }]) => parent === executor && read(pid, 'cmdline').includes('guardian-main'),
+    );
+    // Suspending the guardian lets the output arrive before its SIGTERM.
+    process.kill(guardian, 'SIGSTOP');
+    onTestFinished(() => void (readProcess(guardian) && process.kill(guardian, 'SIGCONT')));
+    await owner.killExecutor();
+    await eventually(() => expect(readProcess(executor)).toBeNull());
+    const before = written();
+    await owner.spawn('docker', 'exec', id, 'python3', '-c', "open('/proc/1/fd/1', 'w').write('x' * 4096)").ended;
+    await eventually(() => expect(readProcess(client) === null || written() >= before + 4_096).toBe(true));
+    expect(readProcess(client)).not.toBeNull();
+    process.kill(guardian, 'SIGCONT');
+    await owner.sees('TERM');
+  });
+
   test.for(['a cancel', 'its stop_signal'])(
     'gets no second SIGTERM from a crash after %s',
     async (cause, { owner }) => {

@@ -17,7 +17,7 @@ export async function sweep(
   // marker could match everybody's.
   if (/^\d+:\w+:\d*:[0-9a-f]{16}:$/.test(owner)) trees.push({ marker: owner });
   const asked = trees.filter(({ marker }) => marker.startsWith(TERMINATE_PREFIX));
-  // Before any sweep, because a client also exits when it next writes to the executor's pipe. It may be suspended.
+  // A client may be suspended.
   for (const { leader = 0 } of asked) for (const signal of ['SIGTERM', 'SIGCONT'] as const) kill(-leader, signal);
   const end = async (tree: ProcessTree): Promise<void> => {
     if (asked.includes(tree)) await wait(PASS_ON_MS);
