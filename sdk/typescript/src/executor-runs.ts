@@ -215,7 +215,7 @@ export class ExecutorRuns {
     void run.start(definition);
   }
 
-  /** The broker keeps no output of a session. */
+  /** The broker keeps no output of a session, because it could hold presigned URLs. */
   #sinkOf(order: Execute): OutputSink | undefined {
     if (!this.keepsOutput || !this.limits.maxOutputBytes || order.session_id !== undefined) return undefined;
     return (stream, bytes) => {

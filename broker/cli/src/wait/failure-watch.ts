@@ -1,4 +1,9 @@
-/** Remembers the jobs that fail while `wait` waits for others, because `clean` may remove them before its next search. */
+/**
+ * Remembers the jobs that fail while `wait` waits for others, because `clean` may remove them before its next search.
+ *
+ * Limit: a job that is both submitted and removed during the wait is missed if the broker restarts just then, if it is
+ * not among the ids that a `jobs_ended` message lists, or if it is removed before that message is sent.
+ */
 import type { EndedJobs } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { awaitHost } from '../client/connect/await-host.js';
