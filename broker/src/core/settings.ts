@@ -3,6 +3,9 @@
  * and the tests read this table. Limits that Tay also has (local executor protocol v1) use Tay's defaults. The limits
  * on connections and queue concurrency differ, because a host has a connection for each task, and slots bound its work.
  *
+ * These are bounded for each connection, but not in total: its declared tasks with their attributes, the ids of the jobs
+ * that it watches, and what the system reads ahead.
+ *
  * An operator uses the key in lower case with underscores: `maxFrameBytes` is `max_frame_bytes`.
  */
 import {

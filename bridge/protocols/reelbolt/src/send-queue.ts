@@ -8,6 +8,9 @@
  *
  * A receipt can wait behind a large message of the peer. Until one arrives, this side cannot tell its line from one of
  * 1 Mbit/s, on which 6 MB sent at once outlast every lease. So even a fast line gets only a bounded credit meanwhile.
+ *
+ * Limits: each large message can wait one round trip, and a heartbeat or a cancel can wait behind the credit. While slow
+ * answers follow one another, an `accept` may arrive too late, so that the runner starts no new job.
  */
 import { HEARTBEAT_SEC, MAX_PAYLOAD_BYTES } from './limits.js';
 
