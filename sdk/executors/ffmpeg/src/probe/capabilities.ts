@@ -70,6 +70,7 @@ export async function probeCapabilities(question: CapabilityQuestion): Promise<C
     ask('-filters'),
     ask(ASELECT_TRIAL),
   ]);
+  // A trial without an answer proves nothing, so the filter then counts as working.
   const brokenFilters = selected.split('\n').filter((line) => line.startsWith('0,')).length > 1 ? ['aselect'] : [];
   const encoders = parseEncoders(encoderTable);
   return {
