@@ -97,6 +97,7 @@ test.each([
 test.each([
   [501, 'NotImplemented'],
   [400, 'InvalidRequest'],
+  [400, 'KMS.DisabledException'],
 ])('a program catches the lasting refusal %i %s as store_failed, and the API answers 424', async (status, code) => {
   const { url } = await store([status, code], [status, code]);
   const bucket = openBucket(bucketOptions(url, KEYS));
@@ -104,6 +105,23 @@ test.each([
   const call = { method: 'POST', path: '/files/move', query: new URLSearchParams(), body: { from: 'a', to: 'b' } };
   const answer = await answerFilesCall(bucket, call);
   expect([answer.status, JSON.parse(answer.text).error]).toEqual([424, 'store_refused']);
+});
+
+test.each(['TokenRefreshRequired', 'KMS.ThrottlingException', 'KMS.KMSInternalException'])(
+  'the API answers 502 after 400 %s, so that a client waits',
+  async (code) => {
+    const { url } = await store([400, code]);
+    const call = { method: 'POST', path: '/files/move', query: new URLSearchParams(), body: { from: 'a', to: 'b' } };
+    expect((await answerFilesCall(openBucket(bucketOptions(url, KEYS)), call)).status).toBe(502);
+  },
+);
+
+test('a move succeeds if only the removal of its source is refused for good', async () => {
+  const { url } = await store([200], [501], [200], [400], [501]);
+  const bucket = openBucket(bucketOptions(url, KEYS));
+  await bucket.move('a', 'b');
+  await expect(bucket.move('a', 'b')).rejects.toThrow('answered 400 to DELETE');
+  await expect(bucket.move('a', 'b')).rejects.toThrow('answered 501 to PUT');
 });
 
 test.each([

@@ -22,6 +22,9 @@ const DELETES_AT_ONCE = 20;
 /** Each may stand for 1,000 deleted objects. The limit ends a listing that would never end. */
 const MAX_EMPTY_PAGES = 1_000;
 const MAX_MESSAGE_CHARS = 300;
+const FIX_OF_EXPIRY = 'renew the credentials; with --bucket-credentials-file that needs no restart';
+/** A store passes on the errors of a service behind it with status 400, such as `KMS.ThrottlingException`. These end by themselves. */
+const PASSING_SERVICE_CODE = /\.\w*(Throttling|LimitExceeded|Internal|Timeout|Unavailable)/;
 /** Faults of the configuration, by the store's code. */
 const FIX_BY_CODE = new Map([
   ['AuthorizationHeaderMalformed', "set AWS_REGION to the bucket's region"],
@@ -31,7 +34,8 @@ const FIX_BY_CODE = new Map([
   ['InvalidAccessKeyId', 'check AWS_ACCESS_KEY_ID; temporary credentials also need AWS_SESSION_TOKEN'],
   ['SignatureDoesNotMatch', 'check AWS_SECRET_ACCESS_KEY and AWS_REGION'],
   ['InvalidToken', 'check AWS_SESSION_TOKEN'],
-  ['ExpiredToken', 'renew the credentials; with --bucket-credentials-file that needs no restart'],
+  ['ExpiredToken', FIX_OF_EXPIRY],
+  ['TokenRefreshRequired', FIX_OF_EXPIRY],
 ]);
 /** Garage and R2 have codes of their own for a wrong key. */
 const FIX_OF_DENIAL =
@@ -54,12 +58,14 @@ interface Reply {
 
 function refusal(method: string, { status, text, code }: Reply): FileError {
   const message = plain(/<Message>([^<]*)</.exec(text)?.[1] ?? '').slice(0, MAX_MESSAGE_CHARS);
-  const said = `the object store answered ${status} ${code} to ${method}${message === '' ? '' : `: ${message}`}`;
+  const answer = code === '' ? status : `${status} ${code}`;
+  const said = `the object store answered ${answer} to ${method}${message === '' ? '' : `: ${message}`}`;
   const fix = FIX_BY_CODE.get(code) ?? (status === 401 || status === 403 ? FIX_OF_DENIAL : undefined);
   if (fix !== undefined) return new BucketMisconfigured('store_failed', `${said} (${fix})`);
   if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
+  const mayPass = isTransientStoreAnswer(status, text) || PASSING_SERVICE_CODE.test(code);
   // A 400 without an S3 code may come from a proxy, which says nothing about the store.
-  const isLasting = status === 501 || (status === 400 && code !== '' && !isTransientStoreAnswer(status, text));
+  const isLasting = status === 501 || (status === 400 && code !== '' && !mayPass);
   if (isLasting) return new BucketRefused(said);
   return isStoreAway(status) ? new BucketAway('store_failed', said) : new FileError('store_failed', said);
 }
@@ -92,7 +98,7 @@ export function openBucket(options: BucketOptions): FileStore {
       const response = await sendToStore(signed.url, { method, headers: signed.headers, ...limit, redirect: 'manual' });
       const text = await response.text();
       // A copy that fails late answers 200 with an error inside.
-      const code = text.includes('<Error>') ? /<Code>(\w+)</.exec(text)?.[1] : undefined;
+      const code = text.includes('<Error>') ? /<Code>([\w.]+)</.exec(text)?.[1] : undefined;
       return { status: response.status, text, code: code ?? '' };
     } catch (cause) {
       const { message } = ((cause as Error).cause ?? cause) as Error;
@@ -143,7 +149,11 @@ export function openBucket(options: BucketOptions): FileStore {
     move: async (from, to) => {
       const source = `/${encodeURIComponent(options.bucket)}/${keyPath(checkKey(from))}`;
       await call('PUT', urlOf(to), { 'x-amz-copy-source': source });
-      if (from !== to) await remove([from]);
+      if (from === to) return;
+      await remove([from]).catch((error: unknown) => {
+        // The copy is in place, and the bucket's expiry rule removes the source.
+        if (!(error instanceof BucketRefused)) throw error;
+      });
     },
   };
 }

@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
+import { ignoreLastingRefusal } from '../files/places.js';
 import type { GatewayApi, Patience } from '../gateway/gateway-api.js';
 import { JobAbandoned } from '../gateway/job.js';
 import { ABANDON_AFTER_SEC } from '../gateway/keepalive.js';
@@ -65,7 +66,11 @@ export async function clearGroup(
 ): Promise<void> {
   const prefix = `${group}:`;
   await cancelStaleJobs(api, prefix, { until: Date.now() + withinMs, signal });
-  await files.remove([...(await unfetchedResults(api, files, prefix)), ...(await uploads(files, projectId, prefix))]);
+  try {
+    await files.remove([...(await unfetchedResults(api, files, prefix)), ...(await uploads(files, projectId, prefix))]);
+  } catch (error) {
+    ignoreLastingRefusal(error);
+  }
 }
 
 export class JobGroup {

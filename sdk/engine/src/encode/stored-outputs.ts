@@ -9,7 +9,7 @@ import { stampOf } from '@reelhost/chunked/internal';
 import { FileDiffers, StoreFailed } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
 import { makeFolder } from '../files/local-files.js';
-import { Places } from '../files/places.js';
+import { ignoreLastingRefusal, Places } from '../files/places.js';
 import type { Digest, Moved } from '../files/transfer.js';
 import { PROGRESS_MS } from '../session/op-request.js';
 import type { SessionNames } from './remote-command.js';
@@ -65,7 +65,8 @@ export class StoredOutputs {
       .then((text) => JSON.parse(text) as Note)
       .catch(() => undefined);
     const isDone = note?.stamp === this.stamp && (await this.#download(files, note));
-    if (note !== undefined && !isDone) await files.remove(note.objects.map(({ key }) => key));
+    if (note !== undefined && !isDone)
+      await files.remove(note.objects.map(({ key }) => key)).catch(ignoreLastingRefusal);
     await this.forget();
     return isDone ? { ...note.result, notices: [RESUMED, ...note.result.notices] } : undefined;
   }

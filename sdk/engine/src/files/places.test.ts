@@ -74,3 +74,20 @@ it.each([
   const delivery = new Places(store, 'f/', undefined).deliver('staged', digest, { key: 'kept' }, () => undefined);
   expect(await delivery.then(() => 'delivered', String)).toBe(outcome);
 });
+
+it.each([
+  [424, 'delivered'],
+  [502, 'Error: not removed'],
+])('a download whose object the store does not remove, with status %i, gives "%s"', async (status, outcome) => {
+  const server = createServer((_request, response) => void response.setHeader('connection', 'close').end('video'));
+  scope.defer('store', () => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const store = {
+    presign: async () => `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
+    remove: () => Promise.reject(Object.assign(new Error('not removed'), { status })),
+  } as unknown as FileStore;
+  const digest = { bytes: 5, sha256: createHash('sha256').update('video').digest('hex') };
+  const path = join(await scope.tempDir('places'), 'a.mp4');
+  const delivery = new Places(store, 'f/', undefined).deliver('staged', digest, path, () => undefined);
+  expect([await delivery.then(() => 'delivered', String), readFileSync(path, 'utf8')]).toEqual([outcome, 'video']);
+});

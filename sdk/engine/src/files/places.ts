@@ -81,7 +81,7 @@ export class Places {
       // The destination may hold an earlier object of the same size.
       return await this.#move(key, to.key, digest.bytes, () => this.holds(to, digest));
     }
-    await this.store.remove([key]);
+    await this.store.remove([key]).catch(ignoreLastingRefusal);
   }
 
   /** Removes what killed downloads to a destination have left beside it. */
@@ -189,6 +189,11 @@ export function isMissingObject(error: unknown): boolean {
 /** Whether the bucket has refused a call, and would refuse it again. A gateway answers 424, and `openBucket` sets `isLasting`. */
 export function isLastingRefusal(error: unknown): boolean {
   return hasStatus(error, 424) || (error instanceof Error && 'isLasting' in error && error.isLasting === true);
+}
+
+/** For the `catch` of a mere cleanup, whose refusal must not fail the work. The store's own expiry removes what stays. */
+export function ignoreLastingRefusal(error: unknown): void {
+  if (!isLastingRefusal(error)) throw error;
 }
 
 /** The gateway's store and a bucket throw different classes. */

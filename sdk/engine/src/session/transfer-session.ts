@@ -6,6 +6,7 @@ import { Input } from '../files/input.js';
 import {
   type Brought,
   type Destination,
+  ignoreLastingRefusal,
   isLastingRefusal,
   isMissingObject,
   type Places,
@@ -140,7 +141,7 @@ export abstract class TransferSession extends Session {
         return { ...args, putUrl: await store.presign({ method: 'PUT', key, maxBytes, evictable: 'transit' }) };
       },
     });
-    const replay = { ...stepTo(`replay-${number}`), done: () => store.remove([key]) };
+    const replay = { ...stepTo(`replay-${number}`), done: () => store.remove([key]).catch(ignoreLastingRefusal) };
     const result = await this.perform({ ...stepTo(number ?? randomUUID()), replay, isUnlogged: number === undefined });
     return { key, result, changeCount: this.changeCount };
   }
@@ -156,7 +157,7 @@ export abstract class TransferSession extends Session {
       });
     const copy = await uploadCopy();
     if (copy !== undefined && copy.result['sha256'] === first.result['sha256']) return copy;
-    if (copy !== undefined) await this.places.store.remove([copy.key]);
+    if (copy !== undefined) await this.places.store.remove([copy.key]).catch(ignoreLastingRefusal);
     if (this.changeCount !== first.changeCount) throw new ResultsDiffer(label, first.result, copy?.result ?? null);
     if (!this.log.isAhead) return await this.#upload(upload);
     await this.placement.startOver(`the earlier run's session no longer has this ${path}`);
