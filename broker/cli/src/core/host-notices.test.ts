@@ -54,6 +54,18 @@ it.each(['xxx.xxx.', 'xxx!xxxxxx', 'xxx!...xxxxx.xxxx', 'xxx!....xxx!'])('announ
   expect(seen.join('')).toBe(looks);
 });
 
+/** As above, and `c` is unhealthy because of a crash, as is `!`. */
+it.each(['c.c.c.!.c.c', 'cc..c.x.!', 'cc....cc....cc', 'x.x.x.x.c.c', 'c.cc.!....c.cc.!'])(
+  'adds up the time after crashes as in %s',
+  (looks) => {
+    const rule = new HealthRule();
+    const seen = [...looks].map((look, at) =>
+      rule.looked(look === '.', at * 20_000, 'c!'.includes(look)) ? '!' : look.replace('!', 'c'),
+    );
+    expect(seen.join('')).toBe(looks);
+  },
+);
+
 it('announces a failure for good at once, unless unhealthy is announced already', () => {
   const [fresh, announced] = [new HealthRule(), new HealthRule()];
   for (const now of [0, 60_000]) announced.looked(false, now);

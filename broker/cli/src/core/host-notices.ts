@@ -49,17 +49,27 @@ export class IdleRule {
   }
 }
 
-/** Follows the verdicts of `reelhost health`. */
+/**
+ * Follows the verdicts of `reelhost health`. A component that keeps crashing is well for seconds in between, so the time
+ * after crashes adds up until a healthy minute.
+ */
 export class HealthRule {
   #isAnnounced = false;
   #run: { readonly isHealthy: boolean; readonly since: number } | undefined;
+  #crashedMs = 0;
+  /** The time of the previous look, if it found a crash. */
+  #crashSeenAt: number | undefined;
 
-  /** @returns whether `unhealthy` is due */
-  looked(isHealthy: boolean, now: number): boolean {
+  /** @param hasCrash whether a crashed component is among the troubles @returns whether `unhealthy` is due */
+  looked(isHealthy: boolean, now: number, hasCrash = false): boolean {
+    this.#crashedMs += now - (this.#crashSeenAt ?? now);
+    this.#crashSeenAt = hasCrash ? now : undefined;
     if (this.#run?.isHealthy !== isHealthy) this.#run = { isHealthy, since: now };
+    if (hasCrash && this.#crashedMs >= HEALTH_LASTS_MS) return this.failedForGood();
     if (now - this.#run.since < HEALTH_LASTS_MS) return false;
     if (!isHealthy) return this.failedForGood();
     this.#isAnnounced = false;
+    this.#crashedMs = 0;
     return false;
   }
 

@@ -42,6 +42,14 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
   });
 }
 
+/** Whether a part is in trouble because it has crashed. One that has exited cleanly also waits for its restart. */
+export function hasCrashTrouble(up: UpStatus, broker: BrokerStatus): boolean {
+  const parts = up.parts.filter(
+    ({ executor, crashed, lastExit }) => lastExit?.code !== 0 && (executor === undefined || crashed !== false),
+  );
+  return upTroubles({ ...up, parts }, broker).length > 0;
+}
+
 /** For a job that lacks an executor: the crashes of those that could serve its task. */
 export function executorCrashes(stateDir: string, task: string): string[] {
   // What a job prints may go to a gateway.

@@ -20,7 +20,9 @@ export class HealthWatch {
 
   /** Never rejects. The notice for a part with which the host ends, unless `unhealthy` is announced already. */
   async lastNotice(givenUp: string): Promise<Notice | undefined> {
-    return this.#rule.failedForGood() ? unhealthyNotice((await this.#readTroubles()) ?? [], givenUp) : undefined;
+    return this.#rule.failedForGood()
+      ? unhealthyNotice((await this.#readHealth())?.troubles ?? [], givenUp)
+      : undefined;
   }
 
   end(): void {
@@ -29,22 +31,26 @@ export class HealthWatch {
   }
 
   async #look(): Promise<void> {
-    const troubles = await this.#readTroubles();
+    const health = await this.#readHealth();
     // `health` can fail during a drain, and a host that has begun to stop never goes on.
     if (this.#timer === undefined || this.host.isStopping()) return;
-    if (troubles !== undefined && this.#rule.looked(troubles.length === 0, performance.now()))
-      this.announce(unhealthyNotice(troubles));
+    if (health !== undefined && this.#rule.looked(health.troubles.length === 0, performance.now(), health.hasCrash))
+      this.announce(unhealthyNotice(health.troubles));
     this.#timer = setTimeout(() => void this.#look(), LOOK_EVERY_MS);
   }
 
-  /** Undefined if they cannot be read. */
-  async #readTroubles(): Promise<Trouble[] | undefined> {
+  /** Undefined if it cannot be read. */
+  async #readHealth(): Promise<{ troubles: Trouble[]; hasCrash: boolean } | undefined> {
     const { socket, stateDir, log } = this.host;
     try {
       // A host that does not announce `unhealthy` never loads this code.
       const { readHostStatus } = await import('../../status/host-status.js');
-      const { troubles } = await readHostStatus({ socket, stateDir });
-      return troubles.map((trouble) => ({ ...trouble, message: redactLine(trouble.message) }));
+      const { hasCrashTrouble } = await import('../../client/health/part-troubles.js');
+      const { troubles, up, broker } = await readHostStatus({ socket, stateDir });
+      return {
+        troubles: troubles.map((trouble) => ({ ...trouble, message: redactLine(trouble.message) })),
+        hasCrash: up?.alive === true && hasCrashTrouble(up, broker),
+      };
     } catch (error) {
       log('warn', 'notify.failed', { reason: `cannot read the host's health: ${(error as Error).message}` });
       return undefined;
