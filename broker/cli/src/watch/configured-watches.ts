@@ -1,8 +1,9 @@
-/** Finds the `[[watch]]` tables of a folder for `--mark-done`, and turns each into the arguments of its watch. */
+/** Reads the configuration for `--mark-done`: the `[[watch]]` tables of a folder, and the names of the tasks. */
 import { existsSync } from 'node:fs';
 import { readConfig } from '../config/config.js';
 import { expandHome, hostPaths } from '../config/paths.js';
 import { usage } from '../exit-codes.js';
+import { adviceFor } from '../submit/task-host.js';
 import { addExtensions } from '../terminal/name-flags.js';
 import { expectedPath, type WatchArguments, type WatchOptions } from './setup.js';
 
@@ -34,4 +35,19 @@ export async function configuredWatches(folder: string, options: WatchOptions): 
       ...(ext !== undefined && { ext: addExtensions(ext.join(',')) }),
     },
   }));
+}
+
+/**
+ * Returns a warning if the watch's task looks mistyped, because its marks would not count for the right name. Only a
+ * host knows all tasks, so this is no error.
+ */
+export async function unknownTaskWarning(options: WatchOptions): Promise<string | undefined> {
+  const { task } = options;
+  if (task === undefined) return undefined;
+  // A mark with the watch's arguments needs no configuration.
+  const config = await readConfig(hostPaths(options)).catch(() => undefined);
+  if (config === undefined || config.executor.some(({ command }) => command !== undefined)) return undefined;
+  const names = config.task.map(({ name }) => name);
+  if (names.length === 0 || names.includes(task)) return undefined;
+  return `warning: ${config.file} has no task "${task}", and the marks count only for that name; ${adviceFor(task, names)}`;
 }

@@ -51,6 +51,8 @@ export interface Scan {
    * silently: the output folder, excluded names, sidecars (`isSidecar`) and system files (`isHousekeeping`).
    */
   readonly skipped: readonly Skipped[];
+  /** The files whose names only `--exclude` rules out. It omits those in excluded folders. */
+  readonly excluded: readonly string[];
   /**
    * The stats, by path, of each listed folder and of each file that is skipped only because it is empty. A change in
    * them means that the listing is outdated (listing-age.ts).
@@ -65,6 +67,8 @@ export interface Skipped {
   /** Whether an error has kept the entry from being read, so that it may be or hold a file that the watch takes. */
   readonly isUnreadable?: boolean;
 }
+
+export const NEEDS_SUBFOLDERS = 'it is a folder; add --subfolders';
 
 const MAX_DEPTH = 32;
 const SETTLE_MS = 5_000;
@@ -107,6 +111,7 @@ export function scanFolder(
   const links: string[] = [];
   const unnamed: string[] = [];
   const skipped: Skipped[] = [];
+  const excluded: string[] = [];
   const sources = new Map([[folder, statSync(folder, { bigint: true })]]);
   /** Adds one entry to the listing, or scans it if it is a subfolder. Returns a reason if it belongs in `skipped`. */
   const take = (entry: Dirent, name: string, depth: number): string | undefined => {
@@ -117,7 +122,7 @@ export function scanFolder(
     } else if (seen.isSymbolicLink()) links.push(name);
     else if (seen.isDirectory()) {
       if (except !== '' && isSameFile(path, except)) return undefined;
-      if (!withSubfolders) return 'it is a folder; add --subfolders';
+      if (!withSubfolders) return NEEDS_SUBFOLDERS;
       if (depth >= MAX_DEPTH) return `it is more than ${MAX_DEPTH} folders deep`;
       sources.set(path, seen);
       visit(name, depth + 1);
@@ -145,10 +150,14 @@ export function scanFolder(
     const fileNames = new Set(found.filter((entry) => entry.isFile()).map(({ name }) => name));
     for (const entry of found) {
       const file = join(within, entry.name);
-      if (isHousekeeping(entry.name, entry.isDirectory()) || isExcluded(entry.name)) continue;
+      if (isHousekeeping(entry.name, entry.isDirectory())) continue;
       if (!entry.isDirectory() && isSidecar(entry.name, stems) && !hasExtension(entry.name, extensions ?? [])) continue;
+      const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, fileNames, stems);
+      if (isExcluded(entry.name)) {
+        if (entry.isFile() && !isResult && whyNotEncoded(entry.name, extensions) === undefined) excluded.push(file);
+        continue;
+      }
       try {
-        const isResult = extensions?.includes('*') && entry.isFile() && isDerived(entry.name, fileNames, stems);
         const reason = isResult
           ? 'it looks like a sidecar of another file; include it with --ext'
           : take(entry, file, depth);
@@ -166,6 +175,7 @@ export function scanFolder(
     links,
     unnamed,
     skipped,
+    excluded,
     sources,
   };
 }

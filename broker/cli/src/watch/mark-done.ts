@@ -6,18 +6,19 @@
  * of tasks get their `{out}` → the marks are stored. So a killed run can be repeated, and leaves no mark without the
  * records that protect other files' results.
  */
+import { join } from 'node:path';
 import { fileErrorMessage } from '@reelhost/daemon/internal';
 import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
-import { configuredWatches } from './configured-watches.js';
+import { configuredWatches, unknownTaskWarning } from './configured-watches.js';
 import { feedOf } from './feed.js';
-import type { Skipped, WatchedFile } from './folder.js';
-import { claimForMarks, longerResults } from './marked-names.js';
+import { NEEDS_SUBFOLDERS, type Skipped, type WatchedFile } from './folder.js';
+import { claimForMarks, longerResults, reserveForExcluded } from './marked-names.js';
 import type { Memo } from './memory.js';
 import { stemOf } from './out-names.js';
 import { Records } from './records.js';
-import { reporterFor } from './reporter.js';
+import { reporterFor, skippedText } from './reporter.js';
 import { ResultNames } from './result-names.js';
 import { expectedPaths, knowsResults, requireOwnOut, resolvePaths, type Setup, type WatchArguments } from './setup.js';
 import { lockForMarks, type Release } from './watch-lock.js';
@@ -36,6 +37,9 @@ interface Plan {
   readonly skipped: readonly WatchedFile[];
   /** The files and folders that cannot be read. Once they can, the watch runs their files again. */
   readonly unreadable: readonly Skipped[];
+  /** The subfolders that are not entered. A watch with `--subfolders` runs their files again. */
+  readonly folders: readonly Skipped[];
+  readonly excluded: readonly string[];
 }
 
 /** @throws CommandError */
@@ -47,6 +51,10 @@ export async function markDone({
   // `--retry` is for the watch that follows. Here it would turn the records of failed jobs into unfinished ones.
   const options = { ...flags, retry: false, attached: false };
   const isDescribed = words.length > 0 || WATCH_FLAGS.some((flag) => options[flag] !== undefined);
+  if (isDescribed && words.length === 0 && options.preset === undefined && options.task === undefined) {
+    const bare = 'only a bare "reelhost watch FOLDER --mark-done" uses the [[watch]] tables of the configuration';
+    throw usage(`give either --preset NAME, --task NAME, or a command, as for the watch; ${bare}`);
+  }
   const watches = isDescribed ? [{ folder, words, options }] : await configuredWatches(folder, options);
   const setups: Setup[] = [];
   for (const each of watches) setups.push(await setupOf(each, dryRun));
@@ -58,7 +66,7 @@ export async function markDone({
     }
     const plans = setups.map((setup) => planOf(setup, dryRun));
     for (const plan of plans) claimOutNames(plan, plans);
-    for (const plan of plans) mark(plan, dryRun);
+    for (const plan of plans) mark(plan, dryRun, await unknownTaskWarning(plan.setup.options));
   } finally {
     for (const release of locks.values()) release();
   }
@@ -86,19 +94,27 @@ function planOf(setup: Setup, isDryRun: boolean): Plan {
     else if (memo?.identity !== records.identities.of(file)) files.push(file);
   }
   const unreadable = scan.skipped.filter(({ isUnreadable }) => isUnreadable);
-  return { setup, records, results: new ResultNames(setup.out), files, skipped, unreadable };
+  const folders = scan.skipped.filter(({ reason }) => reason === NEEDS_SUBFOLDERS);
+  const results = new ResultNames(setup.out);
+  return { setup, records, results, files, skipped, unreadable, folders, excluded: scan.excluded };
 }
 
 /** Includes the files of the other tasks with this output folder, because they compete for the same names. */
 function claimOutNames({ setup, records: { outNames }, results }: Plan, all: readonly Plan[]): void {
   if (outNames === undefined) return;
-  const files = all.flatMap((plan) => (plan.setup.feed.overwrites && plan.setup.out === setup.out ? plan.files : []));
+  const rivals = all.filter((plan) => plan.setup.feed.overwrites && plan.setup.out === setup.out);
+  const files = rivals.flatMap((plan) => plan.files);
   outNames.refresh();
+  // A file that one watch excludes may be marked for another, or have its `{out}` from an earlier job.
+  const marked = new Set(files.map(({ path }) => path));
+  const isUnnamed = (path: string): boolean => !marked.has(path) && outNames.outOf(path) === undefined;
+  const excluded = rivals.flatMap((plan) => plan.excluded.filter((name) => isUnnamed(join(setup.folder, name))));
+  reserveForExcluded(excluded, outNames, results);
   claimForMarks(files, outNames, results);
 }
 
-function mark(plan: Plan, dryRun: boolean): void {
-  const { setup, records, files, skipped, unreadable } = plan;
+function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): void {
+  const { setup, records, files, skipped, unreadable, folders } = plan;
   const { folder, out, feed, reporter } = setup;
   const remarks = [
     ...(knowsResults(setup) ? files.flatMap(({ name, path }) => missingResultWarning(name, path, plan) ?? []) : []),
@@ -106,6 +122,8 @@ function mark(plan: Plan, dryRun: boolean): void {
     ...unreadable.map(
       ({ file, reason }) => `warning: ${file} is not marked, because ${reason}; make it readable, and mark again`,
     ),
+    ...folders.map(skippedText),
+    ...(taskWarning === undefined ? [] : [taskWarning]),
   ];
   try {
     if (files.length > 0) records.memory.addAll(files.map((file) => memoOf(file, records)));

@@ -20,6 +20,16 @@ export function claimForMarks(files: readonly WatchedFile[], names: OutNames, re
   }
 }
 
+/**
+ * Keeps the names that may hold the results of these excluded files from every file that has no `{out}` yet. Call this
+ * before `claimForMarks`, so that a marked file with the same stem does not get such a name either.
+ */
+export function reserveForExcluded(files: readonly string[], names: OutNames, results: ResultNames): void {
+  const outs = files.flatMap((name) => [stemOf(name), ...longerResults(name, results)]);
+  const keys = new Set(outs.filter((out) => results.mayHave(out) && !names.isTaken(out)).map(keyOf));
+  if (keys.size > 0) names.addAll([...keys].map(reservation));
+}
+
 /** Returns the file's longer names, such as `a-pdf` and `a-pdf-2`, that may have a result. */
 export function longerResults(name: string, results: ResultNames): string[] {
   const longer = longerNameOf(name);

@@ -7,6 +7,7 @@ import { type Confinement, unconfinedWarning } from '../run/confinement.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson } from '../terminal/terminal.js';
+import type { Skipped } from './folder.js';
 
 /** An event that a watch reports. */
 export type WatchEvent =
@@ -108,6 +109,10 @@ export class Reporter {
   }
 }
 
+export function skippedText({ file, reason }: Skipped): string {
+  return `${file} is skipped: ${reason}`;
+}
+
 /**
  * Returns the sentence that describes an event.
  * @param isOfHost whether `reelhost up` runs the watch from a `[[watch]]` table. The user then cannot add `--retry`
@@ -125,7 +130,7 @@ function formatEvent(event: WatchEvent, isOfHost: boolean): string {
     case 'unnamed':
       return `${event.file} is skipped, because its name is not UTF-8; rename it`;
     case 'skipped':
-      return `${event.file} is skipped: ${event.reason}`;
+      return skippedText(event);
     case 'begins': {
       const renamed = event.outName === undefined ? '' : ` as ${event.outName}, because another file has its name`;
       const note = event.note === undefined ? '' : `; ${event.note}`;
