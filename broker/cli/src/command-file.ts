@@ -1,6 +1,6 @@
 /**
- * The file behind the command `reelhost`, to start it again as a child. This module is beside main.ts, because paths
- * are resolved from there in the bundle.
+ * Locates the file behind the command `reelhost`, so that it can be started as a child. This module is beside main.ts,
+ * because the bundle resolves paths from there.
  */
 import { fileURLToPath } from 'node:url';
 

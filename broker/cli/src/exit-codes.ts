@@ -1,9 +1,9 @@
-/** How a command ends: the exit codes that all daemons share, and the error that carries one. */
+/** Exports the exit codes that all daemons share, and defines the error that ends a command with one of them. */
 import { ExitCode, type ExitCodeValue } from '@reelhost/daemon/exit-codes';
 
 export { ExitCode, type ExitCodeValue } from '@reelhost/daemon/exit-codes';
 
-/** An expected end: `main` prints the message without a stack and exits with the code. */
+/** An expected failure. `main` prints the message without a stack, and exits with the code. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 

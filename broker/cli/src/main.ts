@@ -1,6 +1,6 @@
 /**
- * The command line: finds the command, loads its module on first use, and turns every end into an exit code. Daemons
- * read their own command line (handover.ts); commands.ts declares all other commands.
+ * Finds the command, loads its module on first use, and turns its result or error into an exit code. Daemons read their
+ * own command line (handover.ts), and commands.ts parses all other commands.
  */
 import { addFnmTarget } from './config/fnm-path.js';
 import { CommandError, ExitCode } from './exit-codes.js';

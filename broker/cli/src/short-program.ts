@@ -1,4 +1,7 @@
-/** Runs a program that answers and ends (docs/adr/0010). execa loads at the first call, so it slows no start. */
+/**
+ * Runs a short-lived program and captures its output (docs/adr/0010). execa is imported at the first call, so it does
+ * not slow the CLI's start.
+ */
 import type { Options } from 'execa';
 
 /** Never rejects. `failure` is set unless the program ended with 0. An `env` is the program's whole environment. */

@@ -1,4 +1,4 @@
-/** The versions of all packages that take part: for `--version`, `version` and bug reports. */
+/** Reads the versions of reelhost and its packages, for `--version`, `version` and bug reports. */
 import { readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -40,7 +40,7 @@ export function sqliteVersion(): string | null {
 }
 
 /**
- * Reads a package.json without loading the package. Searches the folders in which Node looks, seen from the file
+ * Reads a package.json without loading the package. It searches the folders that Node would search from the file
  * `from`.
  */
 function manifestOf(

@@ -5,7 +5,7 @@ import { declareHostCommands } from './host-commands.js';
 import { declareSetupCommands } from './setup-commands.js';
 import { declareWorkCommands } from './work-commands.js';
 
-/** In the order of the help. */
+/** Declares all commands that Commander parses. */
 export function declareAllCommands(maker: CommandMaker): void {
   declareWorkCommands(maker);
   declareHostCommands(maker);

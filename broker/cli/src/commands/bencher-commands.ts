@@ -1,4 +1,4 @@
-/** `reelhost bencher up`. Its flags are the keys of `[bencher]`. */
+/** Declares `reelhost bencher up`, whose flags correspond to the keys of `[bencher]`. */
 import { InvalidArgumentError, Option } from 'commander';
 import type { BencherUpFlags } from '../bencher/bencher-up.js';
 import { IGNORED_FLAGS } from '../bencher/ignored-flags.js';
@@ -41,7 +41,7 @@ export function declareBencherCommands(maker: CommandMaker): void {
     .option('--engine <socket>', 'the container engine (DOCKER_HOST)')
     .option('--cpus <list>', 'the CPUs for benchmarks, such as 2-5,7')
     .option('--image-cache-bytes <n>', 'size of the image cache (BENCHER_IMAGE_CACHE_SIZE)', parseWhole)
-    // The name in Bencher's runner.
+    // Bencher's own runner uses this name for `--image-cache-bytes`.
     .addOption(new Option('--image-cache-size <n>').env('BENCHER_IMAGE_CACHE_SIZE').hideHelp())
     .option('--max-processes <n>', 'processes in one container', parseWhole)
     .option('--socket <path>', "the broker's socket (TAY_SOCKET_PATH)")
@@ -64,7 +64,7 @@ export function declareBencherCommands(maker: CommandMaker): void {
   });
 }
 
-/** The program that takes the value checks its range. */
+/** Parses a whole number. The program that receives the value checks its range. */
 function parseWhole(text: string): number {
   if (!/^\d{1,15}$/.test(text)) throw new InvalidArgumentError('Give a whole number.');
   return Number(text);

@@ -30,7 +30,7 @@ import { version } from '../version.js';
 
 const refusing = await refusingPort();
 describe('the command line', () => {
-  it('helps with examples and the exit codes', () => {
+  it('shows examples and the exit codes in its help', () => {
     const { code, out } = reelhost('--help');
     expect(code).toBe(0);
     expect(out).toContain('$ reelhost submit');
@@ -128,7 +128,7 @@ describe('the command line', () => {
     }
   });
 
-  it('names at once the place where no folder can be made', () => {
+  it('fails at once with the path where no folder can be made', () => {
     const key = join(dir, 'key.pem');
     reelhost('device', 'init', '--out', key);
     const device = ['--device-id', 'd', '--device-key', key, '--gateway', `wss://127.0.0.1:${refusing}`];
@@ -153,7 +153,7 @@ describe('the command line', () => {
     expect(reelhost('--color', 'status').out).toContain(esc);
   });
 
-  it('prints where things lie without making them', () => {
+  it('prints the paths of a host without creating them', () => {
     const { out } = reelhost('paths', '--json');
     expect(JSON.parse(out)).toMatchObject({
       schema: 'reelhost.paths/1',
@@ -163,7 +163,7 @@ describe('the command line', () => {
     expect(readdirSync(dir)).toEqual([]);
   });
 
-  it('names the versions of all parts', () => {
+  it('names the versions of all packages', () => {
     const { out } = reelhost('version', '--json');
     expect(JSON.parse(out)).toMatchObject({
       schema: 'reelhost.version/1',
@@ -187,7 +187,7 @@ describe('device init', () => {
     expect(out).not.toContain('PRIVATE');
   });
 
-  it('never touches what is there, not even through a symbolic link', () => {
+  it('never overwrites an existing file, not even through a symbolic link', () => {
     writeFileSync(join(dir, 'old.pem'), 'old');
     symlinkSync(join(dir, 'elsewhere'), join(dir, 'link.pem'));
     for (const name of ['old.pem', 'link.pem']) {
@@ -241,7 +241,7 @@ it('a command in a folder that was removed says so', () => {
 });
 
 describe('pause and resume', () => {
-  it('leave the wish for a bridge that does not run yet', () => {
+  it('store the request for a bridge that does not run yet', () => {
     const { code, out } = reelhost('pause', '--state-dir', dir, '--note', 'my own film', '--for', '2h', '--json');
     expect({ code, answer: JSON.parse(out) }).toMatchObject({
       code: 0,
@@ -284,7 +284,7 @@ describe('up', () => {
     expect(existsSync(join(dir, 'run', 'b.sock'))).toBe(false);
   });
 
-  it('goes on when the reader of its log has gone, and stops in order', async () => {
+  it('goes on when the reader of its log has gone, and stops gracefully', async () => {
     config('[restart]\nfirst_pause_ms = 20\n');
     const up = new Up();
     await up.event('broker.ready');
@@ -321,7 +321,7 @@ describe('up', () => {
     expect(isGone(leftover)).toBe(true);
   });
 
-  it('gives an executor only what it may know', async () => {
+  it('gives an executor its configured variables, but no secret from the environment', async () => {
     const print = 'console.error(JSON.stringify({event:"env",keys:Object.keys(process.env)}));setInterval(()=>{},1000)';
     config(
       `[[executor]]\nname = "mine"\ncommand = [${JSON.stringify(process.execPath)}, "-e", ${JSON.stringify(print)}]\nenv = { MINE = "1" }\n`,
@@ -378,14 +378,14 @@ describe('up', () => {
     expect(isUp()).toBe(false);
   });
 
-  it('ends with the exit code of a part that cannot work with this configuration', async () => {
+  it('ends with the exit code of a component that cannot work with this configuration', async () => {
     config(`[bridge]\ngateway = "wss://127.0.0.1:${refusing}"\ndevice_id = "d"\ndevice_key = "missing.pem"\n`);
     const up = new Up();
     expect(await up.ended).toBe(78);
     expect(await up.event('up.part_given_up')).toMatchObject({ part: 'bridge' });
   });
 
-  it('does not outlive what started it when it is killed with -9: its parts stop by themselves', async () => {
+  it('leaves no component running when it is killed with -9', async () => {
     config('');
     const up = new Up();
     await up.event('broker.ready');
@@ -429,7 +429,7 @@ describe('up', () => {
     expect(existsSync(join(dir, 'state'))).toBe(false);
   });
 
-  it('checks the files that a configuration names, and names the cure', () => {
+  it('checks the files that a configuration names, and suggests a fix', () => {
     config(`[bridge]\ngateway = "wss://127.0.0.1:${refusing}"\ndevice_id = "d"\ndevice_key = "d.pem"\n`);
     const check = (): Answer => reelhost('up', '--check', '--config', join(dir, 'up.toml'));
     expect(check()).toMatchObject({ code: 78, err: expect.stringContaining('reelhost device init --out') });
@@ -437,7 +437,7 @@ describe('up', () => {
     expect(check()).toMatchObject({ code: 78, err: expect.stringContaining('no private key') });
   });
 
-  it('never closes a folder that everybody uses', () => {
+  it('refuses a shared folder as the state directory, and leaves its mode unchanged', () => {
     const shared = join(dir, 'shared');
     mkdirSync(shared);
     chmodSync(shared, 0o1777);

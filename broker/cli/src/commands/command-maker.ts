@@ -1,13 +1,13 @@
-/** What the declarations of all commands share: their form, the flags for places, and the way to an exit code. */
+/** Provides what all command declarations share: the help format, the flags that locate a host, and the exit code. */
 import { type Command, Option } from 'commander';
 
-/** Where a host is, as flags. */
-export interface Places {
+/** The flags that locate a host. */
+export interface PathFlags {
   socket?: string;
   stateDir?: string;
 }
 
-/** Declares commands of one program. Every command made here takes `--help` and names it after a wrong flag. */
+/** Declares the commands of one program. Each command takes `--help`, and suggests it after a usage error. */
 export class CommandMaker {
   /** @param end takes the exit code of the command that ran */
   constructor(
@@ -19,7 +19,7 @@ export class CommandMaker {
       .addOption(new Option('--no-color', 'use no colour'));
   }
 
-  /** A command with its examples. */
+  /** Declares a command, with examples for its help. */
   command(name: string, summary: string, examples = ''): Command {
     const created = this.program
       .command(name)
@@ -28,7 +28,7 @@ export class CommandMaker {
     return examples === '' ? created : created.addHelpText('after', `\nExamples:\n${examples}`);
   }
 
-  /** A command that talks to a host, which its flags may name. */
+  /** Declares a command that talks to a host, with the flags that locate that host. */
   hostCommand(name: string, summary: string, examples = ''): Command {
     return this.command(name, summary, examples)
       .option('--socket <path>', "the broker's socket (TAY_SOCKET_PATH)")

@@ -1,6 +1,6 @@
 /**
- * Declares every command that is not a daemon, one file per family in commands/. An action imports its module only when
- * it runs. A wrong command line ends with exit code 2 and names the nearest match.
+ * Parses the command line of every command that is not a daemon. Each family of commands is declared in its own file,
+ * and an action imports its module only when it runs. A wrong command line exits with 2 and names the nearest match.
  */
 import { Command, CommanderError } from 'commander';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -9,15 +9,15 @@ import { CommandMaker } from './command-maker.js';
 import { overview } from './overview.js';
 import { declareJobs, declareStatus } from './query-commands.js';
 
-/** Parses and runs. @returns the exit code @throws CommandError for every foreseen end */
+/** Parses and runs a command. @returns the exit code @throws CommandError for every expected failure */
 export async function runCommand(argv: string[]): Promise<number> {
   let code: number = ExitCode.done;
-  let complaint = '';
+  let errorText = '';
   const end = (result: number): void => {
     code = result;
   };
   const writeErr = (text: string): void => {
-    complaint += text;
+    errorText += text;
   };
   const program = await declare(argv[0], end, writeErr);
   try {
@@ -28,12 +28,12 @@ export async function runCommand(argv: string[]): Promise<number> {
     if (!(error instanceof CommanderError)) throw error;
     // Help and version end with 0.
     if (error.exitCode === 0) return ExitCode.done;
-    // No command was given, and the complaint is the whole help.
+    // No command was given, so Commander's error text is the whole help.
     if (error.code === 'commander.help') {
-      process.stderr.write(complaint);
+      process.stderr.write(errorText);
       return ExitCode.usage;
     }
-    throw new CommandError(ExitCode.usage, complaint.replace(/^error: /, '').trim(), { cause: error });
+    throw new CommandError(ExitCode.usage, errorText.replace(/^error: /, '').trim(), { cause: error });
   }
   return code;
 }
@@ -42,7 +42,7 @@ function subcommand(parent: Command | undefined, name: string | undefined): Comm
   return parent?.commands.find((command) => command.name() === name);
 }
 
-/** `reelhost run ffmpeg -i …` means what it says: the options after the word ffmpeg are not ours. */
+/** Inserts the `--` that `reelhost run ffmpeg -i …` lacks, because the options after the word ffmpeg are not ours. */
 function withSeparator(argv: string[]): string[] {
   const at = argv[0] === 'run' && !argv.includes('--') ? argv.indexOf('ffmpeg') : -1;
   return at < 0 ? argv : argv.toSpliced(at, 0, '--');
@@ -62,10 +62,11 @@ async function declare(
     .exitOverride()
     .configureOutput({ writeErr });
   const maker = new CommandMaker(program, end);
-  // Monitors poll these two. Without this and the GROUPS of bundle.mjs, `status` takes a fifth longer.
+  // Monitors poll `status` and `jobs`, so declare only that command. Without this and the GROUPS of bundle.mjs,
+  // `status` takes a fifth longer.
   if (name === 'status') declareStatus(maker);
   else if (name === 'jobs') declareJobs(maker);
   else (await import('./all-commands.js')).declareAllCommands(maker);
-  // Set last, so that the commands do not inherit it.
+  // Set the overview last, so that the subcommands do not inherit it.
   return program.configureHelp({ formatHelp: overview });
 }

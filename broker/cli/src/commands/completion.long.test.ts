@@ -76,7 +76,7 @@ describe.each(Object.entries(SHELLS))('the Tab key in %s', (shell, flags) => {
 describe('completion zsh', () => {
   const isThere = requires('program:zsh');
 
-  it.skipIf(!isThere)('is a script that zsh loads without a word', () => {
+  it.skipIf(!isThere)('is a script that zsh loads without any output', () => {
     const { out } = reelhost('completion', 'zsh');
     const asked = `${out}\nprint -r -- $_comps[reelhost]`;
     const loaded = spawnSync('zsh', ['-f', '-c', asked], {

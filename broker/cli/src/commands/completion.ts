@@ -1,12 +1,12 @@
 /**
- * `reelhost completion SHELL`: prints a script that completes commands, flags and their values. It is made from the
- * declarations of the commands, so it never lacks one. zsh reads the script of bash.
+ * Generates the script of `reelhost completion SHELL`, which completes commands, flags and their values. The script is
+ * built from the command declarations, so it stays in step with them. zsh uses the bash script.
  */
 import type { Command, Option } from 'commander';
 import { EXECUTOR_NAMES } from '../config/handover.js';
 import { PRESETS } from '../config/presets.js';
 
-/** Programs with a command line of their own, and the words that follow. */
+/** The commands that parse their own command line, each with its subcommands. */
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   broker: [],
   bridge: [],
@@ -17,29 +17,29 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** What may follow after some words of a command line, such as "device init". */
-interface Place {
+interface CommandLevel {
   readonly path: string;
   readonly commands: ReadonlyMap<string, string>;
   readonly options: readonly Option[];
 }
 
-/** The shells that we know. */
+/** The supported shells. */
 export type Shell = 'bash' | 'zsh' | 'fish';
 
-/** The script for one of them. */
+/** Returns the completion script for a shell. */
 export function completionScript(shell: Shell, program: Command): string {
-  const places = placesOf(program, '');
+  const levels = levelsOf(program, '');
   switch (shell) {
     case 'bash':
-      return forBash(places);
+      return forBash(levels);
     case 'zsh':
-      return `autoload -U +X compinit bashcompinit\n(( \${+_comps} )) || compinit\nbashcompinit\n${forBash(places)}`;
+      return `autoload -U +X compinit bashcompinit\n(( \${+_comps} )) || compinit\nbashcompinit\n${forBash(levels)}`;
     case 'fish':
-      return forFish(places);
+      return forFish(levels);
   }
 }
 
-function placesOf(command: Command, path: string): Place[] {
+function levelsOf(command: Command, path: string): CommandLevel[] {
   const help = command.createHelp();
   const shown = help.visibleCommands(command).map((child) => [child.name(), child.description()] as const);
   const programs = path === '' ? Object.keys(PROGRAMS).map((name) => [name, ''] as const) : [];
@@ -53,21 +53,21 @@ function placesOf(command: Command, path: string): Place[] {
       commands: new Map([...shown, ...programs, ...values.map((value) => [value, ''] as const)]),
       options,
     },
-    ...below.flatMap((child) => placesOf(child, `${path} ${child.name()}`.trim())),
-    ...(path === '' ? Object.entries(PROGRAMS).map(([name, words]) => placeOfProgram(name, words)) : []),
+    ...below.flatMap((child) => levelsOf(child, `${path} ${child.name()}`.trim())),
+    ...(path === '' ? Object.entries(PROGRAMS).map(([name, words]) => levelOfProgram(name, words)) : []),
   ];
 }
 
-function placeOfProgram(path: string, words: readonly string[]): Place {
+function levelOfProgram(path: string, words: readonly string[]): CommandLevel {
   return { path, commands: new Map(words.map((word) => [word, ''])), options: [] };
 }
 
 /**
- * An empty answer lets the shell offer files. After "--" follow the words of another program. The names of the variables
- * mean nothing to zsh, unlike "path" and "words".
+ * Builds the bash script. If it offers no words, the shell offers files. It offers none after "--", because those words
+ * belong to another program. Its variables avoid names that are special to zsh, such as "path" and "words".
  */
-function forBash(places: readonly Place[]): string {
-  const arms = places.flatMap(({ path, options }) =>
+function forBash(levels: readonly CommandLevel[]): string {
+  const arms = levels.flatMap(({ path, options }) =>
     options
       .filter(({ required }) => required)
       .flatMap(({ long, short, argChoices = [] }) =>
@@ -76,7 +76,7 @@ function forBash(places: readonly Place[]): string {
   );
   const free = arms.filter(({ argChoices }) => argChoices.length === 0);
   const chosen = arms.filter(({ argChoices }) => argChoices.length > 0);
-  const below = places
+  const below = levels
     .filter(({ path }) => path !== '')
     .map(({ path }) => `"${path.includes(' ') ? path : ` ${path}`}"`);
   return `_reelhost() {
@@ -92,7 +92,7 @@ function forBash(places: readonly Place[]): string {
     ${free.map(({ line }) => line).join(' | ')}) return ;;
 ${chosen.map(({ line, argChoices }) => `    ${line}) offer="${argChoices.join(' ')}" ;;\n`).join('')}    *)
       case "$place" in
-${places
+${levels
   .map(({ path, commands, options }) => {
     const offered = [...commands.keys(), ...options.map(({ long }) => long)];
     return `        "${path}") offer="${offered.join(' ')}" ;;\n`;
@@ -105,8 +105,8 @@ complete -o default -F _reelhost reelhost
 `;
 }
 
-function forFish(places: readonly Place[]): string {
-  const lines = places.flatMap(({ path, commands, options }) => {
+function forFish(levels: readonly CommandLevel[]): string {
+  const lines = levels.flatMap(({ path, commands, options }) => {
     const names = [...commands.keys()].join(' ');
     const seen = path
       .split(' ')

@@ -1,4 +1,4 @@
-/** The flags that select jobs. client/jobs/job-filter.ts says what they mean. */
+/** Declares the flags that select jobs. client/jobs/job-filter.ts implements them. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { JobState } from '../client/jobs/history.js';
 import { parsePast } from '../terminal/flag-values.js';
@@ -14,7 +14,9 @@ const SYNONYMS: ReadonlyMap<string, JobState> = new Map([
 ]);
 const MAX_TASK_BYTES = 255;
 
-/** `all` is the help of `--all`. The help shows the short forms of `states` only. */
+/**
+ * Adds the filter flags. `all` is the help text of `--all`. Of flags such as `--failed`, the help shows only `states`.
+ */
 export function withFilterFlags(command: Command, all: string, states = STATES): Command {
   command
     .option('--all', all)
@@ -32,7 +34,10 @@ function addTask(name: string, before: readonly string[] = []): string[] {
   return [...before, name];
 }
 
-/** A blank text, as from an unset variable, would select almost every job. The search ignores invisible characters. */
+/**
+ * Rejects a blank text, as from an unset variable, because it would select almost every job. A text of invisible
+ * characters counts as blank, because the search ignores them.
+ */
 function parseFind(text: string, before: string | undefined): string {
   if (before !== undefined) throw new InvalidArgumentError('Give --find only once.');
   if (plain(text).trim() === '') throw new InvalidArgumentError("Give a part of a job's name.");

@@ -1,4 +1,4 @@
-/** The commands that bring computers to a gateway: invitations on its side, `join` and `leave` on theirs. */
+/** Declares the commands that connect hosts to a gateway, and those that manage the gateway. */
 import { Option } from 'commander';
 import type { GatewayJobsOptions } from '../gateway/jobs.js';
 import type { JoinOptions } from '../join/join.js';
@@ -11,7 +11,7 @@ interface Flags {
   json?: boolean;
 }
 
-/** Declares them. */
+/** Declares `join`, `leave`, and `gateway` with its subcommands. */
 export function declareGatewayCommands(maker: CommandMaker): void {
   maker
     .command(

@@ -1,7 +1,7 @@
-/** The commands that start, watch and pause a host. */
+/** Declares the commands that start, monitor, pause and stop a host. */
 import { Option } from 'commander';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
-import type { CommandMaker, Places } from './command-maker.js';
+import type { CommandMaker, PathFlags } from './command-maker.js';
 import { declareStatus } from './query-commands.js';
 
 interface LogsFlags {
@@ -28,7 +28,7 @@ function drainOption(): Option {
   return new Option('--drain', 'finish all running jobs first, however long they take').conflicts('now');
 }
 
-/** Declares them. */
+/** Declares `up`, `status`, `stop` and the other commands that operate a host. */
 export function declareHostCommands(maker: CommandMaker): void {
   maker
     .command(
@@ -49,7 +49,7 @@ export function declareHostCommands(maker: CommandMaker): void {
 
   declareStatus(maker);
 
-  maker.hostCommand('top', 'Watch and control jobs in a full-screen panel.').action(async (options: Places) => {
+  maker.hostCommand('top', 'Watch and control jobs in a full-screen panel.').action(async (options: PathFlags) => {
     maker.end(await (await import('../top/top.js')).top({ ...options, color: maker.color }));
   });
 
@@ -64,7 +64,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .option('--now', NOW)
     .option('--json', 'print JSON')
     .addHelpText('after', RUNNING_JOBS)
-    .action(async (options: Places & StopFlags) => {
+    .action(async (options: PathFlags & StopFlags) => {
       maker.end(await (await import('../host/stop.js')).stop(options));
     });
 
@@ -72,7 +72,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .hostCommand('reload', 'Apply the changes in the configuration file. Running jobs finish.')
     .option('--wait', 'wait until every change is applied')
     .option('--json', 'print JSON')
-    .action(async (options: Places & { wait?: boolean; json?: boolean }) => {
+    .action(async (options: PathFlags & { wait?: boolean; json?: boolean }) => {
       maker.end(await (await import('../host/reload.js')).reload(options));
     });
 
@@ -84,7 +84,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .option('--now', NOW)
     .option('--json', 'print JSON')
     .addHelpText('after', RUNNING_JOBS)
-    .action(async (name: string, options: Places & StopFlags) => {
+    .action(async (name: string, options: PathFlags & StopFlags) => {
       maker.end(await (await import('../host/reload.js')).restart(name, options));
     });
 
@@ -100,7 +100,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .option('--since <when>', 'only lines after this: 2h, today, yesterday, 08:30, 2026-12-16', parsePast)
     .option('-n, --lines <number>', 'how many past lines (default: 200; all with --job or --since)', parseCount)
     .option('--json', 'print JSON lines')
-    .action(async (name: string | undefined, options: Places & LogsFlags) => {
+    .action(async (name: string | undefined, options: PathFlags & LogsFlags) => {
       maker.end(await (await import('../logs/logs.js')).logs({ ...options, name, color: maker.color }));
     });
 
@@ -113,7 +113,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .addOption(new Option('--live', 'check only that the daemons respond').conflicts('ready'))
     .addOption(new Option('--ready', 'also check that it can run jobs (default)'))
     .option('--json', 'print JSON')
-    .action(async (options: Places & { live?: boolean; json?: boolean }) => {
+    .action(async (options: PathFlags & { live?: boolean; json?: boolean }) => {
       maker.end(await (await import('../status/health.js')).health(options));
     });
 
@@ -129,7 +129,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .option('--wait', 'wait until no job is running; fail if the pause ends first')
     .option('--json', 'print JSON')
     .action(
-      async (options: Places & { now?: boolean; note?: string; for?: number; wait?: boolean; json?: boolean }) => {
+      async (options: PathFlags & { now?: boolean; note?: string; for?: number; wait?: boolean; json?: boolean }) => {
         maker.end(await (await import('../host/pause.js')).pause(options));
       },
     );
@@ -137,7 +137,7 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .hostCommand('resume', 'Take work again, and continue suspended jobs.')
     .option('--json', 'print JSON')
-    .action(async (options: Places & { json?: boolean }) => {
+    .action(async (options: PathFlags & { json?: boolean }) => {
       maker.end(await (await import('../host/pause.js')).resume(options));
     });
 
@@ -147,7 +147,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .description('Empty the source cache. Running jobs are not affected.')
     .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
     .option('--json', 'print JSON')
-    .action(async (options: Places & { json?: boolean }) => {
+    .action(async (options: PathFlags & { json?: boolean }) => {
       maker.end((await import('../host/cache-command.js')).clearCache(options));
     });
 }

@@ -1,4 +1,4 @@
-/** The flags that all commands which make jobs share. */
+/** Declares the flags that the commands which create jobs share. */
 import { isName, MAX_JOB_NAME_BYTES, MAX_STEP_NAME_BYTES } from '@reelhost/protocol/internal';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -42,7 +42,7 @@ function parseName(text: string, maxBytes: number): string {
   throw new InvalidArgumentError(`Give 1 to ${maxBytes} bytes without control characters.`);
 }
 
-/** The broker checks the range. @throws InvalidArgumentError */
+/** Parses an integer, whose range the receiver checks. @throws InvalidArgumentError */
 export function parseInteger(text: string): number {
   if (!/^[+-]?\d{1,15}$/.test(text)) throw new InvalidArgumentError('Give a whole number.');
   return Number(text);

@@ -1,4 +1,4 @@
-/** The text of `reelhost --help`. It also lists the daemons and tools, which parse their own command lines. */
+/** Builds the text of `reelhost --help`. It also lists the daemons and tools, which parse their own command lines. */
 
 type Group = readonly [heading: string, commands: readonly (readonly [name: string, summary: string])[]];
 

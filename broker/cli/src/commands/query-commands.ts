@@ -1,7 +1,9 @@
-/** The commands that scripts and monitors call again and again. Give no flag a default here: see main.ts. */
+/**
+ * Declares `status` and `jobs`, which scripts and monitors poll, so that they can be loaded without the other commands.
+ */
 import type { JobsOptions } from '../jobs/jobs.js';
 import { parseCount } from '../terminal/flag-values.js';
-import type { CommandMaker, Places } from './command-maker.js';
+import type { CommandMaker, PathFlags } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 
 export function declareStatus(maker: CommandMaker): void {
@@ -13,7 +15,7 @@ export function declareStatus(maker: CommandMaker): void {
     )
     .option('--json', 'print JSON (with --watch: JSON lines)')
     .option('--watch', 'one screen that stays up to date, until q or Ctrl-C')
-    .action(async (options: Places & { json?: boolean; watch?: boolean }) => {
+    .action(async (options: PathFlags & { json?: boolean; watch?: boolean }) => {
       maker.end(await (await import('../status/status.js')).status({ ...options, color: maker.color }));
     });
 }

@@ -1,12 +1,12 @@
-/** The commands about this computer and its installation. */
+/** Declares the commands about this computer and its installation. */
 import { Argument } from 'commander';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { SetupOptions } from '../setup/setup.js';
 import { printVersions } from '../version.js';
-import type { CommandMaker, Places } from './command-maker.js';
+import type { CommandMaker, PathFlags } from './command-maker.js';
 import type { Shell } from './completion.js';
 
-/** Declares them. */
+/** Declares `setup`, `doctor` and the other commands about the installation. */
 export function declareSetupCommands(maker: CommandMaker): void {
   maker
     .command(
@@ -30,7 +30,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'print JSON')
     .option('--strict', 'warnings count as failures')
-    .action(async (options: Places & { config?: string; json?: boolean; strict?: boolean }) => {
+    .action(async (options: PathFlags & { config?: string; json?: boolean; strict?: boolean }) => {
       maker.end(await (await import('../doctor/doctor.js')).doctor({ ...options, color: maker.color }));
     });
 
@@ -74,7 +74,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
   maker
     .hostCommand('paths', 'Print the configuration, state and socket paths.')
     .option('--json', 'print JSON')
-    .action(async (options: Places & { json?: boolean }) => {
+    .action(async (options: PathFlags & { json?: boolean }) => {
       maker.end(await (await import('../host/paths-command.js')).paths(options));
     });
 
@@ -92,7 +92,7 @@ export function declareSetupCommands(maker: CommandMaker): void {
     .argument('<file>', 'for example /var/lib/node_exporter/reelhost.prom, or - to print')
     .option('--socket <path>', "the broker's socket (TAY_SOCKET_PATH)")
     .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
-    .action(async (file: string, options: Places) => {
+    .action(async (file: string, options: PathFlags) => {
       maker.end(await (await import('../status/metrics.js')).writeMetrics(file, options));
     });
 
@@ -107,7 +107,8 @@ export function declareSetupCommands(maker: CommandMaker): void {
       process.stdout.write((await import('./completion.js')).completionScript(shell, maker.program));
     });
 
-  // main.ts hands complete command lines of these two to their programs.
+  // main.ts hands complete `executor` and `argv` command lines to their programs, so these two only explain an
+  // incomplete one.
   maker.program
     .command('executor', { hidden: true })
     .usage('NAME [options]')

@@ -1,4 +1,4 @@
-/** The commands for jobs of any task: submit, wait, follow, retry, rerun, remove, clean, priority and schedules. */
+/** Declares the commands for jobs of any task. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { PriorityOptions } from '../job-control/priority.js';
 import type { RemoveOptions } from '../job-control/remove.js';
@@ -14,7 +14,7 @@ import type { CommandMaker } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 import { parseInteger, withDependencyFlags, withJobFlags, withNameFlags } from './job-flags.js';
 
-/** Declares them. */
+/** Declares `submit`, `wait`, `follow`, `retry`, `rerun`, `remove`, `clean`, `priority` and `schedules`. */
 export function declareTaskCommands(maker: CommandMaker): void {
   const submit = maker
     .hostCommand(
@@ -48,7 +48,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--json', 'print one JSON line per job');
   withTask(submit, '[task]').action(async (task: string | undefined, operands: string[], options: SubmitOptions) => {
     if (task === undefined && options.batch === undefined) submit.error("error: missing required argument 'task'");
-    // A script that runs again asks for its steps with the same times.
+    // A step may name a past time, because a script that runs again requests its steps with the same times.
     for (const flag of options.step === undefined ? (['at', 'delay'] as const) : []) {
       const start = options[flag];
       if (start instanceof Date && start <= new Date())
@@ -232,7 +232,7 @@ function isAfterSeparator({ program }: CommandMaker, words: readonly string[]): 
   return (program as Command & { rawArgs: string[] }).rawArgs.at(-1 - words.length) === '--';
 }
 
-/** Without `--`, the flags of a command are parsed as ours. No other parse error is about the separator. */
+/** Adds a hint to the parse errors that a missing `--` can cause, since a command's flags are then parsed as ours. */
 function withSeparatorHint({ program }: CommandMaker, error: string): string {
   const hasSeparator = (program as Command & { rawArgs: string[] }).rawArgs.includes('--');
   const isRelevant = !hasSeparator && /^error: (?:unknown option|missing required argument)/.test(error);
@@ -249,7 +249,7 @@ function collect(value: string, before: string[] = []): string[] {
 }
 
 function withTask(command: Command, task = '<task>'): Command {
-  // Not a negation: commander would let the last of the two flags win.
+  // `--no-outputs` must not negate `--outputs`, because Commander would then let the last flag win without a conflict.
   const noOutputs = new Option('--no-outputs', 'do not sync what a command wrote to disk').conflicts('outputs');
   noOutputs.negate = false;
   return withJobFlags(command)

@@ -1,4 +1,4 @@
-/** The commands about work: what runs, what ran, and its end. */
+/** Declares the commands that start, list and cancel jobs. */
 import { Option } from 'commander';
 import { usage } from '../exit-codes.js';
 import type { CancelOptions } from '../job-control/cancel.js';
@@ -6,13 +6,13 @@ import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import { addExtensions, addPattern } from '../terminal/name-flags.js';
 import type { WatchOptions } from '../watch/setup.js';
-import type { CommandMaker, Places } from './command-maker.js';
+import type { CommandMaker, PathFlags } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 import { withDependencyFlags, withDistributionFlags, withJobFlags, withNameFlags } from './job-flags.js';
 import { declareJobs } from './query-commands.js';
 import { declareTaskCommands } from './task-commands.js';
 
-/** Declares them. */
+/** Declares `run`, `watch`, `presets`, `jobs`, `report` and `cancel`, and the commands for tasks. */
 export function declareWorkCommands(maker: CommandMaker): void {
   const run = maker
     .hostCommand(
@@ -96,7 +96,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .option('--day <day>', 'today (default), yesterday or 2026-12-16', parsePast)
     .option('--out <file>', 'the HTML file (default: reelhost-DAY.html)')
     .option('--json', 'also print JSON')
-    .action(async (options: Places & { day?: Date; out?: string; json?: boolean }) => {
+    .action(async (options: PathFlags & { day?: Date; out?: string; json?: boolean }) => {
       maker.end(await (await import('../report/report.js')).report(options));
     });
 

@@ -1,4 +1,4 @@
-/** The `[bencher]` table, and the arguments that it gives to its bridge and to the benchmark executor. */
+/** Defines the `[bencher]` table, and derives the arguments of its bridge and of the benchmark executor. */
 import { z } from 'zod';
 
 const CLOUD_API = 'https://api.bencher.dev';
@@ -9,7 +9,10 @@ const HttpUrl = z
   // The URL goes into the arguments of other processes.
   .refine((text) => new URL(text).username + new URL(text).password === '', 'must not contain a user name or password');
 
-/** Settings appear in arguments, errors and `status`, so a key in the wrong place must stop here. */
+/**
+ * A string that is not a runner key. Settings appear in arguments, errors and `status`, so a misplaced key must be
+ * rejected here.
+ */
 const NoKey = z
   .string()
   .min(1)
@@ -18,7 +21,9 @@ const NoKey = z
     'must not be the key itself; save that in a key file, or set BENCHER_RUNNER_KEY',
   );
 
-/** The programs validate the values and have the defaults of the optional keys. */
+/**
+ * The `[bencher]` table. The bridge and the executor validate the values, and supply the defaults of the optional keys.
+ */
 export const BencherTable = z.strictObject({
   enabled: z.boolean().default(true),
   host: HttpUrl.prefault(() => process.env['BENCHER_HOST'] || CLOUD_API),

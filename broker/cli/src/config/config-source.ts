@@ -1,4 +1,4 @@
-/** Tells whether a configuration file has changed since a host read it, without loading its parser. */
+/** Detects whether a configuration file has changed since a host read it, without loading the parser. */
 
 import { statSync } from 'node:fs';
 import { readOwnedSettings } from '@reelhost/daemon/internal';
@@ -6,7 +6,7 @@ import { readOwnedSettings } from '@reelhost/daemon/internal';
 /** The file behind a configuration. */
 export interface ConfigSource {
   readonly file: string;
-  /** Null: there was no such file. */
+  /** The digest of the text that the host read. Null if the file did not exist. */
   readonly digest: string | null;
 }
 

@@ -1,4 +1,4 @@
-/** The tables of the configuration file: keys, defaults and ranges. docs/reference/configuration.md */
+/** Defines the keys, defaults and ranges of the configuration file. See docs/reference/configuration.md. */
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
 import { z } from 'zod';
 import { NO_GUEST } from '../core/guest.js';
@@ -26,10 +26,10 @@ const Bridge = z
     slots: z.int().min(1).max(64).optional(),
     /** Job types beyond those of the protocol that this gateway knows. */
     job_types: z.array(z.string().regex(/^[\w.-]{1,100}$/, 'must be letters, digits, "_", "-" and "."')).default([]),
-    /** What jobs can require of this host, in the owner's words. */
+    /** The owner's free-form labels, which jobs can require of a host. */
     labels: z.array(z.string().min(1)).default([]),
     ca_file: z.string().optional(),
-    /** The gateway serves films itself, at an address that is not public. */
+    /** The gateway serves media files itself, at an address that is not public. */
     serves_files: z.boolean().default(false),
     /** `idle_stop_sec` applies although the host works for a gateway. */
     standby: z.boolean().default(false),
@@ -66,7 +66,7 @@ const Restart = z.strictObject({
 });
 
 const WORK_HOURS = 'must be hours such as "Mon-Fri 18:00-08:00", "Sat,Sun" or "22:00-06:00"';
-/** How considerate the host is to the person at this computer. */
+/** The `[guest]` table, whose rules make the host yield to the person who uses this computer. */
 const Guest = z.strictObject({
   hours: z.array(z.string().refine((text) => parseWorkHours(text) !== null, WORK_HOURS)).default([]),
   away_min: z.int().min(0).max(1_440).default(NO_GUEST.away_min),
@@ -90,7 +90,7 @@ export const Config = z
     state_dir: z.string().optional(),
     socket: z.string().optional(),
     log_level: LogLevel.default('info'),
-    /** Object stores without a public address, or with plain http: --allow-store of our executors. */
+    /** Object stores that may have a private address or use plain http. Our executors get them as `--allow-store`. */
     allow_stores: z.array(z.string().superRefine(checkStore)).default([]),
     /** Built-in executors and tasks stop after this long without work. Without it, or with 0, `up` keeps them running. */
     idle_stop_sec: z.int().min(0).max(86_400).optional(),

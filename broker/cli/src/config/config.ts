@@ -1,7 +1,7 @@
 /**
- * Reads the TOML file of `reelhost up`. Answers the configuration with absolute paths, or an error that lists every
- * wrong key and the expected value. Relative paths are relative to the file. The file names secrets, but never contains
- * them.
+ * Reads the TOML file of `reelhost up`. The result is the configuration with absolute paths, or an error that lists
+ * every wrong key and its expected value. Relative paths are relative to the file. The file names the files that hold
+ * secrets, but never contains a secret.
  */
 
 import { statSync } from 'node:fs';
@@ -24,35 +24,40 @@ import type { ProcessConfig, WatchConfig } from './work-tables.js';
 
 type GatewayKeys = Pick<WatchConfig, 'gateway' | 'token_file' | 'ca_file'>;
 
-/** The file, checked, with absolute paths and all defaults filled in. */
+/** The validated configuration, with absolute paths and all defaults filled in. */
 export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
   readonly file: string;
-  /** Missing if the text cannot be read again: it came from a pipe, or a command made it. */
+  /**
+   * The file and its digest. Missing if the text cannot be read again, because it came from a pipe or a command made
+   * it.
+   */
   readonly source?: ConfigSource;
   readonly stateDir: string;
   readonly socket: string;
-  /** In a running host whose `socket` is the lasting one: the configured socket, which a logout removes. */
+  /** The configured socket, which a logout removes. Set in a running host whose `socket` is the persistent one. */
   readonly loginSocket?: string;
-  /** In a host on demand: the key files of the whole configuration, including the tables that it leaves out. */
+  /**
+   * The key files of the whole configuration. Set in an on-demand host, which leaves out some tables that name them.
+   */
   readonly keyFiles?: readonly string[];
 };
 
 /**
- * Reads and checks the file.
- * @throws CommandError badConfig: not found, no TOML, or wrong keys; the message lists every one of them
+ * Reads and validates the configuration file.
+ * @throws CommandError badConfig if the file is unreadable, is not TOML, or has wrong keys, which the message lists
  */
-export async function readConfig(places: HostPaths): Promise<UpConfig> {
-  const { config: file } = places;
+export async function readConfig(paths: HostPaths): Promise<UpConfig> {
+  const { config: file } = paths;
   let text: string;
   try {
-    // `up` runs the commands in it, so no other user may write to it.
+    // `up` runs the commands in this file, so no other user may be able to write to it.
     text = readOwnedSettings(file);
   } catch (error) {
     throw new CommandError(ExitCode.badConfig, `${file}: ${whyUnreadable(error as NodeJS.ErrnoException)}`, {
       cause: error,
     });
   }
-  const config = checkConfig(text, places);
+  const config = checkConfig(text, paths);
   return statSync(file).isFile() ? { ...config, source: { file, digest: digestOf(text) } } : config;
 }
 
@@ -65,8 +70,8 @@ function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {
 }
 
 /** Checks the text of a configuration; see {@link readConfig}. */
-export function checkConfig(text: string, places: HostPaths): UpConfig {
-  const { config: file } = places;
+export function checkConfig(text: string, paths: HostPaths): UpConfig {
+  const { config: file } = paths;
   let json: Record<string, unknown>;
   try {
     const toml = asMeant(text);
@@ -80,7 +85,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
     });
   }
   const { version } = json;
-  // Checked first: the keys of a newer format would be reported as mistakes.
+  // Check the version first, because the keys of a newer format would be reported as mistakes.
   if (Number.isInteger(version) && Number(version) > CONFIG_VERSION) {
     const message = `${file} has version ${version}, this release reads version ${CONFIG_VERSION}; update reelhost`;
     throw new CommandError(ExitCode.badConfig, message);
@@ -96,7 +101,7 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
   const withProgram = (word: string, at: number): string => (at === 0 && word.includes('/') ? absolute(word) : word);
   // Any other relative program of an executor is relative to its working directory.
   const withHome = (word: string, at: number): string => (at === 0 && word.startsWith('~/') ? absolute(word) : word);
-  const placed = <Block extends ProcessConfig>(block: Block): Block =>
+  const withWorkingDir = <Block extends ProcessConfig>(block: Block): Block =>
     block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
   const gatewayFiles = ({ gateway, token_file, ca_file }: GatewayKeys): Omit<GatewayKeys, 'gateway'> => {
     const stored = storedCredential(file, gateway);
@@ -108,8 +113,8 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
   const config: UpConfig = {
     ...rest,
     file,
-    stateDir: state_dir === undefined ? places.stateDir : absolute(state_dir),
-    socket: socket === undefined ? places.socket : usableSocket(absolute(socket), file),
+    stateDir: state_dir === undefined ? paths.stateDir : absolute(state_dir),
+    socket: socket === undefined ? paths.socket : usableSocket(absolute(socket), file),
     bridge: bridge && {
       ...bridge,
       ...(bridge.device_key !== undefined && { device_key: absolute(bridge.device_key) }),
@@ -129,8 +134,8 @@ export function checkConfig(text: string, places: HostPaths): UpConfig {
       out: one.out && absolute(one.out),
       ...gatewayFiles(one),
     })),
-    executor: executor.map((block) => ({ ...placed(block), command: block.command?.map(withHome) })),
-    task: task.map((block) => ({ ...placed(block), ...gatewayFiles(block) })),
+    executor: executor.map((block) => ({ ...withWorkingDir(block), command: block.command?.map(withHome) })),
+    task: task.map((block) => ({ ...withWorkingDir(block), ...gatewayFiles(block) })),
   };
   const refused = grantProblems(config);
   if (refused.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  ${refused.join('\n  ')}`);
@@ -159,7 +164,7 @@ function usableSocket(path: string, file: string): string {
   }
 }
 
-/** "executor[0].count: expected int …". Never the value itself: it might be a secret in the wrong place. */
+/** Formats an issue as "executor[0].count: expected int …". It omits the value, which might be a misplaced secret. */
 function describe(issue: z.core.$ZodIssue): string {
   const path = issue.path
     .map((key, at) => (typeof key === 'number' ? `[${key}]` : `${at === 0 ? '' : '.'}${String(key)}`))

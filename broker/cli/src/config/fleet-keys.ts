@@ -1,15 +1,20 @@
-/** The keys by which a host offers a task to its gateway, or sends one there. docs/guides/fleet-tasks.md */
+/**
+ * Validates the keys by which a host offers a task to its gateway, or sends one there. See docs/guides/fleet-tasks.md.
+ */
 import { commandTaskProblem, jobPlaceholdersOf, parseArgument, placeholdersOf } from '@reelhost/daemon/command-task';
 import { DEFAULT_INPUT_LIMITS, HIGHEST_INPUT_LIMITS, type InputLimits } from '@reelhost/daemon/internal';
 import { z } from 'zod';
 import { type OfferedArg, offeredArgsOf } from './offer-args.js';
 
-/** As an op, a name has at most 64 characters. */
+/** A task's name must be short enough that its op's name, which adds a prefix, has at most 64 characters. */
 const FLEET_NAME = /^[\w.:-]{1,59}$/;
-/** All their names fit into the ops that a bridge announces, and their values into the attributes of one task. */
+/**
+ * These limits keep all offers within the ops that a bridge announces, and their arguments within the attributes of one
+ * task.
+ */
 const MAX_OFFERS = 32;
 const MAX_OFFER_ARGS_BYTES = 12_000;
-/** They say how a program runs, which its own host decides. */
+/** These keys say how a program runs, so they belong on the host that runs it. */
 const PROGRAM_KEYS = [
   'command',
   'env',
@@ -25,12 +30,12 @@ const PROGRAM_KEYS = [
   'max_processes',
   'offer',
 ] as const;
-/** As a gateway or a sender generates it. */
+/** The form of a token that a gateway or a sender generates. */
 const GENERATED_TOKEN = /^(?:rh-sender\.\w{16}\.)?[\w-]{43}$/;
 const GATEWAY_KEYS = ['token_file', 'ca_file', 'org', 'labels', 'max_output_bytes'] as const;
 
 const INPUTS = 'must be a list of the names of arguments, such as ["assets"]; a job gives their paths';
-/** As in a placeholder. */
+/** An argument's name follows the same rule as a name in a placeholder. */
 const ARGUMENT_NAME = /^[\p{L}_][\p{L}\p{N}_-]{0,63}$/u;
 const MAX_INPUT_NAMES = 32;
 
@@ -54,7 +59,7 @@ export function inputLimitsOf(block: InputLimitKeys): InputLimits {
 }
 
 const LABELS = 'must be a list of labels that hosts have under [bridge], such as ["speed=fast"]';
-/** As for a host. */
+/** A task's labels have the same limits as a host's. */
 const MAX_LABELS = 64;
 const MAX_LABEL_BYTES = 100;
 
@@ -201,7 +206,7 @@ interface OfferingHost {
   readonly executor: readonly ExecutorKeys[];
 }
 
-/** Checks what no block can check alone. */
+/** Checks the offers against each other and against the other tables. */
 export function checkOffers({ broker, bridge, task, executor }: OfferingHost, context: z.RefinementCtx): void {
   const offers = [
     ...task.flatMap((block, at) => (block.offer === true ? [{ ...block, path: ['task', at, 'offer'] }] : [])),

@@ -1,6 +1,6 @@
 /**
- * Turns this process into a daemon (docs/adr/0005): imports its module and awaits it. The daemon reads its own flags
- * and prints its own help. Modules are imported on use, so other commands start faster.
+ * Turns this process into a daemon (docs/adr/0005) by importing the daemon's module and awaiting it. The daemon reads
+ * its own flags and prints its own help. Modules are imported on use, so other commands start faster.
  */
 import { dirname, join } from 'node:path';
 import { type CheckResult, skip } from '@reelhost/daemon/host-check';
@@ -15,8 +15,9 @@ interface DaemonModule {
 }
 
 /**
- * Set for a child that moves to `/`, because the folder of `up` may be deleted. It starts in that folder, where Node and
- * the loader resolve the relative paths in variables such as NODE_OPTIONS and LD_LIBRARY_PATH.
+ * Tells a child to change its working directory to `/`, because the folder of `up` may be deleted. The child still
+ * starts in that folder, so that Node and the loader resolve the relative paths in variables such as NODE_OPTIONS and
+ * LD_LIBRARY_PATH.
  */
 export const LEAVE_FOLDER_VARIABLE = 'REELHOST_LEAVE_FOLDER';
 
@@ -65,7 +66,7 @@ export async function runGateway(argv: string[]): Promise<number> {
 
 /** Becomes a built-in executor. @throws CommandError usage: there is none of that name */
 export function runExecutor(name: string, argv: string[]): Promise<number> {
-  // Not in the table: a `[[task]]` starts it, never an `[[executor]]`.
+  // The command executor is not in `EXECUTORS`, because a `[[task]]` starts it, never an `[[executor]]`.
   if (name === 'command') return become('executor command', () => import('@reelhost/executor-command/main'), argv);
   const load = Object.hasOwn(EXECUTORS, name) ? EXECUTORS[name] : undefined;
   if (load === undefined) {

@@ -1,4 +1,6 @@
-/** The configuration of a host that a command starts on demand: the owner's, as far as it concerns local jobs. */
+/**
+ * Derives the configuration of an on-demand host from those parts of the owner's configuration that concern local jobs.
+ */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { checkConfig, readConfig, type UpConfig } from './config.js';
@@ -6,29 +8,34 @@ import { IDLE_STOP_SEC, LOCAL_HOST, LOCAL_HOST_CONFIG } from './local-host-confi
 import type { HostPaths } from './paths.js';
 import { keyFilesOf } from './task-sandbox.js';
 
-/** For a host whose owner has written none. */
-export function defaultConfig(places: HostPaths): UpConfig {
-  const source = { file: places.config, digest: null };
-  return { ...checkConfig(LOCAL_HOST_CONFIG, places), idle_stop_sec: IDLE_STOP_SEC, source };
+/** Returns the configuration of a host whose owner has written none. */
+export function defaultConfig(paths: HostPaths): UpConfig {
+  const source = { file: paths.config, digest: null };
+  return { ...checkConfig(LOCAL_HOST_CONFIG, paths), idle_stop_sec: IDLE_STOP_SEC, source };
 }
 
-/** It always has ffmpeg, takes no remote work and watches no folder. @throws CommandError badConfig */
-export async function readLocalConfig(places: HostPaths): Promise<UpConfig> {
-  const bare = { ...defaultConfig(places), file: LOCAL_HOST };
-  if (!existsSync(places.config)) return bare;
-  const owners = await readConfig(places);
+/**
+ * Reads the configuration of an on-demand host, which always has an ffmpeg executor, takes no remote work and watches
+ * no folder.
+ * @throws CommandError badConfig
+ */
+export async function readLocalConfig(paths: HostPaths): Promise<UpConfig> {
+  const bare = { ...defaultConfig(paths), file: LOCAL_HOST };
+  if (!existsSync(paths.config)) return bare;
+  const owners = await readConfig(paths);
   const ffmpeg = owners.executor
     .filter(({ name, command }) => name === 'ffmpeg' && command === undefined)
     .map((block) => ({ ...block, gpu: block.gpu ?? 'local' }));
-  // This host's own working directory is the root.
+  // Run the owner's executors in the configuration's folder by default, because this host's own working directory is
+  // `/`.
   const own = owners.executor
     .filter(({ command }) => command !== undefined)
-    .map((block) => ({ ...block, working_dir: block.working_dir ?? dirname(places.config) }));
+    .map((block) => ({ ...block, working_dir: block.working_dir ?? dirname(paths.config) }));
   return {
     ...owners,
     file: LOCAL_HOST,
-    stateDir: places.stateDir,
-    socket: places.socket,
+    stateDir: paths.stateDir,
+    socket: paths.socket,
     idle_stop_sec: owners.idle_stop_sec ?? IDLE_STOP_SEC,
     broker: { ...owners.broker, enabled: true },
     bridge: undefined,

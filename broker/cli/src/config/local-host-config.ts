@@ -1,8 +1,8 @@
-/** What marks a host that a command has started. See local-host.ts. */
+/** Defines the name and the defaults of a host that a command starts on demand. See client/host/local-host.ts. */
 
-/** Stands for the name of the file, in logs and in `up.status.json`. */
+/** Replaces the configuration file's name in logs and in `up.status.json`, and so identifies an on-demand host. */
 export const LOCAL_HOST = 'reelhost run';
-/** Its `idle_stop_sec` unless the owner sets one, as for `[bridge] standby`, and the one that `setup` writes. */
+/** The default `idle_stop_sec` of an on-demand host and with `[bridge] standby`. `setup` writes this value too. */
 export const IDLE_STOP_SEC = 60;
-/** Its configuration, and the first one of `setup`. Only jobs of the person at this computer get the graphics processor. */
+/** The default configuration of an on-demand host, which `setup` also starts from. Only local jobs may use the GPU. */
 export const LOCAL_HOST_CONFIG = '[[executor]]\nname = "ffmpeg"\ngpu = "local"\n';

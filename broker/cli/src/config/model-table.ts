@@ -1,4 +1,4 @@
-/** The `[model]` table, and the flags that it gives to the bridge. The bridge judges the address. */
+/** Defines the `[model]` table, and derives the bridge's flags from it. The bridge validates the address. */
 import { unitsFault } from '@reelhost/protocol/internal';
 import { z } from 'zod';
 import { flag } from './part.js';
@@ -22,7 +22,7 @@ export const ModelTable = z.strictObject({
   api_key_file: z.string().min(1).optional(),
   concurrency: z.int().min(1).max(64).optional(),
   uses: Executor.shape.uses,
-  /** Of a resource with named units: those that the server runs on. */
+  /** For each resource with named units, the units that the model server runs on. */
   units: z.record(z.string(), z.array(z.string(), 'must be a list of units, such as ["0"]')).default({}),
   unload: z
     .array(Argument, UNLOAD)

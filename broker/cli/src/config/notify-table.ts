@@ -1,4 +1,7 @@
-/** The table `[notify]`: a program that announces what has happened. docs/reference/configuration.md, Notifications */
+/**
+ * Defines the `[notify]` table, which names a program that announces events. See docs/reference/configuration.md,
+ * Notifications.
+ */
 import { nearest } from '@reelhost/daemon/nearest';
 import { z } from 'zod';
 import { END_STATES, NOTICE_STATES } from '../core/notices.js';
@@ -31,9 +34,9 @@ export const NotifyTable = z.strictObject({
       }
     }),
   on: z.array(NoticeState, { error: ON_EXAMPLE }).default([...END_STATES]),
-  /** Notifications that may follow each other at once. */
+  /** How many notifications may be sent in a row without a delay. */
   burst: z.int().min(1).max(30).default(5),
-  /** After a burst, the time until the next one is allowed. */
+  /** After a burst, the time until the next notification is allowed. */
   interval_sec: z.int().min(1).max(86_400).default(30),
   timeout_sec: z.int().min(1).max(3_600).default(10),
 });

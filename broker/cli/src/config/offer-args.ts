@@ -1,10 +1,13 @@
-/** The key `offer_args`: for each argument a list, a range or text. docs/reference/fleet-tasks.md, Values. */
+/**
+ * Parses the key `offer_args`, which allows a list of values, a range or text for each argument. See
+ * docs/reference/fleet-tasks.md, Values.
+ */
 import type { OfferedArgs, OfferedRange, OfferedText, OfferedValue } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { parse } from 'smol-toml';
 import { z } from 'zod';
 
-/** In characters of up to four bytes. Linux takes 128 KiB in one argument. */
+/** The limit counts characters, which have up to four bytes each. Linux allows 128 KiB in one argument. */
 const MAX_TEXT_LENGTH = 16_384;
 const KINDS =
   'must be a list such as ["eng", "deu"], a range such as { min = 1, max = 250 }, or text such as { max_length = 200 }';
@@ -30,7 +33,7 @@ const Range = z
     }),
   );
 
-/** The component `offers` checks its syntax, so that no command has to load the matcher. */
+/** The component `offers` checks a pattern's syntax, so that no command has to load the matcher. */
 const Pattern = z.string('must be a regular expression in quotes');
 
 const Text = z
@@ -39,7 +42,9 @@ const Text = z
     ({ max_length, pattern }): OfferedText => ({ maxLength: max_length, ...(pattern !== undefined && { pattern }) }),
   );
 
-/** The keys choose the schema. A union would only say that none fits. */
+/**
+ * One entry of `offer_args`. Its keys select the schema, because a union's error would only say that no schema fits.
+ */
 const Entry = z.unknown().transform((value, context): OfferedArg => {
   const refuse = (message: string, path: PropertyKey[] = []): never => {
     context.addIssue({ code: 'custom', path, message });
@@ -63,8 +68,8 @@ const Entry = z.unknown().transform((value, context): OfferedArg => {
 export const OfferArgs = z.record(z.string(), Entry, 'must be a table, such as { lang = ["eng", "deu"] }');
 
 /**
- * Turns the bounds that the file writes as integers into BigInt, so that `{ min = 0.0, max = 1.0 }` takes fractions.
- * @param json what `toml` gives when it is parsed as usual
+ * Turns the bounds that the file writes as integers into BigInt, so that `{ min = 0.0, max = 1.0 }` allows fractions.
+ * @param json the result of parsing `toml` in the usual way; it is changed in place
  */
 export function markWholeBounds(json: Record<string, unknown>, toml: string): void {
   const entriesOf = (file: Record<string, unknown>): unknown[] =>

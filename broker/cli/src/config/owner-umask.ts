@@ -1,6 +1,7 @@
 /**
- * The service runs with umask 077, to keep the host's own files private. The results of a watched folder belong to its
- * owner, so they get the umask of the shell that installed the service.
+ * Passes the owner's umask to the service's watches. The service runs with umask 077, to keep the host's own files
+ * private. The results of a watched folder belong to its owner, so they get the umask of the shell that installed the
+ * service.
  */
 
 const VARIABLE = 'REELHOST_WATCH_UMASK';
@@ -10,7 +11,9 @@ export function ownerUmaskVariable(): Record<string, string> {
   return { [VARIABLE]: process.umask().toString(8).padStart(4, '0') };
 }
 
-/** Makes it the umask of this process, and so of its jobs. State files name their mode, and stay private. */
+/**
+ * Applies the owner's umask to this process, and so to its jobs. State files have an explicit mode, and stay private.
+ */
 export function takeOwnerUmask(): void {
   const text = process.env[VARIABLE] ?? '';
   if (/^0?[0-7]{1,3}$/.test(text)) process.umask(Number.parseInt(text, 8));

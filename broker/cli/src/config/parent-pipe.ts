@@ -17,7 +17,10 @@ export function watchParentPipe(env: NodeJS.ProcessEnv = process.env): void {
   });
 }
 
-/** For a child that decides itself when to stop. Never resolves without such a pipe. */
+/**
+ * Resolves when the parent's pipe closes, for a child that decides itself when to stop. Never resolves without such a
+ * pipe.
+ */
 export function parentGone(env: NodeJS.ProcessEnv = process.env): Promise<void> {
   return new Promise((resolve) => {
     if (env[PARENT_PIPE_VARIABLE] !== '1') return;

@@ -1,10 +1,13 @@
-/** The names by which `restart` and `logs` take a component. They follow from its full name, which is all that the log keeps. */
+/**
+ * Resolves the component names that users give to `restart` and `logs`. Short names are derived from a component's full
+ * name, because the log keeps only that.
+ */
 import { COMMAND_TASKS } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { COMMAND_PARTS, OFFER_PARTS } from './part.js';
 
-/** Tests the full name of a part, such as `executor stt 2`. */
+/** Tests the full name of a component, such as `executor stt 2`. */
 export type PartTest = (name: string) => boolean;
 
 /** The broker's names of the executors that no block of the configuration names. */
@@ -15,9 +18,11 @@ const IMPLIED_EXECUTORS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Finds what `wanted` stands for among `names`: `stt` for all processes of that executor, `stt.2` for one, or a full
- * name such as `task transcribe`. The test also passes processes of the same executor that are not among `names`.
- * @returns undefined for an unknown name @throws CommandError usage for an ambiguous one
+ * Returns a test for the components that `wanted` stands for among `names`: `stt` for all processes of that executor,
+ * `stt.2` for one, or a full name such as `task transcribe`. The test also accepts processes of the same executor that
+ * are not among `names`.
+ * @returns undefined for an unknown name
+ * @throws CommandError usage for an ambiguous name
  */
 export function findParts(wanted: string, names: readonly string[]): PartTest | undefined {
   const isFull: PartTest = (name) => name === wanted || blockOf(name) === wanted;
@@ -52,7 +57,7 @@ function blockOf(name: string): string {
   return name.startsWith('executor ') ? name.split(' ', 2).join(' ') : name;
 }
 
-/** The name by which the broker knows the part. Undefined if it is no executor. */
+/** Returns the name by which the broker knows a component, or undefined if the component is not an executor. */
 function executorOf(name: string): string | undefined {
   if (name.startsWith('executor ')) return name.split(' ').slice(1).join('.');
   return name.startsWith('task ') ? name.replace(' ', ':') : IMPLIED_EXECUTORS.get(name);

@@ -1,4 +1,6 @@
-/** One process of `reelhost up`, and the pieces from which its plan is built. */
+/**
+ * Defines the plan of a component (a "part" in the code) that `reelhost up` supervises, and helpers that build plans.
+ */
 import type { ExecutorPolicy } from '@reelhost/protocol';
 import type { PartKind } from '../core/supervisor/host-state.js';
 import type { PartState } from '../core/supervisor/supervision.js';
@@ -11,7 +13,7 @@ export interface PartPlan {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly workingDir: string | undefined;
-  /** Longest orderly stop, in milliseconds. Then the part is killed. */
+  /** The time limit of a graceful stop, in milliseconds. After that, the component is killed. */
   readonly stopWithinMs: number;
   /** An executor's `stop_sec`. */
   readonly stopSec?: number;
@@ -19,17 +21,17 @@ export interface PartPlan {
   readonly stopSignal?: string;
   /** The `max_memory_gib` of an `[[executor]]`. */
   readonly maxMemoryGib?: number;
-  /** `up` ends when this part is given up. */
+  /** Whether `up` exits when it gives up on this component. */
   readonly vital: boolean;
-  /** One of our programs, which knows `--check`. */
+  /** Whether the program is part of reelhost, and so supports `--check`. */
   readonly isOurs: boolean;
-  /** A task. One process serves all such parts, each with its own arguments and environment. */
+  /** Set for a command task. One process serves all such components, each with its own arguments and environment. */
   readonly isShared?: boolean;
   /** The tasks of a built-in executor, if they are known before it has run. */
   readonly knownTasks?: readonly string[] | undefined;
   /** A built-in executor that never goes on standby while the host works for a gateway. */
   readonly staysReady?: boolean;
-  /** Set for a resident executor: what its process holds. A change restarts it. */
+  /** The resources that a resident executor's process holds. A change restarts the executor. */
   readonly resident?:
     | readonly {
         readonly resource: string;
@@ -39,38 +41,44 @@ export interface PartPlan {
     | undefined;
   /** The folder that a watch takes its files from. */
   readonly folder?: string;
-  /** Missing: that of `up`. */
+  /** The component's CPU priority. If it is missing, the component has the priority of `up`. */
   readonly cpuPriority?: 'normal' | 'low' | 'lowest';
   /** The name by which the broker knows an executor. */
   readonly executor?: string;
-  /** What the broker enforces for it. A change needs no restart. */
+  /** The rules that the broker enforces for this executor. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
-  /** For an executor that is not ours: its socket's second path, which a logout removes. */
+  /** The second path of the executor's socket, which a logout removes. Set for an executor that is not ours. */
   readonly loginSocket?: string;
-  /** Those of `pass_env` and `allow_env`. */
+  /** The variables that `pass_env` and `allow_env` name. */
   readonly variables?: readonly PartVariable[];
 }
 
-/** `name` is last: in a status file, the redaction of secrets would remove whatever follows `"API_KEY",`. */
+/**
+ * A variable that a component's configuration names. `name` comes last, because in a status file the redaction of
+ * secrets would remove whatever follows `"API_KEY",`.
+ */
 export interface PartVariable {
-  /** The part gets it from the environment of `up`. */
+  /** Whether the component gets this variable from the environment of `up`. */
   readonly isPassed: boolean;
   readonly name: string;
 }
 
-/** The parts that run the jobs of `submit -- COMMAND`. */
+/** The components that run the jobs of `submit -- COMMAND`. */
 export const COMMAND_PARTS = { plain: 'commands', withUses: 'commands with resources' } as const;
 
-/** The parts behind `offer`, with their names at the broker. No block of the configuration can have such a name. */
+/**
+ * The components that implement `offer`, with their names at the broker. No block of the configuration can have such a
+ * name.
+ */
 export const OFFER_PARTS = { offers: 'task:reelhost.offers.v1', transfers: 'task:reelhost.transfers.v1' } as const;
 
-/** In the log, the process that serves all tasks. Its lines list those tasks as `parts`. */
+/** The log's name for the process that serves all command tasks. Its lines list those tasks as `parts`. */
 export const SHARED_PART = 'tasks';
 
-/** A part as others see it. */
+/** A component's plan together with its current state. */
 export interface PartView extends PartPlan {
   readonly state: PartState;
-  /** If its socket has two paths: the one that its latest process got. */
+  /** The socket path that the component's latest process got, if its socket has two paths. */
   readonly socket?: string | undefined;
   /** Set for a resident executor. */
   readonly ids?: Pick<ExecutorPolicy, 'resident_id' | 'start_id'>;
@@ -86,7 +94,10 @@ export function defined(env: NodeJS.ProcessEnv): Record<string, string> {
   return Object.fromEntries(Object.entries(env).filter((entry): entry is [string, string] => entry[1] !== undefined));
 }
 
-/** Logs and states belong to a name. Two watches of folders of the same name need two. */
+/**
+ * Appends a number to duplicate names, as of two watches whose folders have the same name. Logs and states are kept by
+ * name.
+ */
 export function withOwnNames<Named extends { readonly name: string }>(parts: readonly Named[]): Named[] {
   const taken = new Set<string>();
   return parts.map((part) => {

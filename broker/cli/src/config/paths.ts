@@ -11,7 +11,7 @@ import { processMark } from '@reelhost/daemon/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** The places of one installation; all absolute. */
+/** The absolute paths of one installation. */
 export interface HostPaths {
   /** Whether these are the paths of one user or of a system-wide host. */
   readonly mode: 'system' | 'user';
@@ -28,7 +28,7 @@ export interface PathOptions {
 }
 
 /**
- * Finds all places. Precedence: option, REELHOST_STATE_DIR and TAY_SOCKET_PATH, REELHOST_HOME, default.
+ * Finds all paths. Precedence: option, REELHOST_STATE_DIR and TAY_SOCKET_PATH, REELHOST_HOME, default.
  * @throws CommandError for an impossible socket path: usage when it was an option, else badConfig
  */
 export function hostPaths(options: PathOptions = {}, env: NodeJS.ProcessEnv = process.env): HostPaths {
@@ -47,41 +47,49 @@ export function configPath(option?: string, env: NodeJS.ProcessEnv = process.env
 }
 
 /**
- * The default socket below REELHOST_HOME; undefined when something else decides. Daemons find it in TAY_SOCKET_PATH.
+ * Returns the default socket below REELHOST_HOME, or undefined if that is unset or TAY_SOCKET_PATH is set. Daemons
+ * receive this path in TAY_SOCKET_PATH.
  */
 export function socketInHome(env: NodeJS.ProcessEnv = process.env): string | undefined {
   const home = env['REELHOST_HOME'] ?? '';
   return home === '' || (env['TAY_SOCKET_PATH'] ?? '') !== '' ? undefined : join(resolve(home), 'run', 'tay.sock');
 }
 
-/** The places of a host that may be running. */
+/** The paths of a host that may be running. */
 export interface RunningHost extends HostPaths {
-  /** The path that users and other programs know. `socket` is another one if a logout would remove this one. */
+  /**
+   * The socket path that users and other programs know. `socket` is a persistent path if a logout would remove this
+   * one.
+   */
   readonly publicSocket: string;
-  /** A likely mistake, for the case that nothing runs there. */
+  /** A hint about a likely mistake, to show if no host runs at these paths. */
   readonly hint: string | null;
 }
 
 /**
- * Finds the places of a host that may be running. XDG_RUNTIME_DIR and TMPDIR differ between a shell, cron and su. So
- * the socket is read from the state directory, where the broker notes it, unless it is named explicitly.
+ * Finds the paths of a host that may be running. Unless the socket is named explicitly, its path is read from the state
+ * directory, where the broker records it, because XDG_RUNTIME_DIR and TMPDIR differ between a shell, cron and su.
  */
 export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = process.env): RunningHost {
   const isNamed = options.socket !== undefined || (env['TAY_SOCKET_PATH'] ?? '') !== '';
   const noted = notedAddress(stateDirPath(options.stateDir, env));
-  const places = hostPaths(isNamed ? options : { ...options, socket: noted?.socket }, env);
-  const wanted = places.socket;
+  const paths = hostPaths(isNamed ? options : { ...options, socket: noted?.socket }, env);
+  const wanted = paths.socket;
   const socket = wanted === noted?.socket ? bestSocket(noted) : visibleSocket(wanted, noted);
   const publicSocket = wanted === noted?.lasting?.socket ? noted.socket : wanted;
   const user = env['SUDO_USER'];
-  const isElsewhere = user !== undefined && isSystem() && !existsSync(places.stateDir);
+  const isElsewhere = user !== undefined && isSystem() && !existsSync(paths.stateDir);
   const hint = isElsewhere ? `root has no host; to reach that of ${user}, run this without sudo` : null;
-  // A second host has no socket yet while a logout has lent its path to the first, which must not answer for it.
-  const isLent = !isNamed && isSocketBorrowed(socket) && (noted !== null || places.stateDir !== defaultStateDir({}));
-  return { ...places, socket: isLent ? `${socket}.none` : socket, publicSocket, hint };
+  // After a logout, one host can borrow the default socket path of another. Return an unused path then, so that the
+  // wrong host does not answer.
+  const isLent = !isNamed && isSocketBorrowed(socket) && (noted !== null || paths.stateDir !== defaultStateDir({}));
+  return { ...paths, socket: isLent ? `${socket}.none` : socket, publicSocket, hint };
 }
 
-/** Another broker may have followed the one that wrote the note. */
+/**
+ * Prefers the persistent socket, but only while its recorded process lives, because another broker may have replaced
+ * that one.
+ */
 function bestSocket({ socket, lasting }: BrokerAddressFile): string {
   if (!lasting || !existsSync(lasting.socket) || processMark(lasting.pid) !== lasting.mark) return socket;
   try {
@@ -93,7 +101,10 @@ function bestSocket({ socket, lasting }: BrokerAddressFile): string {
   }
 }
 
-/** A job inherits one path of its executor's socket. After a logout, or with its own `/tmp`, only the other one is there. */
+/**
+ * Returns whichever path of an executor's socket exists. A job inherits one of the two paths, but after a logout, or
+ * with its own `/tmp`, it may see only the other.
+ */
 function visibleSocket(socket: string, noted: BrokerAddressFile | null): string {
   const folders = noted?.lasting ? [dirname(noted.socket), dirname(noted.lasting.socket)] : [];
   if (!folders.includes(dirname(socket)) || socket.endsWith('.sock') || existsSync(socket)) return socket;
@@ -105,12 +116,15 @@ export function hasJournal(stateDir: string): boolean {
   return existsSync(join(stateDir, 'broker.sqlite'));
 }
 
-/** Whether `up` does without a configuration: none exists or is named, and an earlier host has left a queue. */
+/**
+ * Whether `up` can start without a configuration, because none exists or is named, and an earlier host has left a
+ * journal.
+ */
 export function resumesWithoutConfig(options: PathOptions): boolean {
   const { config, stateDir } = hostPaths(options);
   if ((options.config ?? process.env['REELHOST_CONFIG']) !== undefined || !hasJournal(stateDir)) return false;
   try {
-    // A broken link, or a folder that may not be read, hides a configuration.
+    // Only a missing entry counts, because a broken link or an unreadable folder may hide a configuration.
     return lstatSync(config, { throwIfNoEntry: false }) === undefined;
   } catch {
     return false;
@@ -128,7 +142,7 @@ export function notedSocket(stateDir: string): string | null {
   return notedAddress(stateDir)?.socket ?? null;
 }
 
-/** The whole note of that broker. */
+/** Reads the address file that the broker of a state directory has written. Null if it is missing or invalid. */
 export function notedAddress(stateDir: string): BrokerAddressFile | null {
   try {
     const address = JSON.parse(readHostFile(stateDir, 'brokerAddress')) as BrokerAddressFile;

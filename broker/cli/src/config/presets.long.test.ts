@@ -75,7 +75,7 @@ it.each(PRESETS.map(({ name }) => name).filter((name) => name !== 'audio'))(
   60_000,
 );
 
-it('audio keeps the sound alone, and says that a silent film has none', async () => {
+it('the audio preset keeps only the audio, and reports that a silent video has none', async () => {
   await reelhost('run', '--preset', 'audio', 'upright.mov', 'sound.m4a');
   expect(streams('sound.m4a')).toEqual(['aac']);
   await expect(reelhost('run', '--preset', 'audio', 'odd silent.mkv')).rejects.toThrow('odd silent.mkv has no audio');

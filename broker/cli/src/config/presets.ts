@@ -1,4 +1,7 @@
-/** Presets on the command line. The job plans the real command from the input (@reelhost/media). */
+/**
+ * Lists the presets, and turns `--preset` into a command. The job plans the real command from the input
+ * (@reelhost/media).
+ */
 
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
@@ -10,7 +13,7 @@ import { shellWord } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 
-/** One command with a name. */
+/** A named kind of output. */
 export interface Preset {
   readonly name: string;
   readonly purpose: string;
@@ -18,7 +21,10 @@ export interface Preset {
   readonly argv: readonly string[];
 }
 
-/** Fits upright films as well as wide ones, never enlarges, and makes both sides even, as most encoders want. */
+/**
+ * Returns a scale filter that fits both portrait and landscape videos, never enlarges, and makes both sides even, as
+ * most encoders require.
+ */
 function fit(long: number, short: number): string {
   const factor = `min(1,min(${long}/max(iw,ih),${short}/min(iw,ih)))`;
   return `scale=w='2*trunc(iw*${factor}/2+0.01)':h='2*trunc(ih*${factor}/2+0.01)'`;
@@ -37,7 +43,6 @@ function fixedArgv({ video, audio, extension }: Target): string[] {
   return [...words(`-i {in} ${maps}`), ...videoOptions, ...words(`-c:a ${codec} {out}${extension}`)];
 }
 
-/** All of them. */
 export const PRESETS: readonly Preset[] = TARGETS.map((target) => ({
   name: target.name,
   purpose: target.purpose,
@@ -51,7 +56,7 @@ export interface PresetFlags {
   readonly allowDamaged?: boolean;
 }
 
-/** Undefined for the user's own command. @throws CommandError usage */
+/** Returns the preset's entry for a job's order, or undefined for the user's own command. @throws CommandError usage */
 export function presetOrder({ preset, dryRun = false, allowDamaged = false }: PresetFlags): PresetOrder | undefined {
   if (preset !== undefined) return { name: findPreset(preset).name, dryRun, allowDamaged };
   if (!dryRun) return undefined;
@@ -68,13 +73,17 @@ export function findPreset(name: string): Preset {
   throw new CommandError(ExitCode.usage, `there is no preset "${name}"; ${advice}`);
 }
 
-/** The words for one film. `out` is the result without its extension. */
+/** Replaces `{in}` and `{out}` in a command. `out` is the result's path without its extension. */
 export function fillIn(argv: readonly string[], input: string, out: string): string[] {
-  const places = { in: input, out };
-  return argv.map((word) => word.replace(/\{(in|out)\}/g, (_all, place: 'in' | 'out') => places[place]));
+  const paths = { in: input, out };
+  return argv.map((word) => word.replace(/\{(in|out)\}/g, (_all, name: 'in' | 'out') => paths[name]));
 }
 
-/** `run --preset NAME in.mov [out.mp4]`: without a name, the result lies beside the film. @throws CommandError usage */
+/**
+ * Builds the command for `run --preset NAME in.mov [out.mp4]`. Without an output name, the result goes beside the
+ * input.
+ * @throws CommandError usage
+ */
 export function presetCommand(name: string, files: readonly string[]): string[] {
   const { argv } = findPreset(name);
   const [input, output, more] = files;
@@ -92,9 +101,11 @@ export function presetCommand(name: string, files: readonly string[]): string[] 
     );
   }
   const extension = extname(argv.at(-1) ?? '');
-  const place = output ?? `${dirname(input)}/`;
-  const ending = `-${name}${extension}`;
-  const path = isFolder(place) ? join(place, `${fitStem(basename(input, extname(input)), ending)}${ending}`) : place;
+  const destination = output ?? `${dirname(input)}/`;
+  const suffix = `-${name}${extension}`;
+  const path = isFolder(destination)
+    ? join(destination, `${fitStem(basename(input, extname(input)), suffix)}${suffix}`)
+    : destination;
   if (extname(path) === '') {
     throw new CommandError(
       ExitCode.usage,
@@ -105,7 +116,7 @@ export function presetCommand(name: string, files: readonly string[]): string[] 
   return fillIn(argv, fileArgument(input), '').with(-1, fileArgument(path));
 }
 
-/** The job checks again, with the audio of the input. */
+/** Rejects an extension that cannot hold the preset's output. The job checks again once it knows the input's audio. */
 function refuseExtension(name: string, output: string): void {
   try {
     for (const target of TARGETS) if (target.name === name) checkExtension(target, output);
@@ -118,7 +129,7 @@ function isFolder(path: string): boolean {
   return path.endsWith('/') || (existsSync(path) && statSync(path).isDirectory());
 }
 
-/** `reelhost presets`. */
+/** Implements `reelhost presets`. */
 export function listPresets(options: { json?: boolean }): number {
   if (options.json === true) printJson({ schema: 'reelhost.presets/1', presets: PRESETS });
   else {

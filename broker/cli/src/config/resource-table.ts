@@ -1,4 +1,4 @@
-/** `[resources]`, and the checks of what other tables say about resources. */
+/** Defines `[resources]`, and validates what other tables say about resources. */
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import { readJobPlaceholder } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';

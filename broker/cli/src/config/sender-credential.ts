@@ -1,6 +1,7 @@
 /**
- * What `reelhost join` keeps for a sender: a private folder for each gateway below `senders/`, beside the configuration. A
- * folder is named after its gateway's origin, so a token is never offered to another scheme, host or port.
+ * Locates the credentials that `reelhost join` stores for a sender. Each gateway has a private folder below `senders/`,
+ * beside the configuration. The folder is named after the gateway's origin, so a token is never offered to another
+ * scheme, host or port.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,16 +13,19 @@ export interface SenderFiles {
   readonly caFile: string;
 }
 
-/** Follows "… has no token for this gateway". */
+/** The advice for an error that says that this host has no token for a gateway. */
 export const HOW_TO_JOIN = 'run the line that "reelhost gateway invite --sender NAME" prints';
 
-/** Whether or not they exist. @param config the path of the configuration, which need not exist either */
+/**
+ * Returns the paths for a gateway, whether or not they exist. `config` is the configuration's path, which need not
+ * exist.
+ */
 export function senderFiles(config: string, { origin }: URL): SenderFiles {
   const folder = join(dirname(config), 'senders', origin.replace('://', '_'));
   return { folder, tokenFile: join(folder, 'token'), caFile: join(folder, 'authority.pem') };
 }
 
-/** Those of the files that exist. Both are undefined unless this host has joined the gateway as a sender. */
+/** Returns the stored files that exist. Both are undefined unless this host has joined the gateway as a sender. */
 export function storedCredential(
   config: string,
   gateway: string | undefined,

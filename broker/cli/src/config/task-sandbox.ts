@@ -1,4 +1,7 @@
-/** The key `sandbox` of a `[[task]]`: what it may grant, and what the task's executor is told. docs/reference/task-sandbox.md */
+/**
+ * Validates what the key `sandbox` of a `[[task]]` grants, and builds the sandbox settings for the task's executor. See
+ * docs/reference/task-sandbox.md.
+ */
 import { realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -13,7 +16,7 @@ import {
 import { expandHome } from './paths.js';
 import type { TaskConfig } from './work-tables.js';
 
-/** It is below `/etc`, which every sandbox shows. */
+/** This folder must be hidden explicitly, because every sandbox shows `/etc`. */
 const SYSTEM_CONFIG_FOLDER = '/etc/reelhost';
 
 /** The parts of a configuration that a sandbox must know. Its paths are absolute. */

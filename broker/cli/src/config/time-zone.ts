@@ -1,4 +1,7 @@
-/** Names the time zone of this host as the C library finds it. `Intl` has no name for it if TZ is a path or a rule. */
+/**
+ * Names the time zone of this host as the C library finds it. `Intl` has no name for the zone if TZ is a path or a
+ * rule.
+ */
 import { readFileSync, readlinkSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { isZoneName } from '@reelhost/protocol/internal';
@@ -6,7 +9,10 @@ import { isZoneName } from '@reelhost/protocol/internal';
 const LOCALTIME = '/etc/localtime';
 const MAX_LINKS = 8;
 
-/** The IANA name, or undefined if there is none, as for `TZ=JST-9`. It follows a change while the process runs. */
+/**
+ * Returns the zone's IANA name, or undefined if it has none, as for `TZ=JST-9`. A change while the process runs is
+ * noticed.
+ */
 export function hostTimeZone(tz: string | undefined = process.env['TZ']): string | undefined {
   const given = tz?.replace(/^:/, '') ?? LOCALTIME;
   if (given === '' || /^(?:UTC|GMT)[+-]?0$/.test(given)) return 'UTC';
@@ -30,7 +36,10 @@ function zoneOfFile(start: string): string | undefined {
   return undefined;
 }
 
-/** /etc/localtime is a copy, as in many containers. A name counts only if its file has the same bytes. */
+/**
+ * Names the zone when /etc/localtime is a copy, as in many containers. A name counts only if its file has the same
+ * bytes.
+ */
 function zoneOfCopy(): string | undefined {
   const read = (file: string): string | undefined => {
     try {

@@ -2,7 +2,7 @@ import { parse } from 'smol-toml';
 import { expect, it } from 'vitest';
 import { asMeant } from './typed-text.js';
 
-it('reads a configuration as editors, chats and web pages hand it on', () => {
+it('reads a configuration whose quotes, spaces or line endings were changed by pasting', () => {
   const typed = [
     '```toml',
     '# don’t “touch” this',

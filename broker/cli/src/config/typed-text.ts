@@ -1,13 +1,14 @@
 /**
- * What editors, chats and web pages do to a configuration on its way: other line ends, spaces that only look like
- * spaces, curved quotes, and the fence of a code block. Texts between straight quotes stay as they are.
+ * Undoes what editors, chats and web pages do to a pasted configuration: other line endings, unusual space characters,
+ * curly quotes, and the fence of a code block. Text between straight quotes stays as it is.
  */
 
-// A quote may stay open: else each one in a long line would search to its end again.
+// The closing quote is optional, because otherwise each unclosed quote in a long line would scan to the line's end
+// again.
 const QUOTED_OR_ODD =
   /"(?:\\.|[^"\\\n])*"?|'[^'\n]*'?|#.*|[\u00a0\u2007\u202f\u3000]|[\u201c-\u201f]([^\u201c-\u201f\n]*)[\u201c-\u201f]/g;
 
-/** The text as it was meant. Line numbers stay the same. */
+/** Returns the text with those changes undone. Line numbers stay the same. */
 export function asMeant(text: string): string {
   return text
     .replace(/\r\n?/g, '\n')

@@ -1,4 +1,4 @@
-/** The tables that say what a host runs and how it is shared: executors, tasks and watched folders. */
+/** Defines the tables that say what a host runs: executors, tasks, queued commands and watched folders. */
 
 import { commandTaskProblem } from '@reelhost/daemon/command-task';
 import { readStdinPlaceholder, STDIN_RULE, TASK_STOP_SIGNALS } from '@reelhost/daemon/internal';
@@ -60,7 +60,7 @@ const Process = z.object({
   /** How long running jobs may go on after SIGTERM. */
   stop_sec: z.int().min(1).max(DAY_SEC).default(10),
   timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
-  /** Of the whole process tree of a task's job, or of an executor. */
+  /** The memory limit for the whole process tree of a task's job, or of an executor. */
   max_memory_gib: z
     .number(MEMORY)
     .positive(MEMORY)
@@ -84,23 +84,26 @@ const Gateway = z.object({
 export const Executor = z
   .strictObject({
     name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'must be lower-case letters, digits and "-"'),
-    /** The program and its arguments; the built-in executor of that name if it is missing. */
+    /** The program and its arguments. Without this key, `name` selects a built-in executor. */
     command: z.array(Argument.min(1)).min(1).optional(),
     args: z.array(Argument).default([]),
     /** The number of processes. */
     count: z.int().min(1).max(64).default(1),
-    /** Its process holds `uses` for its whole life, and stops when other work needs them. */
+    /** Whether the process holds the resources of `uses` for its whole life, and stops when other work needs them. */
     resident: z.boolean('must be true or false, without quotes').optional(),
-    /** For this long after a resident executor has loaded, its jobs pass waiting work of equal priority. */
+    /** For this long after a resident executor has loaded, its jobs overtake waiting work of equal priority. */
     turn_sec: z.int().min(1).max(DAY_SEC).optional(),
     /** Who may encode on the GPU. For our ffmpeg executor only. */
     gpu: z.enum(['off', 'local', 'all']).optional(),
     /** The number of ops that each process runs at once. For our ffmpeg executor only. */
     concurrency: z.int().min(1).max(64).optional(),
     max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
-    /** Whether only the owner can open its socket. Unset: only where the broker cannot look up users. */
+    /**
+     * Whether only the owner can open the executor's socket. By default, that holds only where the broker cannot look
+     * up users.
+     */
     private_socket: z.boolean().optional(),
-    /** Its tasks that the host's gateway may run. */
+    /** The executor's tasks that the host's gateway may run. */
     offer: z.array(z.string(), 'must be a list of its tasks, such as ["transcribe"]').optional(),
     offer_args: OfferArgs.optional(),
     /** The arguments of the offered tasks whose values are paths. */
@@ -152,14 +155,14 @@ export const Executor = z
 export const Task = z
   .strictObject({
     name: z.string(),
-    /** Empty with `gateway`. */
+    /** The program and its arguments. Empty if `gateway` is set. */
     command: z.array(Argument, COMMAND).min(1).default([]),
     /** Values of the placeholders that a job omits. */
     defaults: z.record(z.string(), z.unknown()).optional(),
     concurrency: z.int().min(1).max(64).default(1),
     max_stdout_bytes: z.int().min(0).max(524_288).optional(),
     idempotent: z.boolean().optional(),
-    /** Those of each job that names none. */
+    /** The default number of retries for a job that sets none. */
     retries: z.int().min(0).max(MAX_RETRIES).optional(),
     stdin: z
       .string(STDIN_RULE)
@@ -171,21 +174,21 @@ export const Task = z
     inputs: Inputs.optional(),
     ...InputLimitKeys.shape,
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
-    /** Unset differs from false only for `doctor`, which then may suggest it. */
+    /** Leaving this key out is the same as false, except that `doctor` may then suggest a sandbox. */
     sandbox: Sandbox.optional(),
-    /** Whether an output from a sandbox or a fleet may replace a file. Unset: it may, with a warning. */
+    /** Whether an output from a sandbox or a fleet may replace a file. By default it may, with a warning. */
     replace: z.boolean('must be true or false, without quotes').optional(),
-    /** Its processes and threads. */
+    /** The limit on a job's processes and threads. */
     max_processes: z.int().min(1).max(4_194_304).optional(),
-    /** The program alone gets it when `stop_sec` begins. */
+    /** The signal that the program, but not its children, receives when `stop_sec` begins. */
     stop_signal: z.enum(TASK_STOP_SIGNALS, STOP_SIGNAL).optional(),
-    /** The host's gateway may run it. */
+    /** Whether the host's gateway may run this task. */
     offer: z.boolean('must be true or false, without quotes').optional(),
     offer_args: OfferArgs.optional(),
     ...Gateway.shape,
-    /** Only a host with all of these gets its jobs. */
+    /** Only a host with all these labels gets the task's jobs. */
     labels: Labels.optional(),
-    /** Of all files that a job gets back from the fleet. */
+    /** The limit on the total size of the files that a job gets back from the fleet. */
     max_output_bytes: z.int().min(1).optional(),
     ...Process.shape,
   })
@@ -203,10 +206,10 @@ export const Task = z
     if (problem !== undefined) refuse(context, [problem.key], problem.message);
   });
 
-/** The jobs of `submit -- COMMAND`. */
+/** The `[commands]` table, which configures the jobs of `submit -- COMMAND`. */
 export const Commands = z.strictObject({
   enabled: z.boolean().default(true),
-  /** Of those without `--uses`. */
+  /** How many commands without `--uses` may run at once. */
   concurrency: z.int().min(1).max(64).default(1),
   cpu_priority: Process.shape.cpu_priority,
 });
@@ -267,7 +270,7 @@ interface WorkTables {
   readonly watch: readonly WatchConfig[];
 }
 
-/** Checks what no table can check alone: that resources exist and can be enforced, and that tasks differ. */
+/** Checks what no table can check alone: that resources exist and can be enforced, and that task names are unique. */
 export function checkReferences(tables: WorkTables, context: z.RefinementCtx): void {
   const { resources, task, broker } = tables;
   for (const table of ['executor', 'task', 'watch'] as const) {

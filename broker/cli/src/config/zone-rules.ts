@@ -10,9 +10,12 @@ const ANSWER_WITHIN_MS = 5_000;
 /** Node carries its own rules, which an update of the system's tzdata does not change. */
 export const ZONE_RULES_FIX = "update whichever is older: Node, or the system's tzdata";
 
-/** The first disagreement within a year, as a sentence. Undefined also where GNU `date` or the zone's file is missing. */
+/**
+ * Describes the first disagreement within the next year. Undefined if there is none, or if GNU `date` or the zone's
+ * file is missing.
+ */
 export async function zoneRulesFault(zone: string, now: number = Date.now()): Promise<string | undefined> {
-  // `date` takes an unknown zone for UTC.
+  // `date` would treat an unknown zone as UTC.
   if (!existsSync(join(process.env['TZDIR'] ?? '/usr/share/zoneinfo', zone))) return undefined;
   const times = Array.from({ length: WEEKS_AHEAD }, (_, week) => now + week * WEEK_MS);
   const { failure, stdout } = await runShort('date', ['-f', '-', '+%:z'], {

@@ -1,6 +1,6 @@
-/** Durations, sizes and times as people read them. */
+/** Formats durations, sizes and times for people. */
 
-/** How long something took or is ago, in at most two units: "3 h 12 min", "48 s", "0.4 s". */
+/** Formats a duration or an age in at most two units: "3 h 12 min", "48 s", "0.4 s". */
 export function formatDuration(ms: number): string {
   if (ms < 1_000) return `${(Math.max(0, ms) / 1_000).toFixed(1)} s`;
   const seconds = Math.floor(ms / 1_000);

@@ -1,9 +1,9 @@
-/** Durations, counts and times as people write them. */
+/** Parses the durations, counts and times that users give in flags. */
 import { InvalidArgumentError } from 'commander';
 import { formatDay } from './amounts.js';
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-/** A longer duration, such as `--since 99999d`, means the same. */
+/** A longer duration, such as `--since 99999d`, is clamped to this one. */
 const MAX_DURATION_MS = 36_500 * 86_400_000;
 const DURATION = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d)){1,5}$/;
 
@@ -31,8 +31,9 @@ export function parseDelay(text: string): number | Date {
 }
 
 /**
- * When to start: the next "22:00", "tomorrow 8:00", "2027-01-31" or "2027-01-31 08:30". It is in local time unless it
- * ends with Z or an offset. With a day, it may have passed. @throws InvalidArgumentError saying which forms are understood
+ * Parses a start time: the next "22:00", "tomorrow 8:00", "2027-01-31" or "2027-01-31 08:30". The time is local unless
+ * it ends with Z or an offset. A time that names its day may be in the past.
+ * @throws InvalidArgumentError saying which forms are understood
  */
 export function parseStart(text: string, now: Date = new Date()): Date {
   const pattern = /^(today|tomorrow|\d{4}-\d\d-\d\d)?[ T]?(?:(\d\d?:\d\d)(:\d\d)?(Z|[+-]\d\d:\d\d)?)?$/;
@@ -40,7 +41,7 @@ export function parseStart(text: string, now: Date = new Date()): Date {
   const inDays = (days: number): string => formatDay(new Date(now.getFullYear(), now.getMonth(), now.getDate() + days));
   const named = day === 'today' ? inDays(0) : day === 'tomorrow' ? inDays(1) : day;
   const moments = (named === undefined ? [-1, 0, 1, 2].map(inDays) : [named])
-    // Date takes 30 February for a day in March.
+    // Reject impossible dates, because Date reads 30 February as a day in March.
     .filter((date) => formatDay(new Date(`${date}T12:00`)) === date)
     .map((date) => new Date(`${date}T${clock.padStart(5, '0')}${seconds}${zone}`));
   if (!whole || Number.isNaN(Number(moments[0]))) {

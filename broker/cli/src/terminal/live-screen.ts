@@ -1,5 +1,5 @@
 /**
- * A full screen that is redrawn. It leaves the terminal and its scrollback as they were, whatever ends or stops the
+ * Draws a full screen that updates in place. It restores the terminal and its scrollback whatever ends or stops the
  * process, except SIGKILL and SIGSTOP.
  */
 import { printable, widthOf } from './terminal.js';
@@ -11,11 +11,11 @@ const [CTRL_C, CTRL_D, CTRL_Z] = ['\u0003', '\u0004', '\u001a'];
 const FATAL_SIGNALS = ['SIGHUP', 'SIGQUIT'] as const;
 
 export interface ScreenEvents {
-  /** Ctrl-C, Ctrl-D, or the end of the input. */
+  /** Called for Ctrl-C, Ctrl-D, or the end of the input. */
   readonly quit: () => void;
-  /** Any other input, as the terminal sends it. */
+  /** Receives any other input, as the terminal sends it. */
   readonly input: (text: string) => void;
-  /** Default: draws the last lines again. */
+  /** Called when the window's size changes. By default, the last lines are drawn again. */
   readonly resize?: () => void;
 }
 
@@ -61,7 +61,7 @@ export class LiveScreen {
   }
 
   #show(): void {
-    // First, because it stops a process in the background before that draws.
+    // Set raw mode first, because that stops a background process before it draws anything.
     setRawMode(true);
     this.#isShown = true;
     process.stdout.write(BEGIN);
@@ -76,7 +76,7 @@ export class LiveScreen {
 
   readonly #onInput = (text: string): void => {
     if (text.includes(CTRL_C) || text.includes(CTRL_D)) this.events.quit();
-    // The terminal would stop the whole process group, with wrappers such as npx.
+    // Stop the whole process group, including wrappers such as npx, as the terminal would.
     else if (text.includes(CTRL_Z)) this.#stop(0);
     else this.events.input(text);
   };
@@ -88,12 +88,14 @@ export class LiveScreen {
   #stop(pid: number): void {
     this.#restore();
     process.off('SIGTSTP', this.#onStop).kill(pid, 'SIGTSTP');
-    // Continued, or never stopped: without job control the signal is discarded.
+    // Here the process has been continued, or was never stopped because the signal is discarded without job control.
     process.on('SIGTSTP', this.#onStop);
     this.#onContinue();
   }
 
-  /** The shell has reset the terminal's mode meanwhile, and the window may have another size. */
+  /**
+   * Restores the screen after SIGCONT. The shell has reset the terminal's mode, and the window may have another size.
+   */
   readonly #onContinue = (): void => {
     setRawMode(false);
     if (this.#isShown) setRawMode(true);

@@ -19,7 +19,7 @@ it.each([
 it.each([
   [{ pace: { time: 3_725.5, speed: 0.256 } }, '1:02:05.5 written   0.26x'],
   [{ outage: { gateway: 'https://gateway.example', why: 'refused' } }, 'waiting for the gateway'],
-])('shows %j whatever the words beside it are', (fields, shown) => {
+])('shows the fields %j instead of the figures in the detail text', (fields, shown) => {
   const write = vi.fn();
   const stderr = vi.spyOn(process, 'stderr', 'get').mockReturnValue({ columns: 80, write } as never);
   new ProgressLine('film', '').show(undefined, 'speed 9x', 'ffmpeg', fields);

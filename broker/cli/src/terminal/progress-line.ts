@@ -1,4 +1,4 @@
-/** Shows how far a job is. */
+/** Shows a job's progress on standard error. */
 
 import { outageIn } from '@reelhost/daemon/internal';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
@@ -7,19 +7,19 @@ import { canRedraw, printable, remark, widthOf } from './terminal.js';
 import { withoutFigures, withShortIds } from './wait-reasons.js';
 
 /** Without a terminal a line is written this often. */
-const TELL_EVERY_MS = 30_000;
+const PRINT_EVERY_MS = 30_000;
 const BAR = 20;
 /** Keeps the hint in one place while the figures change. */
 const PADDED_WIDTH = 60;
 
-/** One line that is drawn again, on standard error. Without a terminal, a plain line now and then. */
+/** A line on standard error that is redrawn in place. Without a terminal, a plain line is printed periodically. */
 export class ProgressLine {
   readonly #redraws = canRedraw(process.stderr);
-  #toldAt = 0;
+  #printedAt = 0;
   #drawn = '';
   #noted = '';
   #isHidden = false;
-  #toldPaused = false;
+  #printedPaused = false;
 
   /** @param hint what the person can do, at the end of the line */
   constructor(
@@ -28,7 +28,7 @@ export class ProgressLine {
     private readonly afterName = '  ',
   ) {}
 
-  /** Draws it again. In the stages `paused` and `waiting`, `detail` is the reason. */
+  /** Shows a progress report. In the stages `paused` and `waiting`, `detail` is the reason. */
   show(percent: number | undefined, detail: string | undefined, reported?: string, fields: ReportedFacts = {}): void {
     if (outageIn({ ...fields, detail }) !== undefined) return this.note(FOR_GATEWAY, FOR_GATEWAY);
     if (reported === 'waiting' && detail !== undefined) return this.note(withShortIds(detail), withoutFigures(detail));
@@ -42,10 +42,10 @@ export class ProgressLine {
       suspended: isPaused,
     });
     if (!this.#redraws) {
-      const isDue = isPaused !== this.#toldPaused || (!isPaused && Date.now() - this.#toldAt >= TELL_EVERY_MS);
+      const isDue = isPaused !== this.#printedPaused || (!isPaused && Date.now() - this.#printedAt >= PRINT_EVERY_MS);
       if (this.#isHidden || !isDue) return;
-      this.#toldAt = Date.now();
-      this.#toldPaused = isPaused;
+      this.#printedAt = Date.now();
+      this.#printedPaused = isPaused;
       return remark(`${this.name}${this.afterName}${facts}`);
     }
     const text = `${this.name}${this.afterName}${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`;
@@ -63,14 +63,14 @@ export class ProgressLine {
   #draw(text: string, paddedWidth = 0): void {
     const columns = (process.stderr.columns || 80) - 1;
     const hint = `  ${this.hint}`;
-    const room = columns - hint.length;
-    const padding = ' '.repeat(Math.max(0, Math.min(paddedWidth, room) - widthOf(text)));
-    const line = widthOf(text) > room ? text : text + padding + hint;
+    const textWidth = columns - hint.length;
+    const padding = ' '.repeat(Math.max(0, Math.min(paddedWidth, textWidth) - widthOf(text)));
+    const line = widthOf(text) > textWidth ? text : text + padding + hint;
     this.#drawn = `\r${printable(line, columns)}\u001b[K`;
     if (!this.#isHidden) process.stderr.write(this.#drawn);
   }
 
-  /** Makes way for other lines, and comes back below them. */
+  /** Hides the line while `write` prints other output, and then redraws it below that output. */
   async around(write: () => Promise<void>): Promise<void> {
     this.clear();
     this.#isHidden = true;

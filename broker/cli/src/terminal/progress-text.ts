@@ -1,13 +1,13 @@
-/** How far a program is, in a few words and as a bar. */
+/** Formats a program's progress as a short text and as a bar. */
 
 import { outageIn } from '@reelhost/daemon/internal';
 import { formatTime } from '@reelhost/media/internal';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 
-/** Stands for the report of an outage, which a command explains once for all jobs. */
+/** The text that replaces a job's outage report, because a command explains the outage once for all jobs. */
 export const FOR_GATEWAY = 'waiting for the gateway';
 
-/** What a program says of itself; null for what it does not know. */
+/** The progress that a program reports. Unknown values are null. */
 export interface ProgressFacts extends ReportedFacts {
   readonly stage?: string | null;
   readonly percent: number | null;
@@ -27,7 +27,10 @@ export function progressBar(percent: number | null, width: number): string {
   return `${'█'.repeat(full)}${'░'.repeat(width - full)}`;
 }
 
-/** `54 %   7.2x   0:12 left`. Of ffmpeg's words only the useful ones stay, and the words of others stay as they are. */
+/**
+ * Formats progress as `54 %   7.2x   0:12 left`. ffmpeg's detail is reduced to its useful figures, and the detail of
+ * other programs is shown unchanged.
+ */
 export function progressText(progress: ProgressFacts, { withSpeed = true } = {}): string {
   const { stage, percent, detail, suspended } = progress;
   if (outageIn(progress) !== undefined) return FOR_GATEWAY;
@@ -50,7 +53,10 @@ function paceOf({ pace, detail }: ProgressFacts): ShownPace {
   return { speed: pace.speed, left, time };
 }
 
-/** Only the text arrives from an executor or a broker up to 0.8.0, and from a runner through ReelBolt's protocol. */
+/**
+ * Parses the pace from a report's text. Only the text arrives from an executor or a broker up to 0.8.0, and from a
+ * runner through ReelBolt's protocol.
+ */
 function paceInText(detail: string): ShownPace {
   const [speed, left, time] = [/speed ([\d.]+)x/, /eta ([\d:]+)/, /time ([\d:.]+)/].map(
     (label) => label.exec(detail)?.[1],

@@ -1,6 +1,7 @@
 /**
- * Standard output is written whole, or the command fails. The rule is a part of `process.stdout` itself, so it also
- * holds for Commander, for `pipe()` and for the commands of other packages. Nothing else may write to the descriptor.
+ * Makes a command fail unless its standard output is written completely. The check is installed on `process.stdout`
+ * itself, so it also covers Commander, `pipe()` and the commands of other packages. Nothing else may write to the
+ * descriptor.
  */
 import { writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
@@ -8,7 +9,7 @@ import type { Writable } from 'node:stream';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { ExitCode } from '../exit-codes.js';
 
-/** Call it before anything is printed. */
+/** Installs the check. Call this before anything is printed. */
 export function guardStandardOutput(): void {
   const stream: Writable = process.stdout;
   // Pipes and terminals are sockets, whose short writes Node continues by itself.
@@ -16,7 +17,10 @@ export function guardStandardOutput(): void {
   stream.on('error', exitAfter);
 }
 
-/** Runs `print`. If its output is lost, the command ends as usual, but only after `report`. */
+/**
+ * Runs `print`. If the output cannot be written, this awaits `report` before the command exits, unless the cause is a
+ * closed pipe.
+ */
 export async function printOrReport(print: () => void, report: () => Promise<void>): Promise<void> {
   let failure: NodeJS.ErrnoException | undefined;
   const note = (error: Error): void => {
@@ -25,7 +29,7 @@ export async function printOrReport(print: () => void, report: () => Promise<voi
   process.stdout.off('error', exitAfter).on('error', note);
   try {
     print();
-    // A file reports its error within this round. A pipe can only lose its reader.
+    // A file reports its error within this turn of the event loop. A pipe can fail only by losing its reader.
     await nextRound();
     if (failure !== undefined && failure.code !== 'EPIPE') await report();
   } finally {
@@ -41,7 +45,10 @@ function exitAfter(error: NodeJS.ErrnoException): never {
   process.exit(ExitCode.unexpected);
 }
 
-/** Node's own stream drops what a file has not taken. `writeFileSync` offers it again, and so gets the disk's error. */
+/**
+ * Writes all bytes to standard output. Node's own stream drops the rest after a short write to a file, whereas
+ * `writeFileSync` retries and so gets the disk's error.
+ */
 function writeAll(bytes: Buffer, _encoding: BufferEncoding, done: (error?: Error) => void): void {
   try {
     writeFileSync(process.stdout.fd, bytes);

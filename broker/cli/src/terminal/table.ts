@@ -1,19 +1,23 @@
-/** Tables for a terminal. */
+/** Lays out tables and shortens texts for a terminal. */
 import { cellsOf, firstCells, lastCells, padCells } from './cells.js';
 
-const MOST_WIDE = 30;
+const MAX_COLUMN_WIDTH = 30;
 /** What a slice inside a surrogate pair leaves. */
 const HALF_PAIR = /^\p{Surrogate}/u;
-/** Of a job's title in a heading or a sentence. A command line can be far longer. */
+/** The maximum length of a job's title in a heading or a sentence. A command line can be far longer. */
 export const TITLE_CHARS = 200;
 
-/** Columns of equal width, two blanks after each; the first line has the heads. */
-export function table(heads: readonly string[], rows: readonly (readonly string[])[], mostWide = MOST_WIDE): string[] {
+/** Returns the lines of a table with aligned columns, starting with the headings. Two spaces follow each column. */
+export function table(
+  heads: readonly string[],
+  rows: readonly (readonly string[])[],
+  maxWidth = MAX_COLUMN_WIDTH,
+): string[] {
   const lines = [heads, ...rows];
   const widths = heads.map((_, at) =>
     Math.min(
-      mostWide,
-      lines.reduce((most, line) => Math.max(most, cellsOf(line[at] ?? '')), 0),
+      maxWidth,
+      lines.reduce((widest, line) => Math.max(widest, cellsOf(line[at] ?? '')), 0),
     ),
   );
   return lines.map((line) =>
@@ -21,7 +25,7 @@ export function table(heads: readonly string[], rows: readonly (readonly string[
   );
 }
 
-/** Cuts a text that is too long, and shows that. */
+/** Truncates a text that is wider than `width`, and ends it with an ellipsis. */
 export function cut(text: string, width: number): string {
   return cellsOf(text) <= width ? text : `${firstCells(text, width - 1)}…`;
 }
@@ -49,7 +53,7 @@ export function shorten(texts: readonly string[], width: number): Map<string, st
   );
 }
 
-/** Similar commands tend to differ in their last arguments. */
+/** Shortens a text in the middle, because similar commands tend to differ in their last arguments. */
 function cutMiddle(text: string, width: number): string {
   if (cellsOf(text) <= width) return text;
   const head = Math.floor(width / 2);

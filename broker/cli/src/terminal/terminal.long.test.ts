@@ -97,14 +97,14 @@ describe.skipIf(!hasPython)('`status --watch` on a terminal', () => {
 });
 
 describe.skipIf(!hasPython)('closing the terminal', () => {
-  it('stops `up` in order, with exit code 0', async () => {
+  it('stops `up` gracefully, with exit code 0', async () => {
     open(process.execPath, REELHOST, 'up', '--config', 'up.toml');
     await brokerIsReady();
     expect(await close(), shown).toBe(0);
     expect(existsSync(join(dir, 'run/b.sock'))).toBe(false);
   });
 
-  it('stops a daemon that runs alone in order, with exit code 0', async () => {
+  it('stops a daemon that runs alone gracefully, with exit code 0', async () => {
     open(process.execPath, REELHOST, 'broker', '--state-dir', 'state', '--socket', join(dir, 'run/b.sock'));
     await brokerIsReady();
     expect(await close(), shown).toBe(0);

@@ -1,7 +1,7 @@
 /**
- * Writes for a person: the answer to stdout, remarks to stderr. Names, notes and reasons come from others, so each line
- * loses everything that could control a terminal. Only the colours of this file stay. Colour never carries a meaning
- * alone.
+ * Prints a command's answer to stdout, and notices to stderr. Names, notes and reasons are untrusted, so each line is
+ * stripped of everything that could control a terminal, except the colours added here. Colour is never the only carrier
+ * of a meaning.
  */
 import { escapeCharacter } from '@reelhost/daemon/log-output';
 import { cellsOf, firstCells } from './cells.js';
@@ -19,7 +19,10 @@ export type Colors = Readonly<Record<'bold' | 'dim' | 'red' | 'green' | 'yellow'
 /** The value of `--color` and `--no-color`; undefined when neither was given. */
 export type ColorFlag = boolean | undefined;
 
-/** Flag beats environment (NO_COLOR, FORCE_COLOR, TERM=dumb) beats "is it a terminal". */
+/**
+ * Decides whether to use colour. The flag comes first, then NO_COLOR and FORCE_COLOR, and then whether the stream is a
+ * terminal other than TERM=dumb.
+ */
 export function useColor(stream: { isTTY?: boolean }, flag: ColorFlag, env: NodeJS.ProcessEnv = process.env): boolean {
   if (flag !== undefined) return flag;
   if (env['NO_COLOR'] !== undefined && env['NO_COLOR'] !== '') return false;
@@ -61,18 +64,18 @@ export function printable(line: string, columns = Number.POSITIVE_INFINITY): str
   return parts.join('\u001b[');
 }
 
-/** Terminals disagree on the width of emoji that are joined, tinted or selected by these. */
+/** Emoji joiners, variation selectors and skin tones. Terminals disagree on the width of emoji that contain them. */
 const EMOJI_PARTS = /\p{Cf}|\p{Variation_Selector}|\p{Emoji_Modifier}/gu;
 
-/** Text from outside for a column: one line, without control characters, and of a known width. */
+/** Turns untrusted text into one line of a predictable width and without control characters, as a column needs. */
 export function plain(text: string): string {
   return printable(text).replace(EMOJI_PARTS, '');
 }
 
-/** The width of a terminal that does not tell it. */
+/** The assumed width of a terminal that reports none. */
 const COLUMNS = 80;
 
-/** Infinite off a terminal. */
+/** Returns the terminal's width, or infinity if standard output is not a terminal. */
 export function lineWidth(): number {
   return process.stdout.isTTY ? process.stdout.columns || COLUMNS : Number.POSITIVE_INFINITY;
 }
@@ -83,13 +86,17 @@ interface Width {
   readonly columns?: number;
 }
 
-/** A suggested command: from a program at the start of a clause or a colour, to the clause's end outside single quotes. */
+/**
+ * Matches a suggested command, from a program's name at the start of a clause or a colour to the clause's end outside
+ * single quotes.
+ */
 const SUGGESTED_COMMAND =
   /(?<=^|[:;] |["(]|\[\d+m)((?:reelhost(?= (?!is )[a-z])|chmod|chown|loginctl|rm|sudo|systemctl) (?:'[^']*'|\\'|[^';,")\\]+|,(?! ))+)/;
 
 /**
- * Breaks a sentence into lines for a terminal, after an indent that the caller writes. Off a terminal it stays one line, which
- * other programs can search. A suggested command stays whole, even if it is too wide, because a shell ends it at a line feed.
+ * Wraps a sentence for a terminal, leaving space for an indent that the caller writes. Without a terminal it stays one
+ * line, which other programs can search. A suggested command stays whole even if it is too wide, because a shell would
+ * end it at a line feed.
  */
 export function folded(text: string, indent: number, stream: Width = process.stdout): string[] {
   if (stream.isTTY !== true) return [text];
@@ -120,7 +127,10 @@ export function widthOf(text: string): number {
   return parts.reduce((sum, width) => sum + width, 0);
 }
 
-/** A line that is too wide for the terminal goes on below its text, not below the time or name before it. */
+/**
+ * Makes a line printable, and wraps it if it is too wide for the terminal. Continuation lines are indented past a
+ * leading time or name.
+ */
 export function fitted(line: string, stream: Width): string {
   if (stream.isTTY !== true || widthOf(line) <= (stream.columns || COLUMNS)) return printable(line);
   const head = /^\S* {2,}(?:! )?/.exec(line)?.[0] ?? '';
@@ -134,12 +144,15 @@ export function print(...lines: readonly string[]): void {
   process.stdout.write(lines.map((line) => `${fitted(line, process.stdout)}\n`).join(''));
 }
 
-/** Writes one JSON document, on one line when it is one of many. What a terminal would obey is escaped. */
+/** Writes one JSON document, on one line if it is one of many. Characters that could control a terminal are escaped. */
 export function printJson(value: unknown, isOneOfMany = false): void {
   printJsonText(JSON.stringify(value, null, isOneOfMany ? 0 : 2));
 }
 
-/** The same with a last member `result`, which is JSON text. Parsing it would round large integers. */
+/**
+ * Like {@link printJson}, but appends the member `result` from JSON text, because parsing it would round large
+ * integers.
+ */
 export function printJsonWithResult(value: object, resultJson: string, isOneOfMany = false): void {
   const head = JSON.stringify(value, null, isOneOfMany ? 0 : 2)
     .slice(0, -1)
@@ -148,7 +161,7 @@ export function printJsonWithResult(value: object, resultJson: string, isOneOfMa
   printJsonText(isOneOfMany ? `${head},"result":${result}}` : `${head},\n  "result": ${result}\n}`);
 }
 
-/** In valid JSON these characters stand only between tokens. */
+/** Removes tabs and line breaks, which in valid JSON occur only between tokens. */
 export function oneLineJson(text: string): string {
   return text.replace(/[\t\r\n]/g, '');
 }
@@ -159,7 +172,7 @@ export function printJsonText(text: string): void {
   process.stdout.write(`${safe}\n`);
 }
 
-/** Writes a remark for a person. Line feeds stay. */
+/** Prints a notice to standard error, and keeps its line feeds. */
 export function remark(text: string): void {
   process.stderr.write(
     `${text

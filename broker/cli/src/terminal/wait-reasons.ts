@@ -11,8 +11,9 @@ export function idsIn(message: string): string[] {
 }
 
 /**
- * The broker names other jobs by their whole id, which leaves a line no room for the cause. It also names internal tasks.
- * A job without a report keeps its id: Tay's clients let the broker make ids, whose first 8 characters are the same for 65 s.
+ * Shortens the job ids in a reason so that the cause fits on the line, and replaces the names of internal tasks. A job
+ * that has ended without a report keeps its whole id, because Tay's clients let the broker make ids, whose first 8
+ * characters are the same for 65 s.
  */
 export function withShortIds(message: string, formatId?: NamedIdFormat): string {
   return message
@@ -21,14 +22,14 @@ export function withShortIds(message: string, formatId?: NamedIdFormat): string 
     .replace(/(?:an executor that serves |executor task:)reelhost\.command(?:-uses)?\.v1/g, 'the command executor');
 }
 
-/** The end of a reason that names work which only a restart of its executor may end. A list has no room for it. */
+/** Extracts the advice to restart an executor from the end of a reason. A list has no space for that advice. */
 export function restartAdvice(message: string): string | undefined {
   return /; ((?:an attempt of job|job|executor) [^;]+; if [^;]+, a restart of that executor frees [a-z ]+)$/.exec(
     withShortIds(message),
   )?.[1];
 }
 
-/** Reasons that differ only in counts and job ids are told once. */
+/** Removes counts and job ids, so that reasons that differ only in those are printed once. */
 export function withoutFigures(message: string): string {
   return message.replace(/\b(?:\d{1,9}|[0-9a-f]{32})\b/g, '');
 }

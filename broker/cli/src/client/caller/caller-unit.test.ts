@@ -1,6 +1,6 @@
 /** The control groups and properties have the forms that systemd 252 gives them. */
 import { expect, it } from 'vitest';
-import { endsWithCommand, unitPlace } from './caller-unit.js';
+import { endsWithCommand, parseUnit } from './caller-unit.js';
 
 const MANAGER = '/user.slice/user-1000.slice/user@1000.service';
 
@@ -16,7 +16,7 @@ it.each([
   ['1:name=systemd:/docker/1f2e\n', undefined, undefined],
   ['', undefined, undefined],
 ])('finds the unit in %j', (cgroups, unit, managerUid) => {
-  expect(unitPlace(cgroups)).toEqual(unit && { unit, managerUid });
+  expect(parseUnit(cgroups)).toEqual(unit && { unit, managerUid });
 });
 
 it.each([
@@ -38,6 +38,6 @@ it.each([
   expect(endsWithCommand(lines.join('\n'), role, 7)).toBe(ends);
 });
 
-it('concludes nothing without an answer', () => {
+it('predicts no early end if systemctl gives no output', () => {
   expect(endsWithCommand('', 'caller', 7)).toBe(false);
 });

@@ -1,6 +1,7 @@
 /**
- * Tells whether systemd will end a host together with whatever started it. A host stays in its caller's control group,
- * whose limits it must not escape. Only what the kernel, logind and systemd report counts: without an answer, nothing is said.
+ * Finds out whether systemd will end a host together with the process that started it. A host stays in its caller's
+ * control group, whose limits it must not escape. A warning rests only on what the kernel, logind and systemd report,
+ * so there is none if they do not answer.
  */
 
 import { existsSync, readFileSync } from 'node:fs';
@@ -10,8 +11,8 @@ import { runShort } from '../../short-program.js';
 import { serviceStart } from './own-service.js';
 import { lingers, managerEnvironment } from './systemd.js';
 
-/** Where a process lies among the units of systemd. */
-export interface UnitPlace {
+/** The systemd unit that contains a process. */
+export interface ProcessUnit {
   readonly unit: string;
   /** The id of the user whose `user@.service` holds the unit. Undefined for a unit of the system, such as a session. */
   readonly managerUid?: number;
@@ -23,39 +24,44 @@ export interface EarlyEnd {
   readonly fix: string;
 }
 
-/** The test of sd_booted(3). A container may see the control groups of its machine, but not this folder. */
+/** sd_booted(3) checks for this folder. A container may see its machine's control groups, but not this folder. */
 const BOOTED = '/run/systemd/system';
 /** A manager that does not answer must not hold up the command for long. */
 const ANSWER_WITHIN_MS = 3_000;
 const PROPERTIES = 'Type,ExitType,MainPID,KillMode,RemainAfterExit';
 
 /**
- * The line for a host that this process starts, or that it is. Never rejects.
+ * Returns a warning if systemd will end the host that this process starts (`caller`) or is (`host`). Never rejects.
  * @returns undefined if nothing is known to end that host
  */
 export async function earlyEndWarning(role: 'caller' | 'host', stateDir: string): Promise<string | undefined> {
-  const place = placeOf(process.pid);
-  if (place === undefined) return undefined;
-  const end = (await unitEnd(place, role, stateDir)) ?? (await logoutEnd(process.pid));
+  const processUnit = unitOf(process.pid);
+  if (processUnit === undefined) return undefined;
+  const end = (await unitEnd(processUnit, role, stateDir)) ?? (await logoutEnd(process.pid));
   return end && `${end.message}; ${end.fix}`;
 }
 
-/** Set if the process lies below the `user@.service` of a user who does not linger. Never rejects. */
+/**
+ * Explains the host's end at logout, if the process runs in the `user@.service` of a user who does not linger. Never
+ * rejects.
+ */
 export async function logoutEnd(pid: number): Promise<EarlyEnd | undefined> {
-  const uid = placeOf(pid)?.managerUid;
+  const uid = unitOf(pid)?.managerUid;
   const user = uid === undefined ? undefined : await nameOf(uid).catch(() => undefined);
   if (user === undefined || lingers(user)) return undefined;
   return { message: 'this host ends when you log out', fix: `to keep it: loginctl enable-linger ${shellWord(user)}` };
 }
 
-/** Reads the text of `/proc/PID/cgroup`. Like systemd, it takes the first group that is no slice for the unit. */
-export function unitPlace(cgroups: string): UnitPlace | undefined {
+/**
+ * Finds the unit in the text of `/proc/PID/cgroup`. As for systemd, the unit is the first group that is not a slice.
+ */
+export function parseUnit(cgroups: string): ProcessUnit | undefined {
   // A kernel may show both hierarchies, although systemd uses only one of them.
   const path = (/^0::(\/.+)$/m.exec(cgroups) ?? /^\d+:name=systemd:(.*)$/m.exec(cgroups))?.[1] ?? '';
   const [outer = '', inner] = path
     .split('/')
     .filter((name) => name !== '' && !name.endsWith('.slice'))
-    // systemd puts `_` before a name that could be taken for a file of the kernel.
+    // systemd puts `_` before a name that could clash with one of the kernel's control files.
     .map((name) => name.replace(/^_/, ''));
   const uid = /^user@(\d+)\.service$/.exec(outer)?.[1];
   if (uid !== undefined && inner !== undefined) return { unit: inner, managerUid: Number(uid) };
@@ -74,17 +80,21 @@ export function endsWithCommand(properties: string, role: 'caller' | 'host', pid
   return get('Type') === 'oneshot';
 }
 
-function placeOf(pid: number): UnitPlace | undefined {
+function unitOf(pid: number): ProcessUnit | undefined {
   try {
-    return existsSync(BOOTED) ? unitPlace(readFileSync(`/proc/${pid}/cgroup`, 'utf8')) : undefined;
+    return existsSync(BOOTED) ? parseUnit(readFileSync(`/proc/${pid}/cgroup`, 'utf8')) : undefined;
   } catch {
     // The process has ended, or the kernel has no control groups.
     return undefined;
   }
 }
 
-async function unitEnd(place: UnitPlace, role: 'caller' | 'host', stateDir: string): Promise<EarlyEnd | undefined> {
-  const { unit, managerUid } = place;
+async function unitEnd(
+  processUnit: ProcessUnit,
+  role: 'caller' | 'host',
+  stateDir: string,
+): Promise<EarlyEnd | undefined> {
+  const { unit, managerUid } = processUnit;
   // After `sudo`, `systemctl --user` would ask another manager than the unit's.
   if (!unit.endsWith('.service') || (managerUid !== undefined && managerUid !== process.getuid?.())) return undefined;
   const args = [...(managerUid === undefined ? [] : ['--user']), 'show', `--property=${PROPERTIES}`, '--', unit];
@@ -96,7 +106,7 @@ async function unitEnd(place: UnitPlace, role: 'caller' | 'host', stateDir: stri
   };
 }
 
-/** `sudo` keeps the control group, so the manager may be another user's. */
+/** Returns a user's name. The user may not be the current one, because `sudo` keeps the caller's control group. */
 async function nameOf(uid: number): Promise<string | undefined> {
   if (uid === process.getuid?.()) return userInfo().username;
   const { stdout, failure } = await runShort('id', ['-nu', String(uid)], { timeout: ANSWER_WITHIN_MS });

@@ -1,16 +1,17 @@
-/** The job in which this command runs, as its executor has described it. */
+/** Identifies the job in which this command runs, from the environment variables that the job's executor sets. */
 import { isJobId } from '@reelhost/protocol';
 import { notedSocket, type PathOptions } from '../../config/paths.js';
 
-/** Its id. Undefined outside a job. */
+/** Returns the id of the job in which this command runs, or undefined outside a job. */
 export function enclosingJob(): string | undefined {
   const id = process.env['REELHOST_JOB_ID'];
   return isJobId(id) ? id : undefined;
 }
 
 /**
- * Adds the places of that job's host, unless a flag names one. The usual variables may lead elsewhere: a queued command
- * has those of its submitter, who may have chosen the host with flags.
+ * Adds the state directory and socket of the enclosing job's host, unless a flag names either. The usual environment
+ * variables may point to another host, because a queued command inherits them from its submitter, who may have chosen
+ * the host with flags.
  */
 export function withJobHost<Options extends PathOptions>(options: Options): Options {
   const stateDir = process.env['REELHOST_JOB_STATE_DIR'];

@@ -9,11 +9,11 @@ const limits = (nice, mask, list, space = 'unlimited') => ({
 const free = limits(0, 'ff,ffffffff', '0-39');
 const confined = limits(12, '00,00000001', '0', '8589934592');
 
-it('names what the host has less of than the caller', () => {
+it('lists the limits that are tighter for the host than for the caller', () => {
   expect(tighterLimits(confined, free)).toEqual(['nice 12', 'the CPU set 0', 'a limit on address space (ulimit -v)']);
 });
 
-it('names nothing if the caller has the same or less, or only a raised priority', () => {
+it('lists no limit if the caller has the same or tighter ones, or only a raised priority', () => {
   expect(tighterLimits(confined, confined)).toEqual([]);
   expect(tighterLimits(free, confined)).toEqual([]);
   expect(tighterLimits(free, { ...free, nice: -5 })).toEqual([]);

@@ -1,4 +1,7 @@
-/** Finds what a host could not drop at its start: only root may lower a nice value or raise a hard limit. */
+/**
+ * Finds the limits that a host has inherited and cannot drop, because only root may lower a nice value or raise a hard
+ * limit.
+ */
 import { readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 
@@ -13,7 +16,7 @@ export interface ProcessLimits {
   readonly limits: string;
 }
 
-/** A warning if jobs of this host would get less than a child of this process. */
+/** Returns a warning if the host's jobs would run under tighter limits than a child of this process. */
 export function inheritanceWarning(hostPid: number): string | undefined {
   let tighter: string[];
   try {

@@ -81,7 +81,7 @@ describe.concurrent('without a shutdown, SIGTERM cancels', () => {
     expect(await interrupt(WAIT, answer)).toEqual([130, 'cancelled']);
   });
 
-  test('if the terminal closes before the answer', async () => {
+  test('even if the terminal closes before systemd answers', async () => {
     const [, state] = await interrupt(WAIT, 'kill -HUP $PPID; echo running');
     expect(state).toBe('cancelled');
   });

@@ -20,9 +20,10 @@ export function interruptSignal({ until, abortsAtShutdown = false }: InterruptOp
   const controller = new AbortController();
   const abort = (): void => controller.abort();
   const onTerminate = (): void => {
-    // A command may begin a second wait before the repeated signal arrives.
+    // Ignore a repeated SIGTERM here too, because a command may begin a second wait before the repeat arrives.
     if (process.listeners('SIGTERM').includes(ignoreRepeat)) return;
-    // A job's next attempt submits its work again, so jobs that were left queued would run twice.
+    // Inside a job, abort even during a shutdown. The job's next attempt submits its work again, so jobs that were left
+    // queued would run twice.
     if (!abortsAtShutdown && enclosingJob() === undefined) dieIfSystemStops();
     process.off('SIGTERM', onTerminate);
     abort();
@@ -34,8 +35,9 @@ export function interruptSignal({ until, abortsAtShutdown = false }: InterruptOp
 }
 
 /**
- * If the process lives on, the signals that follow a SIGTERM must not end it before it has sent its cancels. `timeout`
- * sends a second SIGTERM, which is ignored. A terminal that was stopped too sends SIGHUP, which is deferred.
+ * Ends this process by SIGTERM if the system is shutting down. Otherwise it briefly shields the process from the
+ * signals that follow a SIGTERM, so that the process can cancel its jobs. The second SIGTERM that `timeout` sends is
+ * ignored, and the SIGHUP of a terminal that was stopped too is deferred.
  */
 function dieIfSystemStops(): void {
   let hasHungUp = false;

@@ -42,13 +42,13 @@ it('names the service only for the host that the unit runs', () => {
   expect(serviceStart({ stateDir: join(home(), 'state') })).toBe(START);
 });
 
-it('knows a host whose configuration moves its state', () => {
+it('finds the service of a host whose configuration sets another state directory', () => {
   install(join(dir, 'disk'));
   expect([serviceStart({}), serviceStart({ stateDir: join(dir, 'disk') })]).toEqual([START, START]);
   expect(serviceStart({ config: join(dir, 'other.toml') })).toBeUndefined();
 });
 
-it('knows a unit without a reload, and ignores one that it cannot read', () => {
+it('recognises a unit without ExecReload, and ignores a unit that it cannot parse', () => {
   install(undefined, (unit) => unit.replace(/^ExecReload=.*\n/m, ''));
   expect(serviceStart({})).toBe(START);
   install(undefined, () => 'ExecStart="\\x20"\n');

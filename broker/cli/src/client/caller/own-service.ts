@@ -1,4 +1,7 @@
-/** Finds out whether the installed unit runs the host that a command means, so that advice can lead back to it. */
+/**
+ * Finds out whether the installed systemd unit runs the host that a command addresses, so that a hint can name the
+ * unit.
+ */
 import { readFileSync } from 'node:fs';
 import { defaultStateDir, hostPaths, type PathOptions } from '../../config/paths.js';
 import { unitFile } from './systemd.js';
@@ -9,7 +12,8 @@ export function serviceStart(options: PathOptions): string | undefined {
     const { mode, config, stateDir } = hostPaths(options);
     const { command, reload, env } = readSystemdUnit(readFileSync(unitFile(mode), 'utf8'));
     const isItsState = wordAfter('--state-dir', reload) === stateDir;
-    // While the host is stopped, a command does not know of a `state_dir` in the configuration.
+    // Also accept the same configuration file and default state directory, because a command does not know of a
+    // `state_dir` in the configuration while the host is stopped.
     const hasItsDefaults = wordAfter('--config', command) === config && defaultStateDir(env) === stateDir;
     if (!isItsState && !hasItsDefaults) return undefined;
     return `systemctl ${mode === 'user' ? '--user ' : ''}start reelhost`;
@@ -19,7 +23,10 @@ export function serviceStart(options: PathOptions): string | undefined {
   }
 }
 
-/** Reads back what `systemdUnit` has written. A missing line gives no words. @throws SyntaxError for other escapes */
+/**
+ * Parses a unit that `systemdUnit` has written. A missing line yields no words.
+ * @throws SyntaxError for an escape that JSON does not have
+ */
 function readSystemdUnit(unit: string): { command: string[]; reload: string[]; env: Record<string, string> } {
   const wordsOf = (key: string): string[] =>
     unit

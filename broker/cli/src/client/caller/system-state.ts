@@ -9,8 +9,8 @@ const ANSWER_WITHIN_MS = 5_000;
 const MAX_ATTEMPTS = 10;
 
 /**
- * False without systemd, and if its state is unknown. The call blocks, so that a command which has received SIGTERM neither
- * submits more jobs nor starts a host before it has acted on that signal.
+ * Whether the machine is shutting down. False without systemd, or if its state is unknown. The call blocks, so that a
+ * command that has received SIGTERM neither submits more jobs nor starts a host before it has acted on that signal.
  */
 export function isSystemStopping(runDir = '/run'): boolean {
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
@@ -25,7 +25,8 @@ export function isSystemStopping(runDir = '/run'): boolean {
     if (signal !== null) continue;
     const state = stdout.trim();
     if (state !== '' && state !== 'unknown') return state === 'stopping';
-    // Except for root, systemctl needs D-Bus, which a shutdown may stop first. The notice can follow a moment later.
+    // For users other than root, systemctl needs D-Bus, which a shutdown may stop first. Retry under systemd, because
+    // the shutdown notice can appear a moment later.
     if (!existsSync(join(runDir, 'systemd/system')) || hasShutdownNotice(runDir)) break;
   }
   return hasShutdownNotice(runDir);

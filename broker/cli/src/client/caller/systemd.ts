@@ -1,4 +1,4 @@
-/** Where systemd and logind keep what concerns a host, and how their programs are reached. */
+/** Locates the files of systemd and logind that concern a host, and provides the environment for `systemctl`. */
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 /** logind keeps a file here for each user who may linger. */
 const LINGERING = '/var/lib/systemd/linger';
 
-/** The unit that `service install` writes; `system` is root's. */
+/** Returns the path of the unit that `service install` writes. The mode `system` is for root. */
 export function unitFile(mode: 'system' | 'user'): string {
   return join(mode === 'user' ? join(homedir(), '.config/systemd/user') : '/etc/systemd/system', 'reelhost.service');
 }
@@ -16,7 +16,7 @@ export function lingers(user: string): boolean {
   return existsSync(join(LINGERING, user));
 }
 
-/** sudo and ssh may leave `XDG_RUNTIME_DIR` out, and systemctl needs it. */
+/** Returns the environment for `systemctl`, which needs `XDG_RUNTIME_DIR` although sudo and ssh may leave it out. */
 export function managerEnvironment(): NodeJS.ProcessEnv {
   return { ...process.env, XDG_RUNTIME_DIR: process.env['XDG_RUNTIME_DIR'] ?? `/run/user/${process.getuid?.()}` };
 }

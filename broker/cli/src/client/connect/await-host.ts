@@ -13,10 +13,10 @@ import { connectToSlowBroker } from './slow-broker.js';
 
 /** How long a host that is just starting may take to listen. */
 const HOST_WITHIN_MS = 10_000;
-const LEAST_LIMITS = { connectTimeoutMs: HOST_WITHIN_MS, requestTimeoutMs: 30_000 };
+const MIN_TIMEOUTS = { connectTimeoutMs: HOST_WITHIN_MS, requestTimeoutMs: 30_000 };
 const DIAL_EVERY_MS = 100;
 
-/** @throws CommandError */
+/** Connects to the host's broker, and waits for one that is starting or restarting. @throws CommandError */
 export async function awaitHost(
   options: AskOptions,
   command: string,
@@ -35,12 +35,12 @@ export async function awaitHost(
   const tryConnect = async (host: RunningHost): Promise<BrokerClient | undefined> => {
     for (; ; await wait(DIAL_EVERY_MS)) {
       try {
-        return await connectToSlowBroker(host, command, settings, { waitLimit, least: LEAST_LIMITS });
+        return await connectToSlowBroker(host, command, settings, { waitLimit, least: MIN_TIMEOUTS });
       } catch (cause) {
         const isAbsent = codeOf(cause) === 'not_running';
         const isLate = performance.now() >= appearsBy;
         if (isAbsent && (isLate || isUpRunning(host.stateDir))) return undefined;
-        // During a login, the folder of a socket can be root's for a moment.
+        // Retry `socket_forbidden` too, because the socket's folder can briefly belong to root during a login.
         if (isLate || !(isAbsent || codeOf(cause) === 'socket_forbidden')) throw asCommandError(cause);
       }
     }

@@ -31,7 +31,7 @@ it('a host starts while a command has the journal, and the command then asks the
   expect(jobs).toHaveLength(1);
 }, 120_000);
 
-it('a suspended borrower does not keep a host from starting, and a second host is still refused', async () => {
+it('a suspended temporary broker does not keep a host from starting, and a second host is still refused', async () => {
   const borrower = user.start('broker', '--borrow', '--socket', `${user.dir}/b.sock`);
   await borrower.says('broker.ready');
   borrower.child.kill('SIGSTOP');
@@ -43,7 +43,7 @@ it('a suspended borrower does not keep a host from starting, and a second host i
   expect((await user.run('broker', '--socket', `${user.dir}/c.sock`)).code).toBe(5);
 }, 120_000);
 
-it('readers take turns, and fire no schedule', async () => {
+it('concurrent commands read the journal in turn, and fire no schedule', async () => {
   const answers = await Promise.all([1, 2, 3].map(() => user.ok('jobs', '--json', '--limit', '500')));
   expect(new Set(answers).size).toBe(1);
   expect(JSON.parse(answers[0]).jobs).toContainEqual(expect.objectContaining({ what: 'nobody', state: 'waiting' }));

@@ -1,7 +1,7 @@
 /**
- * Connects a command to the broker of the host, for a few requests. When no host runs, the command borrows the journal:
- * it starts a broker on a private socket, which no executor or producer finds. A host that starts kills that broker, and
- * the command then asks the host.
+ * Connects a command to the host's broker for a few requests. When no host runs, the command borrows the journal: it
+ * starts a temporary broker on a private socket, which no executor or producer finds. A host that starts kills the
+ * temporary broker, and the command then sends its requests to the host.
  */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,12 +19,12 @@ import { type AskOptions, askAcrossRestarts } from './next-broker.js';
 import { connectToSlowBroker } from './slow-broker.js';
 
 const BRIEF_LIMITS = { connectTimeoutMs: 4_000, requestTimeoutMs: 10_000 };
-/** For a command that neither submits nor waits. */
+/** The reply timeout of a command that neither submits nor waits. */
 const ANSWER_WITHIN_MS = 60_000;
 /** Longest wait for a journal that other commands or a starting host have locked. */
 const JOURNAL_WITHIN_MS = 60_000;
 const RETRY_MS = 200;
-/** A longer TMPDIR leaves no room in a socket path. */
+/** A longer TMPDIR could make the socket's path too long. */
 const MAX_TMPDIR_BYTES = 70;
 
 /** The flag behind each field that the broker names at the start of a refusal. */
@@ -42,15 +42,17 @@ export interface AccessOptions extends AskOptions {
   readonly isBrief?: boolean;
 }
 
-/** The host that is asked. */
+/** The host that receives a command's requests. */
 export interface AskedHost extends RunningHost {
-  /** False: its broker was started for this command only. */
+  /** False if no host runs, and a temporary broker was started for this command. */
   readonly runs: boolean;
 }
 
 /**
- * `use` is called again if the broker goes away under it, so it must print nothing.
- * @throws CommandError notRunning when nothing ever ran here, unhealthy when the broker does not answer or stays away
+ * Calls `use` with a connection to the host's broker, or to a temporary broker. `use` is called again if the broker
+ * goes away meanwhile, so it must print nothing.
+ * @throws CommandError notRunning when nothing ever ran here, unhealthy when the broker does not answer or stays
+ * unavailable
  */
 export async function withBroker<T>(
   options: AccessOptions,
@@ -70,7 +72,7 @@ export async function withBroker<T>(
   throw unreadable(runningHost(options).stateDir);
 }
 
-/** Turns the broker's refusal into the end of a command; any other error stays as it is. */
+/** Converts a `BrokerError` to a `CommandError` with a suitable exit code. Any other error is returned unchanged. */
 export function asCommandError(error: unknown): unknown {
   if (!(error instanceof BrokerError)) return error;
   const isMistake = /^invalid_|^unknown_(?!outcome)|not_found$|_too_large$|_conflict$/.test(error.code);
@@ -88,7 +90,7 @@ export function asCommandError(error: unknown): unknown {
   return new CommandError(ExitCode.unhealthy, message, { cause: error });
 }
 
-/** Undefined when no broker is there, or when it went away. */
+/** Connects and calls `use`. Returns undefined if no broker listens, or if the connection is lost. */
 async function ask<T>(
   host: RunningHost,
   { isBrief, wait, submits, waitLimit }: AccessOptions,
@@ -110,7 +112,7 @@ async function ask<T>(
   }
 }
 
-/** Undefined when another broker has the journal. */
+/** Runs a temporary broker for the duration of `use`. Returns undefined if another broker holds the journal. */
 async function borrowJournal<T>(
   { stateDir, hint }: RunningHost,
   use: (socket: string) => Promise<T | undefined>,
@@ -124,7 +126,7 @@ async function borrowJournal<T>(
   const socket = join(folder, 'b.sock');
   const flags = ['--borrow', '--socket', socket, '--state-dir', stateDir];
   const child = spawn(process.execPath, [COMMAND_FILE, 'broker', ...flags], {
-    // It ends with this process, also after a kill.
+    // The pipe makes the broker exit with this process, even if this process is killed.
     env: { ...process.env, [PARENT_PIPE_VARIABLE]: '1' },
     stdio: ['pipe', 'ignore', 'pipe'],
   });

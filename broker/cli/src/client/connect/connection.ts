@@ -1,4 +1,4 @@
-/** How every command connects to a broker and reads its state. */
+/** Connects a command to a broker, and reads the broker's state. */
 
 import { stateDirOf } from '@reelhost/daemon/internal';
 import { INSPECT_READERS, type InspectReplies, isOlderThan } from '@reelhost/protocol/internal';
@@ -6,7 +6,11 @@ import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { olderHostError } from './older-host.js';
 
-/** `command` names the client in the broker's log, and to `submitterOf`. The client logs nothing. @throws BrokerError */
+/**
+ * Connects to a broker. `command` names the client in the broker's log and for `submitterOf`. By default, the client
+ * logs nothing.
+ * @throws BrokerError
+ */
 export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
   return BrokerClient.connect({ socketPath, software: `reelhost ${command}`, onEvent: () => undefined, ...options });
 }
@@ -16,12 +20,12 @@ export function codeOf(error: unknown): string | undefined {
   return error instanceof BrokerError ? error.code : undefined;
 }
 
-/** A broker before 0.3.0 may still run after an upgrade. */
+/** Whether the broker is older than 0.3.0. Such a broker may still be running after an upgrade. */
 export function isEarlierRelease({ terms }: BrokerClient): boolean {
   return isOlderThan(terms.brokerVersion, '0.3');
 }
 
-/** A broker before 0.4.0 would ignore or not know `feature`. @throws CommandError unhealthy */
+/** Rejects a broker before 0.4.0, which would ignore or not know `feature`. @throws CommandError unhealthy */
 export function requireCurrentRelease({ terms }: BrokerClient, feature: string): void {
   if (isOlderThan(terms.brokerVersion, '0.4')) throw olderHostError(feature);
 }
@@ -33,10 +37,10 @@ export function requireStateDir({ terms }: BrokerClient): string {
   return stateDir;
 }
 
-/** What answers `inspect`. */
+/** The subset of a broker client that is needed to read the broker's state. */
 export type Broker = Pick<BrokerClient, 'inspect'> & Partial<Pick<BrokerClient, 'terms'>>;
 
-/** A page of the broker's state, with the promised types whatever it has sent. @throws BrokerError */
+/** Reads one page of the broker's state, and coerces the reply to its declared type. @throws BrokerError */
 export async function inspect<What extends keyof InspectReplies>(
   client: Broker,
   what: What,

@@ -1,6 +1,6 @@
 /**
- * One HTTP request to a gateway, for `join`, `leave` and `doctor`. It takes the same way as the bridge: the same proxy and the
- * same authorities.
+ * Sends one HTTP request to a gateway, for `join`, `leave` and `doctor`. The request uses the same proxy and the same
+ * certificate authorities as the bridge.
  */
 import { X509Certificate } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
@@ -16,13 +16,13 @@ import { CommandError, ExitCode } from '../../exit-codes.js';
 
 const ANSWER_WITHIN_MS = 20_000;
 const MAX_ANSWER_CHARS = 65_536;
-/** Longer chains are nonsense. */
-const MOST_CERTIFICATES = 10;
+/** No real certificate chain is longer than this. */
+const MAX_CERTIFICATES = 10;
 
-/** What came back. */
+/** The HTTP response, with facts about its connection. */
 export interface Reply {
   readonly status: number;
-  /** Parsed JSON, or undefined if it was none. */
+  /** The parsed body, or undefined if the body is not JSON. */
   readonly said: unknown;
   /** The address at the other end: that of the gateway, or of the proxy. */
   readonly address: string;
@@ -33,11 +33,11 @@ export interface Reply {
   readonly certificates: readonly X509Certificate[];
 }
 
-/** How far the other end is trusted. */
+/** Which server certificates are accepted. */
 export interface Trust {
-  /** A further authority, PEM. */
+  /** An additional certificate authority, in PEM format. */
   readonly ca?: string | undefined;
-  /** Accepts any certificate. Send nothing then. */
+  /** Accepts any certificate. Such a request must carry no data, because the server is not verified. */
   readonly anybody?: boolean;
 }
 
@@ -50,7 +50,7 @@ interface Call {
   readonly withinMs: number;
 }
 
-/** @throws CommandError gatewayUnreachable, with the cure */
+/** Sends a request with the default timeout. @throws CommandError gatewayUnreachable, with a hint */
 export async function callGateway(url: URL, method: string, trust: Trust, body?: object): Promise<Reply> {
   try {
     return await requestGateway(url, { method, trust, body, withinMs: ANSWER_WITHIN_MS });
@@ -61,17 +61,17 @@ export async function callGateway(url: URL, method: string, trust: Trust, body?:
   }
 }
 
-/** The host of an http or https URL without brackets, and the proxy that leads there. */
+/** Returns the host of an http or https URL, without IPv6 brackets, and the proxy to use for that host. */
 export function routeTo(url: URL): { host: string; proxy: string | undefined } {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   return { host, proxy: url.protocol === 'http:' ? undefined : proxyFor(host, Number(url.port || 443), process.env) };
 }
 
-/** Rejects with an error for {@link connectionFailure}. */
+/** Sends a request. If it rejects, {@link connectionFailure} can explain the error. */
 export function requestGateway(url: URL, { method, trust, body, headers, withinMs }: Call): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const { host, proxy } = routeTo(url);
-    // Also ends an answer that comes in drops, and the wait for a silent proxy.
+    // The signal also ends a response that trickles in, and the wait for a silent proxy.
     const shared = {
       ...DIAL_OPTIONS,
       signal: AbortSignal.timeout(withinMs),
@@ -97,7 +97,7 @@ export function requestGateway(url: URL, { method, trust, body, headers, withinM
   });
 }
 
-/** Why a gateway cannot be reached, and the cure. */
+/** Explains why a gateway cannot be reached, and what to do about it. */
 export function connectionFailure(url: URL, error: NodeJS.ErrnoException): CheckResult {
   const { code = '' } = error;
   if (/CERT|SIGNATURE|SELF_SIGNED|ALTNAME|ERR_TLS/.test(code)) {
@@ -127,17 +127,17 @@ async function receive(response: IncomingMessage, isProxied: boolean): Promise<R
   try {
     said = JSON.parse(text);
   } catch {
-    // Somebody else answers there, such as a proxy.
+    // The body is not JSON, as when a proxy answers in the gateway's place.
   }
   const { date, location } = response.headers;
   return { status, said, address, date, location, isProxied, certificates };
 }
 
-/** The certificates that the other end sent, from its own to that of its authority, which names itself. */
+/** Lists the server's certificate chain, from its own certificate to the root, which is its own issuer. */
 function chainOf(first: DetailedPeerCertificate): X509Certificate[] {
   const chain: X509Certificate[] = [];
   let next: DetailedPeerCertificate | undefined = first;
-  while (next?.raw !== undefined && chain.length < MOST_CERTIFICATES) {
+  while (next?.raw !== undefined && chain.length < MAX_CERTIFICATES) {
     chain.push(new X509Certificate(next.raw));
     next = next.issuerCertificate === next ? undefined : next.issuerCertificate;
   }

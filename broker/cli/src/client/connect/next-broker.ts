@@ -1,4 +1,7 @@
-/** Between two brokers of a living `reelhost up`, jobs go on. A command must not take that host for idle or absent. */
+/**
+ * Waits for the next broker while `reelhost up` restarts it. Jobs keep running meanwhile, so a command must not treat
+ * the host as idle or absent.
+ */
 import { setTimeout as wait } from 'node:timers/promises';
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { type PathOptions, type RunningHost, runningHost } from '../../config/paths.js';
@@ -11,10 +14,10 @@ import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
 
 /** Twice the default of `max_pause_ms`. */
 const NEXT_BROKER_WITHIN_MS = 60_000;
-const TELL_AFTER_MS = 2_000;
-/** When a command says that it waits for a host that is slow. */
+const RESTART_NOTE_AFTER_MS = 2_000;
+/** After this long, a command prints that it is waiting for a slow host. */
 export const NOTE_AFTER_MS = 5_000;
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 export const AWAY = 'the host runs, but its broker does not answer';
 
 /** The `--timeout` of a command that waits for jobs. It counts from the first wait, for a broker or for a job. */
@@ -33,19 +36,20 @@ export class WaitLimit {
   }
 }
 
-/** A host, and how long a command waits for its next broker. */
+/** Selects a host, and sets how long a command waits for that host's next broker. */
 export interface AskOptions extends PathOptions {
-  /** The command was told to wait, and so has no limit. */
+  /** The user asked the command to wait, so the default time limit does not apply. */
   readonly wait?: boolean | undefined;
   /** The command goes on to submit jobs, and so waits as long as `submit` does. */
   readonly submits?: boolean | undefined;
-  /** Replaces the limit. */
+  /** Overrides the time limit for the wait for a broker. */
   readonly brokerWithinMs?: number | undefined;
   readonly waitLimit?: WaitLimit | undefined;
 }
 
 /**
- * Asks again as long as the broker is away and `up` lives. So an answer that `isAway` means that no host runs.
+ * Repeats `ask` while the broker is unavailable and `up` is running. If the returned answer still satisfies `isAway`,
+ * no host runs.
  * @throws CommandError unhealthy if no broker comes in time, timedOut at the end of `waitLimit`
  */
 export async function askAcrossRestarts<T>(
@@ -65,15 +69,15 @@ export async function askAcrossRestarts<T>(
     if (action === 'no host') return answer;
     if (action === 'broker away') throw brokerAway();
     if (options.waitLimit?.leftMs() === 0) throw options.waitLimit.timedOut(AWAY);
-    if (waitedMs >= TELL_AFTER_MS) {
+    if (waitedMs >= RESTART_NOTE_AFTER_MS) {
       noteBrokerError(host.stateDir);
       noteBrokerWait(AWAY);
     }
-    await wait(LOOK_EVERY_MS);
+    await wait(POLL_MS);
   }
 }
 
-/** A command may use several connections, but it has only one standard error. */
+/** This state is per process, because a command may use several connections but has only one standard error. */
 let hasNoted = false;
 let hasNotedError = false;
 
@@ -84,7 +88,7 @@ export function noteBrokerWait(why: string, note: (text: string) => void = remar
 
 /** Prints the error with which the broker has exited, once. It may follow a note that could not name a cause yet. */
 export function noteBrokerError(stateDir: string, note: (text: string) => void = remark): void {
-  // What a job prints may go to a gateway.
+  // Print nothing inside a job, because a job's output may go to a gateway.
   if (hasNotedError || enclosingJob() !== undefined) return;
   const up = readUpStatus(stateDir);
   const broker = up?.parts.find(({ name }) => name === 'broker');
@@ -97,19 +101,22 @@ export function noteBrokerError(stateDir: string, note: (text: string) => void =
 
 function printWait(why: string, note: (text: string) => void): void {
   hasNoted = true;
-  // A progress line may be in the way.
+  // Erase the progress line, if there is one.
   if (canRedraw(process.stderr)) process.stderr.write('\r\u001b[K');
   note(`${why}; waiting for it`);
 }
 
-/** Whether a command that submits still waits, because a living `up` has not given up on starting its broker. */
+/** Whether a submitting command should keep waiting, because `up` is alive and has not given up on its broker. */
 export function awaitsBroker(stateDir: string, waitedMs: number): boolean {
   const up = readUpStatus(stateDir);
   if (waitedMs >= MAX_DISK_WAIT_MS || up === null || !isUpAlive(up)) return false;
   return up.parts.some(({ name, phase }) => name === 'broker' && phase !== 'failed' && phase !== 'stopped');
 }
 
-/** False once its last part has stopped: `up` then only waits for its last notification, which may run a command. */
+/**
+ * Whether `up` is running. False once its last component has stopped, because `up` then only waits for its last
+ * notification, which may run a command.
+ */
 export function isUpRunning(stateDir: string): boolean {
   const up = readUpStatus(stateDir);
   if (up === null || !isUpAlive(up)) return false;

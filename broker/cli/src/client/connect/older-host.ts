@@ -1,4 +1,7 @@
-/** The error for a request that the running host is too old for. After an upgrade, a host runs its old code until it restarts. */
+/**
+ * Builds the error for a request that the running host is too old for. After an upgrade, a host runs its old code until
+ * it restarts.
+ */
 import { CommandError, ExitCode, type ExitCodeValue } from '../../exit-codes.js';
 
 /** `feature` is a flag or a noun phrase, such as "queueing a command". */

@@ -41,7 +41,7 @@ describe.runIf(requires('loop-mount'))('on a second machine with the same home',
     expect(code).toBe(4);
   });
 
-  it('the first machine goes on, and blames no other', async () => {
+  it('the first machine keeps working, and gets no hint about another machine', async () => {
     expect(JSON.parse(await user.ok('jobs', '--json')).jobs).toHaveLength(1);
     expect(otherMachineHint(`${user.dir}/home/state`)).toBe('');
     expect(otherMachineHint(`${user.dir}/missing`)).toBe('');

@@ -100,7 +100,7 @@ it.each([{ preset: 'web-1080p' }, { task: 't' }])('a stopping watch with %o allo
   expect((await failure(unanswered)).seconds).toBe(30);
 });
 
-it('Ctrl-C ends a wait after 10 s if the broker does not greet it', async () => {
+it('Ctrl-C ends a wait after 10 s if the broker does not complete the handshake', async () => {
   const exit = vi.spyOn(process, 'exit').mockImplementation((code) => {
     throw new Error(`exit ${code}`);
   });

@@ -33,8 +33,8 @@ export function connectToSlowBroker(
   options: ClientOptions,
   { withinMs = MAX_DISK_WAIT_MS, waitLimit, least, signal, note }: BrokerWait,
 ): Promise<BrokerClient> {
-  const limitMs = (waitedMs: number, leastMs = 0): number =>
-    Math.min(withinMs, Math.max(leastMs, waitedMs + Math.ceil(waitLimit?.leftMs() ?? withinMs)));
+  const limitMs = (waitedMs: number, minMs = 0): number =>
+    Math.min(withinMs, Math.max(minMs, waitedMs + Math.ceil(waitLimit?.leftMs() ?? withinMs)));
   const connectTimeoutMs = limitMs(0, least?.connectTimeoutMs);
   const notify = (): void => noteBrokerWait(LATE, note);
   const settings: ClientOptions & ReplyPatience = {

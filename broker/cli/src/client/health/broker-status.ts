@@ -1,4 +1,4 @@
-/** Asks the broker over its socket what it is doing. Waits a second at most. */
+/** Asks the broker over its socket what it is doing. By default, each reply may take one second. */
 import { existsSync } from 'node:fs';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
 import type { RuntimeView, StatsView } from '@reelhost/protocol/internal';
@@ -11,17 +11,19 @@ import { type Activity, findEntries, findHolder, inBatches, type JobEntry, readA
 export interface HeldJob {
   readonly jobId: string;
   readonly task: string;
-  /** It would run again after a graceful interruption. */
+  /** Whether the job would run again after a graceful interruption. */
   readonly repeatable: boolean;
-  /** The ids of the running jobs that wait for it, unless it is a step. */
+  /** The ids of the running jobs that wait for this job, unless this job is a step. */
   readonly awaitedBy?: readonly string[];
-  /** It waits for an independent job that has no executor, or whose start time has not come. */
+  /** The job waits for an independent job that has no executor, or whose start time has not come. */
   readonly stalled?: true;
-  /** It cannot end before a queued job that a stop would not start. */
+  /** The job cannot end before a queued job that a stop would not start. */
   readonly awaitsQueue?: true;
-  /** `stop --drain` would start those jobs, because the waiting script has submitted them itself. */
+  /**
+   * `stop --drain` would start the queued jobs that this script waits for, because the script submitted them itself.
+   */
   readonly awaitsOwn?: true;
-  /** It cannot end before a queued job that the present pause holds. */
+  /** The job cannot end before a queued job that the current pause holds back. */
   readonly awaitsResume?: true;
 }
 
@@ -42,17 +44,17 @@ export interface ExecutorStatus {
   readonly maxConcurrency: number;
   /** Time since its last message, in milliseconds; null when the broker does not measure it. */
   readonly silentMs: number | null;
-  /** Set while it is stopped for lack of work: `stopping`, `stopped` or `starting`. A job starts it. */
+  /** The executor's standby phase: `stopping`, `stopped` or `starting`. Absent unless it is on standby. */
   readonly standby?: string;
-  /** Task key to the attributes it declared (versions, digests). */
+  /** The attributes that the executor declared for each task key, such as versions and digests. */
   readonly tasks: RuntimeView['tasks'];
 }
 
 /** The jobs that take a slot although their state is not `running`. */
 interface SlotHolders {
-  /** They wait only for their executor to leave standby. */
+  /** The jobs that wait only for their executor to leave standby. */
   readonly starting: readonly JobEntry[];
-  /** They were cancelled or have timed out, and their handlers have not returned. */
+  /** The jobs that were cancelled or have timed out, but whose handlers have not returned. */
   readonly stopping: readonly JobEntry[];
 }
 
@@ -60,21 +62,21 @@ interface SlotHolders {
 export interface BrokerStatus {
   /** The broker has replied on its socket. */
   readonly answers: boolean;
-  /** Why it does not answer: a code that stays the same, and a sentence. */
+  /** A stable code for why the broker does not answer. Null if it answers. */
   readonly code: 'broker_not_running' | 'broker_stuck' | 'socket_forbidden' | 'broker_failed' | null;
-  /** Null while it answers. */
+  /** Why the broker does not answer, in words. Null if it answers. */
   readonly reason: string | null;
   /** A socket file is there. */
   readonly socketExists: boolean;
-  /** Null when it does not answer. */
+  /** The broker's statistics. Null if it does not answer. */
   readonly stats: StatsView | null;
   /** The executors that serve tasks, with those tasks. */
   readonly executors: readonly ExecutorStatus[];
   /** All executors, also those that offer nothing now. */
   readonly connected: readonly Omit<ExecutorStatus, 'tasks'>[];
-  /** Why executors that are connected offer nothing. They are not among `executors`. */
+  /** The faults that keep connected executors from working. An executor that offers nothing is not in `executors`. */
   readonly faults: readonly ExecutorFault[];
-  /** Null when it does not answer. */
+  /** What the host is doing. Null if the broker does not answer. */
   readonly activity: (Activity & SlotHolders) | null;
 }
 
@@ -82,7 +84,7 @@ export interface BrokerStatus {
 export const ANSWER_WITHIN_MS = 1_000;
 const GATE_WITHIN_MS = 5_000;
 
-/** Connects, asks, disconnects. Never throws. @param withinMs longest wait for the connection and for an answer */
+/** Reads the broker's status. Never throws. @param withinMs the timeout for the connection and for each reply */
 export async function readBrokerStatus(socket: string, withinMs = ANSWER_WITHIN_MS): Promise<BrokerStatus> {
   try {
     const { stats, runtimes, activity } = await askBroker(socket, withinMs, async (client) => {
@@ -134,7 +136,7 @@ async function readSlotHolders(client: BrokerClient, stats: StatsView, reason: s
   return (await inBatches(slots, ({ job_id }) => find(client, job_id))).flat();
 }
 
-/** A small part of {@link readBrokerStatus}, for callers that ask regularly. Never throws. */
+/** Reads only the executors, which is cheaper than {@link readBrokerStatus} for callers that poll. Never throws. */
 export async function readConnected(
   socket: string,
   withinMs: number,
@@ -147,7 +149,7 @@ export async function readConnected(
   }
 }
 
-/** Connects for one question. @throws BrokerError */
+/** Connects to the broker for the duration of `ask`. @throws BrokerError */
 export async function askBroker<T>(
   socket: string,
   withinMs: number,
@@ -162,7 +164,10 @@ export async function askBroker<T>(
   }
 }
 
-/** Makes the broker apply a changed work gate now. One that does not answer finds it at its next poll or start. */
+/**
+ * Makes the broker apply a changed work gate now. A broker that does not answer sees the change at its next poll or
+ * start.
+ */
 export async function rereadGate(socket: string): Promise<void> {
   await askBroker(socket, GATE_WITHIN_MS, (client) => client.reloadPolicy()).catch(() => undefined);
 }
@@ -186,7 +191,10 @@ function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
   return typeof code === 'string' ? [{ code, message: textOf(message) ?? code, fix: textOf(fix) }] : [];
 }
 
-/** Without a usable engine the Remotion executor stays registered. That is a fault if no other executor can work. */
+/**
+ * Reports an unusable container engine as a fault if no other executor can work. The Remotion executor stays registered
+ * without an engine, and gives the reason in a task attribute.
+ */
 function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] {
   const reasons = executors.map(({ tasks }) =>
     Object.values(tasks)

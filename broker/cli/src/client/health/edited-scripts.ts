@@ -1,4 +1,4 @@
-/** Tells whether an executor's script still is what `up` recorded when the process started. It restarts nothing. */
+/** Detects whether an executor's script has changed since `up` started the process. Nothing is restarted here. */
 
 import { readFile, stat } from 'node:fs/promises';
 import { answersSoon } from '@reelhost/daemon/internal';
@@ -10,7 +10,7 @@ import type { Trouble } from './trouble.js';
 /** A larger file, such as a compiled program, is compared by size and time, because `submit` must stay fast. */
 const MAX_HASHED_BYTES = 1_048_576;
 
-/** A string that changes with the file's content. Undefined unless it is a regular file that can be read now. */
+/** Returns a string that changes with the file's content, or undefined unless it is a readable regular file. */
 export async function fingerprintOf(file: string): Promise<string | undefined> {
   try {
     // A call that waits for a hung mount would keep this process from exiting, even if nothing awaits it.

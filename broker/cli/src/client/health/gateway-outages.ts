@@ -14,7 +14,7 @@ export function outagesOf(jobs: readonly JobEntry[]): GatewayOutage[] {
   return [...new Map(reported.map((outage) => [outage.gateway, outage])).values()];
 }
 
-/** Those of all running jobs and steps, or only of some tasks. */
+/** Reads the gateway outages that running jobs and steps report, optionally only those of some tasks. */
 export async function readOutages(client: Broker, tasks?: readonly string[]): Promise<GatewayOutage[]> {
   const jobs: JobEntry[] = [];
   for await (const page of newestJobs(client, () => Number.POSITIVE_INFINITY, { state: 'executing', tasks }))

@@ -1,10 +1,10 @@
-/** Tells when the running host is older than this command. */
+/** Warns when the running host is older than this command. */
 import { LOCAL_HOST } from '../../config/local-host-config.js';
 import { version } from '../../version.js';
 import { isUpAlive, type UpStatus } from '../state-dir/status-file.js';
 import type { Trouble } from './trouble.js';
 
-/** An upgrade replaces the files, but the host runs the old code until it restarts. */
+/** Returns a warning if the host is outdated. After an upgrade, a host runs the old code until it restarts. */
 export function versionWarnings(
   running: string | undefined,
   up: UpStatus | null,

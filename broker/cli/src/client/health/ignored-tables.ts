@@ -1,4 +1,6 @@
-/** Names the tables of the configuration that a host on demand leaves out, although their owner expects them to work. */
+/**
+ * Warns about configuration tables that a host started on demand ignores, although their owner expects them to work.
+ */
 
 import { statSync } from 'node:fs';
 import { readSettingsFile } from '@reelhost/daemon/internal';
@@ -16,7 +18,7 @@ const MAY_HAVE_TABLE = /^[^\w#\n]*(?:watch|bridge|bencher)\b/m;
 export async function ignoredTableWarnings(up: UpStatus, stateDir: string): Promise<Trouble[]> {
   if (up.config !== LOCAL_HOST || up.source === undefined || up.stopping === true) return [];
   const { file } = up.source;
-  // A file may be missing, and `reload` and `submit` report an invalid one.
+  // Ignore read errors, because the file may be missing, and `reload` and `submit` report an invalid file.
   const config = await readIfRelevant(file).catch(() => undefined);
   const tables = [
     ...(config?.watch.length ? ['[[watch]]'] : []),

@@ -1,4 +1,4 @@
-/** What the status file of `reelhost up` says is wrong, or not finished yet. */
+/** Derives problems and warnings about a host's components from the status file of `reelhost up`. */
 
 import { shellWord } from '@reelhost/protocol/internal';
 import { type ConfigSource, hasChanged } from '../../config/config-source.js';
@@ -13,7 +13,7 @@ import type { Trouble } from './trouble.js';
 /** An executor that needs longer may never connect. */
 export const LOADS_WITHIN_MS = 60_000;
 
-/** Parts that do not run, and executors that have not connected since a crash. */
+/** Lists the components that have failed or wait to start, and the executors that have not connected since a crash. */
 export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
   const loading = unconnected(up, broker);
   return up.parts.flatMap((part): Trouble[] => {
@@ -42,7 +42,7 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
   });
 }
 
-/** Whether a part is in trouble because it has crashed. One that has exited cleanly also waits for its restart. */
+/** Whether a component is down after a crash. Components that wait for a restart after a clean exit do not count. */
 export function hasCrashTrouble(up: UpStatus, broker: BrokerStatus): boolean {
   const parts = up.parts.filter(
     ({ executor, crashed, lastExit }) => lastExit?.code !== 0 && (executor === undefined || crashed !== false),
@@ -50,9 +50,9 @@ export function hasCrashTrouble(up: UpStatus, broker: BrokerStatus): boolean {
   return upTroubles({ ...up, parts }, broker).length > 0;
 }
 
-/** For a job that lacks an executor: the crashes of those that could serve its task. */
+/** Describes the crashes of the executors that could serve a task, for a job that has no executor. */
 export function executorCrashes(stateDir: string, task: string): string[] {
-  // What a job prints may go to a gateway.
+  // Report nothing inside a job, because a job's output may go to a gateway.
   const up = enclosingJob() === undefined ? readUpStatus(stateDir) : null;
   if (up === null || !isUpAlive(up)) return [];
   return possibleServers(up.parts, task)
@@ -75,7 +75,7 @@ function causeOf({ lastError, reason, lastExit }: UpPartStatus): string {
   return lastError ?? reason ?? how;
 }
 
-/** Executors that still load, parts that drain, and a configuration that is not in force. */
+/** Warns about executors that are still loading, components that are draining, and an unapplied configuration. */
 export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
   const loading = unconnected(up, broker).filter(({ crashed }) => crashed !== true);
   const warnings = loading.map((part): Trouble => {
@@ -122,7 +122,10 @@ function unconnected({ parts }: UpStatus, broker: BrokerStatus): UpPartStatus[] 
   );
 }
 
-/** Whether it is a resident executor whose tasks the broker does not know, and which waits for its resources. */
+/**
+ * Whether the component is a resident executor that still waits for its resources, so the broker knows none of its
+ * tasks.
+ */
 export function awaitsFirstStart(part: UpPartStatus, { connected }: Pick<BrokerStatus, 'connected'>): boolean {
   return part.resident === true && part.phase === 'standby' && !connected.some(({ name }) => name === part.executor);
 }
@@ -132,7 +135,7 @@ function queuedResidents({ parts }: UpStatus, broker: BrokerStatus): UpPartStatu
   return broker.answers ? parts.filter((part) => awaitsFirstStart(part, broker)) : [];
 }
 
-/** The executors that load or wait to, so that their tasks are still unknown. */
+/** Lists the executors that are loading or waiting to load, so that their tasks are still unknown. */
 export function expectedExecutors(
   up: (UpStatus & { readonly alive: boolean }) | null,
   broker: BrokerStatus,
@@ -148,7 +151,7 @@ export function isConnected(
   return connected.some((each) => {
     if (each.standby !== undefined) return false;
     const name = each.name ?? each.runtimeId;
-    // All tasks have one pid.
+    // The pid does not identify a command task, because all command tasks share one process.
     return name === executor || (pid !== null && each.pid === pid && !name.startsWith('task:'));
   });
 }

@@ -1,4 +1,6 @@
-/** Warnings about a host's set-up are for its owner. A command inside a job has none, because a job's output is data. */
+/**
+ * Shows warnings about a host's set-up to its owner. A command inside a job shows none, because a job's output is data.
+ */
 import { remark } from '../../terminal/terminal.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
 import type { Trouble } from './trouble.js';

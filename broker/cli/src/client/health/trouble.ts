@@ -1,6 +1,6 @@
-/** Something a person should know. */
+/** A problem or a warning about a host, with advice for its owner. */
 export interface Trouble {
-  /** Stable, e.g. `broker_not_running`. */
+  /** A stable code, such as `broker_not_running`. */
   readonly code: string;
   readonly message: string;
   /** What to do. Null if there is no advice. */

@@ -1,4 +1,4 @@
-/** What keeps the ffmpeg executor from working now, and not at its last attempt, which may be 30 s old. */
+/** Finds out what keeps the ffmpeg executor from working now, because its last attempt may be 30 s old. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
 import type { RetriedFault } from '@reelhost/daemon/internal';
@@ -10,11 +10,11 @@ import { isFfmpeg, pollDelayMs } from '../health/ffmpeg-probing.js';
 import { readUpStatus } from '../state-dir/status-file.js';
 import { askUp } from './requests.js';
 
-/** An executor that nobody can ask gets this long to retry by itself. */
+/** How long to wait for an executor to retry by itself, if it cannot be asked to retry. */
 const OWN_RETRY_MS = 10_000;
-/** An attempt starts ffmpeg several times, which takes long on a busy host. */
+/** How long to wait for a requested retry. An attempt starts ffmpeg several times, which is slow on a busy host. */
 const ASKED_RETRY_MS = 60_000;
-/** An owner's executor has it too if it uses `serveSessions`. */
+/** The prefix of an executor's `software`. An owner's executor has it too if it uses `serveSessions`. */
 const SOFTWARE_PREFIX = 'reelhost-executor-';
 const BUILT_IN = /^reelhost-executor-(?:benchmark|command|ffmpeg|fleet|offers|remotion|transfers)\//;
 
@@ -24,7 +24,10 @@ export type FfmpegFault = Omit<RetriedFault, 'triedAt'> & {
   readonly triedAt: number | undefined;
 };
 
-/** The fault that remains after an attempt that began at `since` or later. It waits `retryMs` for one that it asks for. */
+/**
+ * Returns the fault that remains after an attempt that began at `since` or later. If the last attempt is older, this
+ * requests a retry and waits up to `retryMs` for it. Without a retry in time, it returns the older fault.
+ */
 export async function confirmFfmpegFault(
   client: BrokerClient,
   stateDir: string,
@@ -44,18 +47,21 @@ export async function confirmFfmpegFault(
   }
 }
 
-/** None if the broker does not answer. */
+/** Reads the faults of the ffmpeg executors. Returns none if the broker does not answer. */
 export async function readFfmpegFaults(client: BrokerClient): Promise<FfmpegFault[]> {
   const answer = await inspect(client, 'runtimes').catch(() => undefined);
   return reportedFaults(answer?.data ?? [], `${SOFTWARE_PREFIX}ffmpeg/`);
 }
 
-/** A built-in executor declares its tasks or its fault only after `hello`. Another executor may never declare any. */
+/**
+ * Whether a built-in executor has sent `hello`, but has not yet declared its tasks or its fault. Other executors do not
+ * count, because they may never declare any.
+ */
 export function isRegistering({ software, tasks, tasks_omitted }: RuntimeView): boolean {
   return BUILT_IN.test(software ?? '') && Object.keys(tasks).length === 0 && tasks_omitted === undefined;
 }
 
-/** As the executors whose software begins with `prefix` last reported them. */
+/** Lists the last reported faults of the executors whose `software` begins with `prefix`. */
 export function reportedFaults(runtimes: readonly RuntimeView[], prefix = SOFTWARE_PREFIX): FfmpegFault[] {
   return runtimes.flatMap(({ name, runtime_id, software, tasks }) => {
     const { code, message, fix, triedAt, isAtStart } = tasks[EXECUTOR_FAULT_TASK]?.attributes ?? {};
@@ -72,8 +78,9 @@ export function reportedFaults(runtimes: readonly RuntimeView[], prefix = SOFTWA
 }
 
 /**
- * Asks `up` to wake the ffmpeg executors in this phase: one on standby starts, a running one retries its fault.
- * False: `up` cannot be asked, or has no such executor.
+ * Asks `up` to wake the ffmpeg executors in this phase. An executor on standby starts, and a running one retries after
+ * its fault.
+ * @returns false if `up` cannot be asked, or has no ffmpeg executor
  */
 export async function wakeFfmpeg(stateDir: string, phase: 'standby' | 'running'): Promise<boolean> {
   const up = readUpStatus(stateDir);

@@ -1,6 +1,7 @@
 /**
- * The host that `run`, `submit` and `watch` start when none runs: `reelhost up --local`, detached from the terminal and
- * without a gateway. It ends when it has had nothing to do for a while, and makes way for `reelhost up`.
+ * Connects `run`, `submit` and `watch` to a host, and starts one on demand if none runs. That host is `reelhost up
+ * --local`, detached from the terminal and without a gateway. It exits after being idle for a while, or when `reelhost
+ * up` takes over.
  */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -43,35 +44,37 @@ import { reloadIfChanged } from './requests.js';
 const START_WITHIN_MS = 60_000;
 const MAX_TRIES = 5;
 const APPEAR_WITHIN_MS = 10_000;
-const TELL_PROBING_AFTER_MS = 10_000;
-/** Longest orderly end. */
+const NOTE_PROBING_AFTER_MS = 10_000;
+/** The longest wait for a host to stop gracefully. */
 const END_WITHIN_MS = 40_000;
-const LOOK_EVERY_MS = 50;
+const POLL_MS = 50;
 const START_AGAIN_MS = 500;
-/** A broker that is away for longer does not come back by itself. */
+/** A broker that stays disconnected for longer is assumed not to come back by itself. */
 const LOST_MS = 5_000;
 
 /** What {@link openHost} needs to know. */
 export interface HostChoice extends PathOptions {
   /** Use the host that runs, and start none. */
   readonly attached?: boolean | undefined;
-  /** False: the broker suffices. */
+  /** If false, the command needs only the broker, and does not wait for an ffmpeg executor. */
   readonly needsFfmpeg?: boolean;
   /** The broker records the jobs of this connection as those of a watch. */
   readonly isWatch?: boolean;
-  /** With either, the command waits for its jobs. The broker must know that if the command is part of a job. */
+  /**
+   * With `wait` or `follow`, the command waits for its jobs. The broker must know that if the command is part of a job.
+   */
   readonly wait?: boolean | undefined;
   readonly follow?: boolean | undefined;
   /** The command queues a list of jobs, which a pause or a plain stop holds even if a job waits for them. */
   readonly isBatch?: boolean;
-  /** Ends the wait for a broker that does not listen, and shortens that for a reply. */
+  /** Aborting ends the wait for a broker that does not listen, and shortens the wait for a reply. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * Connects to the host that runs, or to one that it starts. Waits until an executor can run ffmpeg. A host that is
+ * Connects to the running host, or starts a host. By default it waits until an executor can run ffmpeg. A host that is
  * killed meanwhile is started again.
- * @throws CommandError when this computer lacks something
+ * @throws CommandError if the host cannot be started or reached, or cannot run ffmpeg
  */
 export async function openHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient> {
   for (let tries = 1; tries <= MAX_TRIES; tries += 1) {
@@ -92,11 +95,11 @@ interface Attempt {
   host: RunningHost;
   readonly askedAt: number;
   ownHost: OwnHost;
-  /** The last host that this command has started, and what will end it early. */
+  /** The last host that this command has started, and the warning if systemd will end that host early. */
   started?: { readonly pid: number | undefined; readonly warning: Promise<string | undefined> };
 }
 
-/** Undefined when the host was killed meanwhile. */
+/** Makes one attempt to reach a host. Returns undefined if the host ended meanwhile. */
 async function tryHost(options: HostChoice, note: (text: string) => void): Promise<BrokerClient | undefined> {
   const host = runningHost(options);
   const attempt: Attempt = { options, note, host, askedAt: Date.now(), ownHost: 'none' };
@@ -122,7 +125,7 @@ function noteProbing({ host, note }: Attempt): () => void {
     if (executor?.builtIn !== true || executor.phase !== 'running') return;
     clearInterval(timer);
     note(`waiting for ${executor.name}: ${PROBING_TEXT}`);
-  }, TELL_PROBING_AFTER_MS);
+  }, NOTE_PROBING_AFTER_MS);
   return () => clearInterval(timer);
 }
 
@@ -130,7 +133,7 @@ async function warnOfEarlyEnd({ started, host, options, note }: Attempt): Promis
   // Another command's host may have been faster.
   if (started === undefined || readUpStatus(host.stateDir)?.pid !== started.pid) return;
   const warning = await started.warning;
-  // A quiet `run` drops notes. If it does not wait, nothing else would show that its job may never run.
+  // Without `--wait`, bypass `note`, which a quiet `run` discards. Nothing else would show that its job may never run.
   if (warning !== undefined) (options.wait === true ? note : remark)(`warning: ${warning}`);
 }
 
@@ -139,7 +142,10 @@ function waitingJob({ wait, follow }: HostChoice): string | undefined {
   return wait === true || follow === true ? enclosingJob() : undefined;
 }
 
-/** Whether a running job waits for the one job that this command submits. Neither a pause nor a stop holds that. */
+/**
+ * Whether a running job waits for the single job that this command submits. Neither a pause nor a stop holds back such
+ * a job.
+ */
 function isOwnWorkOfJob(options: HostChoice): boolean {
   return waitingJob(options) !== undefined && options.isBatch !== true && options.isWatch !== true;
 }
@@ -150,7 +156,7 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
   let lateAt = askedAt + START_WITHIN_MS;
   for (;;) {
     options.signal?.throwIfAborted();
-    // A broker notes its lasting socket when it starts.
+    // Resolve the paths again, because a broker records its persistent socket when it starts.
     const host = runningHost(options);
     attempt.host = host;
     const connection = await tryConnect(attempt);
@@ -175,17 +181,18 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
       case 'start host': {
         const isFirst = attempt.started === undefined;
         await startHost(attempt);
-        // The disk, or the handshake with a host that has ended since, may have used up the time.
+        // Restart the time limit, because a slow disk or a handshake with a host that has since ended may have used it
+        // up.
         if (isFirst) lateAt = Date.now() + START_WITHIN_MS;
         break;
       }
       case 'forget own host':
-        // If the other command's host dies too, a later turn starts ours.
+        // If the other command's host dies too, a later iteration starts our own.
         attempt.ownHost = 'none';
         await wait(START_AGAIN_MS);
         break;
       case 'wait':
-        await wait(LOOK_EVERY_MS);
+        await wait(POLL_MS);
     }
   }
 }
@@ -199,12 +206,13 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
   // Later starts do not prolong the wait, or an executor that keeps dying in its probes would make it endless.
   const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < lateAt;
   while (needsExecutorNow(attempt)) {
-    // Read first, so that another turn follows a slow retry that has ended a fault.
+    // Read the clock first, so that the loop runs once more after a slow retry that has cleared a fault.
     const turnAt = Date.now();
     const isLate = turnAt > lateAt;
     const state = await Promise.race([canRun(client), lost]);
     if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(stateDir, 'standby')))) break;
-    // A slow disk can hold up both requests, and the executor starts only after them.
+    // Do not count the time of these two requests, because a slow disk can delay both, and the executor starts only
+    // after them.
     lateAt = Math.min(lateAt + Date.now() - turnAt, latestAt);
     if (state === 'lost') return void (await client.close());
     const fault = await Promise.race([confirmFfmpegFault(client, stateDir, attempt.askedAt, PROBING_WITHIN_MS), lost]);
@@ -233,7 +241,10 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
   return client;
 }
 
-/** The executor takes no local job while the host may not work. The user is told then that the job waits at the broker. */
+/**
+ * Whether the command must wait for the ffmpeg executor. During a pause the executor takes no local job, so this
+ * instead notifies the user that new jobs wait.
+ */
 function needsExecutorNow({ options, host, note }: Attempt): boolean {
   const gate = readGate(host.stateDir);
   if (gate.isOpen || isOwnWorkOfJob(options)) return options.needsFfmpeg !== false;
@@ -242,7 +253,7 @@ function needsExecutorNow({ options, host, note }: Attempt): boolean {
   return false;
 }
 
-/** False if jobs of other executors run, which must not be cut off. */
+/** Stops an idle on-demand host. Returns false if an executor is running a job, which must not be interrupted. */
 async function endIdleHost({ socket, stateDir }: HostPaths): Promise<boolean> {
   if ((await readBrokerStatus(socket)).executors.some(({ inFlight }) => inFlight > 0)) return false;
   await endLocalHost(stateDir);
@@ -254,8 +265,8 @@ function isStopping(up: UpStatus | null): boolean {
 }
 
 /**
- * A host may end between {@link openHost} and the request that submits a job. This starts another one then, to which
- * `client` repeats its open requests. Call the result once the jobs are submitted.
+ * Starts another host if the host ends between {@link openHost} and the request that submits a job. `client` then
+ * repeats its pending requests to the new host. Call the returned function once the jobs are submitted.
  */
 export function keepHost(client: BrokerClient, options: HostChoice, note: (text: string) => void): () => void {
   const { lost, end } = untilLost(client);
@@ -271,7 +282,10 @@ export function keepHost(client: BrokerClient, options: HostChoice, note: (text:
   };
 }
 
-/** Resolves when the host has been away for so long that it must be started again. Call `end` when nobody waits. */
+/**
+ * `lost` resolves when the client has been disconnected for so long that the host must be started again. Call `end` to
+ * stop checking.
+ */
 export function untilLost(client: BrokerClient): { readonly lost: Promise<undefined>; end(): void } {
   let seenAt = Date.now();
   let timer: NodeJS.Timeout | undefined;
@@ -284,13 +298,13 @@ export function untilLost(client: BrokerClient): { readonly lost: Promise<undefi
   return { lost, end: () => clearInterval(timer) };
 }
 
-/** Ends the host that `reelhost run` started, if one runs. Its jobs are in the journal, and run again under the next one. */
+/** Stops the on-demand host, if one runs. Its jobs stay in the journal for the next host. */
 export async function endLocalHost(stateDir: string): Promise<void> {
   const host = readUpStatus(stateDir);
   if (host === null || host.config !== LOCAL_HOST || host.mark === null) return;
   const until = Date.now() + END_WITHIN_MS;
   if (processMark(host.pid) === host.mark) process.kill(host.pid, 'SIGTERM');
-  while (processMark(host.pid) === host.mark && Date.now() < until) await wait(LOOK_EVERY_MS);
+  while (processMark(host.pid) === host.mark && Date.now() < until) await wait(POLL_MS);
 }
 
 interface Connection {
@@ -322,7 +336,7 @@ async function tryConnect({ host, options, note }: Attempt): Promise<Connection 
   }
 }
 
-/** An owner's own executor of that name reports what it lacks by its exit code. */
+/** Classifies the ffmpeg component. An owner's executor of that name reports a missing requirement by its exit code. */
 function executorState(part: UpPartStatus | undefined): FfmpegAbsence['executor'] {
   if (part === undefined) return 'unlisted';
   const { phase, lastExit } = part;
@@ -339,26 +353,26 @@ async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not 
 
 async function startHost(attempt: Attempt): Promise<void> {
   const { host, options } = attempt;
-  // The start is repeated for as long as another host holds the lock.
+  // Print notices only for the first start, because the start is repeated for as long as another host holds the lock.
   const note: Attempt['note'] = attempt.started === undefined ? attempt.note : () => undefined;
   const { stateDir, publicSocket, config } = host;
-  // Here the user sees the whole error.
+  // Validate the configuration in this process, so that the user sees the whole error.
   if (existsSync(config)) await (await import('../../config/local-config.js')).readLocalConfig(host);
   else if (process.env['REELHOST_CONFIG']) note(`warning: REELHOST_CONFIG names a missing file: ${config}`);
   note('starting a host; it stops when it is idle');
   const isLazy = options.needsFfmpeg === false;
   takeStateFolder(stateDir);
   const log = new HostLog(stateDir);
-  // `up` writes the log itself. This is for what it says when it cannot start.
+  // `up` writes the log itself. This descriptor captures what `up` prints when it cannot start.
   const output = log.open();
-  // A host that npm seems to have started would end with npm.
+  // Remove `npm_command`, because a host that seems to have been started by npm would exit with npm.
   const { npm_command: _, ...env } = outsideJob(process.env);
-  const places = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: publicSocket, REELHOST_CONFIG: config };
+  const pathVariables = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: publicSocket, REELHOST_CONFIG: config };
   const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local', ...(isLazy ? ['--lazy'] : [])], {
     cwd: '/',
     detached: true,
     stdio: ['ignore', output, output],
-    env: { ...env, ...places, REELHOST_CHILD: NO_JOB_MARKER },
+    env: { ...env, ...pathVariables, REELHOST_CHILD: NO_JOB_MARKER },
   });
   log.close();
   attempt.ownHost = 'running';

@@ -1,4 +1,7 @@
-/** Pauses and status files are in a host's state directory, so a command must use that of the broker it talks to. */
+/**
+ * Finds the state directory of the broker that a command talks to, because that host's pause and status files are
+ * there.
+ */
 import { stateDirOf } from '@reelhost/daemon/internal';
 import { notedSocket, type PathOptions, runningHost } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
@@ -15,7 +18,7 @@ export async function locateHost<Options extends PathOptions>(options: Options):
 }
 
 /**
- * For a command that changes a host: only a socket that the user has named overrides the state directory.
+ * Locates the host for a command that changes it. Only a socket that the user has named overrides the state directory.
  * @throws CommandError notRunning if nothing answers on `--socket`, and the default state directory is another host's
  */
 export async function locateNamedHost<Options extends PathOptions>(options: Options): Promise<Options> {

@@ -1,4 +1,7 @@
-/** Which running jobs a stop or a restart waits for before it sends SIGTERM. The others get `stop_sec`. */
+/**
+ * Applies the stop policy (`Patience`), which selects the running jobs that a stop or a restart waits for before it
+ * sends SIGTERM. The other jobs get only `stop_sec` to end.
+ */
 import type { Patience } from '../../core/supervisor/host-state.js';
 import type { BrokerStatus, HeldJob } from '../health/broker-status.js';
 
@@ -10,19 +13,22 @@ export interface PatienceFlags {
   readonly now?: boolean;
 }
 
-/** What the flags ask for. */
+/** Returns the stop policy that the flags select. */
 export function patienceOf({ drain, now }: PatienceFlags): Patience {
   return now === true ? 'none' : drain === true ? 'all' : 'unrepeatable';
 }
 
-/** The jobs to wait for, of the named executors, also of one that starts or is away. Null while the broker cannot tell. */
+/**
+ * Lists the jobs of the named executors that a stop must wait for, even if an executor is starting or disconnected.
+ * Returns null while the broker cannot tell.
+ */
 export function awaitedJobs(
   { stats, connected }: BrokerStatus,
   executors: readonly (string | undefined)[],
   patience: Patience,
 ): HeldJob[] | null {
   if (patience === 'none') return [];
-  // An executor may have left between the two questions to the broker.
+  // An executor may have disconnected between the two queries to the broker.
   const accounted = connected.reduce((sum, { inFlight }) => sum + inFlight, 0);
   if (stats === null || stats.in_flight > accounted) return null;
   const jobs = new Map<string, HeldJob>();
@@ -36,8 +42,8 @@ export function awaitedJobs(
 }
 
 /**
- * Whether only scripts that the stop interrupts wait for this job. They may cancel it then, so nobody can promise that it
- * finishes or starts over. `finishing` are the jobs that the stop waits for.
+ * Whether this job is awaited only by scripts that the stop interrupts. Those scripts may then cancel the job, so it is
+ * not certain to finish or to start over. `finishing` lists the jobs that the stop waits for.
  */
 export function mayEndWithScript(
   { connected, activity }: BrokerStatus,
@@ -52,7 +58,7 @@ export function mayEndWithScript(
   return job?.awaitedBy !== undefined && !job.awaitedBy.some(finishes);
 }
 
-/** `transcribe 1a2b3c4d` */
+/** Names a job by its task and short id, such as `transcribe 1a2b3c4d`. */
 export function jobName({ task, jobId }: Pick<HeldJob, 'task' | 'jobId'>): string {
   return `${task} ${jobId.slice(0, 8)}`;
 }

@@ -1,6 +1,7 @@
 /**
- * How a command asks `reelhost up` for something. It writes `<id>.request` into a private folder and sends SIGUSR2;
- * `up` writes `<id>.reply`. This works while the broker is down, and gives executors on the socket no say.
+ * Carries requests from a command to `reelhost up`. The command writes `<id>.request` into a private folder and sends
+ * SIGUSR2, and `up` writes `<id>.reply`. This works while the broker is down, and access to the broker's socket does
+ * not let an executor send such requests.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -28,21 +29,21 @@ import type { UpLog } from '../state-dir/host-log.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../state-dir/status-file.js';
 import type { Patience } from './patience.js';
 
-const LOOK_EVERY_MS = 25;
+const POLL_MS = 25;
 const REPLY_WITHIN_MS = 60_000;
 
 export type UpRequest =
   | { readonly type: 'reload' }
-  /** Plans again with the configuration in force: the first queued command needs parts. */
+  /** Plans again with the current configuration, because the first queued command needs additional components. */
   | { readonly type: 'replan' }
   | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
-  /** Starts a part that is on standby. */
+  /** Starts a component that is on standby. */
   | { readonly type: 'wake'; readonly name: string }
-  /** Stops the host as Ctrl-C does. `by`: the command that asks. */
+  /** Stops the host as Ctrl-C does. `by` names the requesting command. */
   | { readonly type: 'stop'; readonly by: string }
   | { readonly type: 'drain' };
 
-/** What a request has set in motion: names of parts, and in `applied` the settings that needed no restart. */
+/** The components that a request affects, by name. `applied` lists the settings that needed no restart. */
 export type UpChanges = Readonly<Record<'started' | 'restarted' | 'stopped' | 'applied', readonly string[]>>;
 
 export const NO_CHANGES: UpChanges = { started: [], restarted: [], stopped: [], applied: [] };
@@ -56,13 +57,13 @@ export async function askUp(
   request: UpRequest,
   withinMs = REPLY_WITHIN_MS,
 ): Promise<UpChanges> {
-  // SIGUSR2 would kill it.
+  // A release without `stopping` takes no requests, and SIGUSR2 would kill it.
   if (up.stopping === undefined) {
     throw olderHostError('this command');
   }
   const file = send(stateDir, up, request);
   try {
-    for (const until = Date.now() + withinMs; Date.now() < until; await wait(LOOK_EVERY_MS)) {
+    for (const until = Date.now() + withinMs; Date.now() < until; await wait(POLL_MS)) {
       const wasAlive = isUpAlive(up);
       if (existsSync(`${file}.reply`)) {
         const reply = JSON.parse(readFileSync(`${file}.reply`, 'utf8')) as Reply;
@@ -77,13 +78,16 @@ export async function askUp(
   }
 }
 
-/** For a command that submits. `up` flushes a new policy before it replies, so it gets as long as a broker does. */
+/**
+ * Sends a request for a submitting command. `up` flushes a new policy to disk before it replies, so it gets the same
+ * long timeout as a broker.
+ */
 export async function askUpPatiently(stateDir: string, up: UpStatus, request: UpRequest): Promise<void> {
   const timer = setTimeout(() => noteBrokerWait('the host is still applying its configuration'), NOTE_AFTER_MS);
   await askUp(stateDir, up, request, MAX_DISK_WAIT_MS).finally(() => clearTimeout(timer));
 }
 
-/** @returns the path of the request and its reply, without an ending */
+/** Writes a request and signals `up`. @returns the path of the request and its reply, without the suffix */
 function send(stateDir: string, up: UpStatus, request: UpRequest): string {
   const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
   try {
@@ -100,12 +104,12 @@ function send(stateDir: string, up: UpStatus, request: UpRequest): string {
 }
 
 function withdraw(file: string): void {
-  for (const ending of ['', '.request', '.reply']) rmSync(`${file}${ending}`, { force: true });
+  for (const suffix of ['', '.request', '.reply']) rmSync(`${file}${suffix}`, { force: true });
 }
 
 /**
- * Begins an orderly stop. Unlike a second signal, a second request does not hurry the host.
- * @returns false if it was stopping already
+ * Begins a graceful stop. Unlike a second signal, a second request does not force the stop.
+ * @returns false if the host was already stopping
  * @throws CommandError
  */
 export async function askToStop(
@@ -125,7 +129,7 @@ export async function askToStop(
       if (error instanceof CommandError || request.type === 'drain') throw error;
     }
   }
-  // The host is older, or the request cannot be written, as on a full disk.
+  // Fall back to a signal if the host is too old for the request, or the request cannot be written, as on a full disk.
   signalUp(up, 'SIGINT');
   return true;
 }

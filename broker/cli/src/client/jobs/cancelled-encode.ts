@@ -1,12 +1,18 @@
-/** Cleans up after a cancelled `run`. Its own handler cannot if it was killed or is waiting for its next start. */
+/**
+ * Cleans up at the gateway after a cancelled `run`. The job's own handler cannot do so if it was killed or is waiting
+ * for its next start.
+ */
 import { randomBytes } from 'node:crypto';
 import { LOCAL_RUN_TASK, readLocalOrder, writeLocalOrder } from '@reelhost/daemon/local-run';
 import { type BrokerClient, partsQueue } from '@reelhost/sdk';
 
-/** About an hour of the broker's backoff, for a gateway that is away. */
+/** With the broker's backoff, these retries cover about an hour in which the gateway is unavailable. */
 const RETRIES = 60;
 
-/** Queues a step that ends the job's work at its gateway and removes its stored files. It outlasts a stopped host. */
+/**
+ * Queues a cleanup job that ends this job's work at its gateway and removes its stored files. The cleanup job survives
+ * a stop of the host.
+ */
 export async function clearFleetOf(client: BrokerClient, stateDir: string, jobId: string): Promise<void> {
   const order = readLocalOrder(stateDir, jobId);
   if (order?.gateway === undefined) return;
@@ -14,7 +20,7 @@ export async function clearFleetOf(client: BrokerClient, stateDir: string, jobId
   const id = randomBytes(16).toString('hex');
   const args = { title: `a step of job ${jobId.slice(0, 8)}` };
   try {
-    // An executor of 0.2.0 ignores `clears` and runs the command, so that must do nothing.
+    // An executor of 0.2.0 ignores `clears` and runs the command, so the command must be harmless.
     writeLocalOrder(stateDir, id, { schema, cwd, umask, gateway, argv: ['-version'], unchecked: false, clears: jobId });
     await client.enqueue({ id, task: LOCAL_RUN_TASK, queue: partsQueue(jobId), args, retries: RETRIES });
   } catch {

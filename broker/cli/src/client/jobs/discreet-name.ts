@@ -13,7 +13,7 @@ const MAX_TITLE_CHARS = 70;
 /** "python3 train.py", or "talk.mov, step text" if a step has failed. */
 export function discreetName(client: Broker, job: JobEntry): string {
   if (job.failedStep === undefined) return titleOf(client, job);
-  // A notice is cut at its end, and a long name must not take the step's place.
+  // Shorten the title, because a notification is truncated at its end and must still show the step.
   const title = [...titleOf(client, job)].slice(0, MAX_TITLE_CHARS).join('');
   return `${title}, step ${redactLine(job.failedStep.stepPath.join('/'))}`;
 }

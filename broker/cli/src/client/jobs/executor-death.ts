@@ -5,13 +5,16 @@ import { enclosingJob } from '../caller/enclosing-job.js';
 
 const DEATHS: readonly unknown[] = ['executor_lost', 'interrupted_too_often'];
 
-/** The end of that executor's standard error. */
+/** Returns the last lines of the dead executor's standard error, or null for any other error. */
 export function lastExecutorLines(error: unknown): string | null {
   const { type, traceback } = fieldsOf(error);
   return DEATHS.includes(type) ? textOf(traceback) : null;
 }
 
-/** Leaves those lines out if this command runs within a job, because a job's output may go to a gateway. */
+/**
+ * Removes a dead executor's last lines from an error if this command runs within a job, because a job's output may go
+ * to a gateway.
+ */
 export function shownError<Failure>(error: Failure): Failure {
   return enclosingJob() === undefined || lastExecutorLines(error) === null ? error : { ...error, traceback: undefined };
 }

@@ -23,10 +23,10 @@ import { EARLY_ENDINGS, FAILED_RUNS, HANDED_BACK_REASON } from './owner-endings.
 import { withCommandTitles } from './queued-command.js';
 import type { Waiting } from './waiting.js';
 
-/** How a job, or one op of it, stands. */
+/** The state of a job, or of one of its ops. */
 export type JobState = 'waiting' | 'running' | 'done' | 'failed' | 'cancelled';
 
-/** How far a running op is, as its program says. */
+/** The progress of a running op, as its program reports it. */
 export interface Progress extends ReportedFacts {
   readonly stage: string | null;
   /** From 0 to 100. Null if the executor gives none. */
@@ -53,11 +53,11 @@ export interface OpEntry {
   readonly progress: Progress | null;
   /** The code or exception class of its last error. */
   readonly errorType?: string | undefined;
-  /** It is done without a run, because of `--run-if`. */
+  /** The job is done without having run, because of `--run-if`. */
   readonly skipped?: boolean | undefined;
-  /** Part of the time since `startedAt`. Absent if it was never suspended. */
+  /** How much of the time since `startedAt` the job was suspended. Absent if it was never suspended. */
   readonly suspendedMs?: number | undefined;
-  /** Only while it waits. */
+  /** Why the job has not started. Present only while it waits. */
   readonly waiting?: Waiting | undefined;
 }
 
@@ -71,12 +71,12 @@ export interface FailedStep extends Pick<CurrentStep, 'id' | 'stepPath'>, Pick<O
   readonly reason: string;
 }
 
-/** One job as a person means it. */
+/** A job as users see it: a gateway's job with all its ops, or a single local job. */
 export interface JobEntry {
   /** The gateway's id of the job, else the broker's. */
   readonly id: string;
   readonly from: 'gateway' | 'bencher' | 'local';
-  /** From `--name`, a watch or the gateway. */
+  /** The job's name, from `--name`, a watch or the gateway. */
   readonly name?: string | undefined;
   /** The organisation of a remote job, if its gateway gave one. */
   readonly org?: string | undefined;
@@ -93,48 +93,48 @@ export interface JobEntry {
   readonly reason: string | null;
   /** How many of `ops` have failed. */
   readonly failedOps: number;
-  /** Set among the running jobs: it only waits for its parts, and none runs on this host. */
+  /** The job only waits for its parts, and none of them runs on this host. Set only in the list of running jobs. */
   readonly isIdle?: true;
-  /** It is running, and its processes are suspended. */
+  /** The job is running, but its processes are suspended. */
   readonly suspended?: true;
-  /** It is cancelled here, and its gateway has it again. */
+  /** The job is cancelled on this host, and was handed back to its gateway. */
   readonly handedBack?: true;
-  /** It is cancelled here, and nobody replays it, so its workflow run has failed. */
+  /** The job is cancelled on this host and is not replayed, so its workflow run has failed. */
   readonly failedRun?: true;
   /** With `failedRun`: its cause as a code, such as `owner_stopped` or `lease_expired`. */
   readonly failedRunCode?: string;
-  /** Lists leave out 0. */
+  /** The job's priority. Lists omit a priority of 0. */
   readonly priority?: number | undefined;
   /** Up to 8 of its innermost unfinished steps, running ones first. */
   readonly currentSteps?: readonly CurrentStep[] | undefined;
-  /** Set among the running jobs: all its running steps. */
+  /** The ids of all the job's running steps. Set only in the list of running jobs. */
   readonly runningStepIds?: readonly string[];
-  /** Of a failed job: the step that failed last in its last attempt. */
+  /** For a failed job, the step that failed last in its last attempt. */
   readonly failedStep?: FailedStep | undefined;
-  /** Of a step: the id of its job. */
+  /** For a step, the id of its outermost job. */
   readonly root?: string | undefined;
-  /** Of a step: the names of the steps around it, and then its own. */
+  /** For a step, the names of the enclosing steps, and then its own. */
   readonly stepPath?: readonly string[] | undefined;
   /** The ops of a remote job. A local job has one entry, for itself. */
   readonly ops: readonly OpEntry[];
 }
 
-/** Which entries are wanted; the newest come first. */
+/** Selects history entries, which are returned newest first. */
 export interface HistoryQuery {
   readonly limit: number;
-  /** Unix milliseconds; nothing that was made before. */
+  /** Excludes jobs created before this time, in Unix milliseconds. With `failed`, a job's end counts instead. */
   readonly since?: number | undefined;
-  /** Unix milliseconds; nothing that was made then or later. */
+  /** Excludes jobs created at this time or later, in Unix milliseconds. With `failed`, a job's end counts instead. */
   readonly until?: number | undefined;
   readonly failed?: boolean | undefined;
   readonly tasks?: readonly string[] | undefined;
-  /** Applies before the limit. It sees a session with only one of its ops. */
+  /** A filter that applies before the limit. It receives a session with only one of the session's ops. */
   readonly isWanted?: ((job: JobEntry) => boolean) | undefined;
 }
 
 /** What a host is doing. */
 export interface Activity {
-  /** The oldest first. */
+  /** The running jobs, oldest first. */
   readonly running: readonly JobEntry[];
   /** Jobs in which something failed today; counted up to 100. */
   readonly failedToday: number;
@@ -145,14 +145,17 @@ export interface Activity {
 export const MOST_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
-/** The first page has one job for each missing entry, the next one four, and so on. Most jobs have one op. */
+/**
+ * Each page requests this many times more jobs per missing entry than the page before. The first page requests one job
+ * per entry, because most entries have one op.
+ */
 const PAGE_GROWTH = 4;
-/** Requests at once: enough to keep the broker busy while its disk flushes. */
+/** The number of concurrent requests, which is enough to keep the broker busy while its disk flushes. */
 const AT_ONCE = 256;
-/** Sessions that are shown for an ambiguous id. */
-const MOST_SESSIONS = 32;
+/** The maximum number of sessions that are shown for an ambiguous id. */
+const MAX_SESSIONS = 32;
 
-/** The newest entries. `isCut`: there are more. */
+/** Reads the newest entries. `isCut` is true if there are more. */
 export async function readHistory(
   client: Broker,
   { limit, since = 0, until = Number.POSITIVE_INFINITY, failed = false, tasks, isWanted }: HistoryQuery,
@@ -198,7 +201,7 @@ export async function readHistory(
   return { jobs: entries.slice(0, limit), isCut: entries.length > limit };
 }
 
-/** What runs now, and how much has failed since a moment. Costs the broker little, so it may be asked often. */
+/** Reads what is running, and how many jobs have failed since `since`. It is cheap enough for polling. */
 export async function readActivity(client: Broker, since: number, stats: StatsView): Promise<Activity> {
   const running = new Map<string, JobView[]>();
   const steps = new Map<string, JobView[]>();
@@ -245,7 +248,7 @@ export async function readActivity(client: Broker, since: number, stats: StatsVi
   };
 }
 
-/** For a broker of an earlier release, which may still run after an upgrade. */
+/** Finds the tasks of waiting jobs for an older broker, whose statistics lack `awaited_tasks`. */
 async function awaitedTasks(client: Broker): Promise<string[]> {
   const { data } = await inspect(client, 'jobs', { limit: MOST_COUNTED, state: 'available' });
   return [...new Set(data.map(({ task }) => task))];
@@ -260,8 +263,8 @@ export async function findEntries(client: Broker, id: string): Promise<JobEntry[
   const ops = found.filter((job) => job.id.startsWith(id));
   if (ops.length > 0) return ops.map(entryOfOp);
   if (found.length > 0) return [entryOf(found)];
-  // Only its session knows the gateway's id of a job.
-  const sessions = await inspect(client, 'sessions', { id, limit: MOST_SESSIONS });
+  // Search the sessions, because only a job's session records the gateway's id of that job.
+  const sessions = await inspect(client, 'sessions', { id, limit: MAX_SESSIONS });
   const each = await inBatches(sessions.data, (session) => jobsOf(client, session.session_id));
   return each.filter((jobs) => jobs.length > 0).map(entryOf);
 }
@@ -281,14 +284,14 @@ function entryOfOp(op: JobView): JobEntry {
 
 /** The entry of a session, with all its ops. */
 export async function readSession(client: Broker, sessionId: string): Promise<JobEntry> {
-  // The id of another job may begin with it.
+  // Filter by session, because the id of an unrelated job may begin with `sessionId`.
   return entryOf((await jobsOf(client, sessionId)).filter((job) => job.session_id === sessionId));
 }
 
 /** The sessions that were closed for this reason at `since` (Unix milliseconds) or later. */
 export async function closedSessions(client: Broker, reason: string, since: number): Promise<Fields[]> {
   const found: Fields[] = [];
-  // `id` also matches the beginning of any label.
+  // The `id` filter also matches the beginning of any label, including `closeReason`.
   for await (const page of inspectPages(client, 'sessions', { id: reason, limit: PAGE })) {
     for (const session of page.map(fieldsOf)) {
       const isRecent = (numberOf(session['closed_at']) ?? since) >= since;
@@ -298,12 +301,12 @@ export async function closedSessions(client: Broker, reason: string, since: numb
   return found;
 }
 
-/** The bridge has ended this job, so its `reason` says more than its last op. */
+/** Whether the bridge ended this job early, in which case its `reason` says more than its last op. */
 export function hasEndedEarly({ from, state, reason }: JobEntry): boolean {
   return from === 'gateway' && state === 'cancelled' && reason !== null;
 }
 
-/** The gateway's jobs that ended here at the cost of their workflow run. Their state is `cancelled`. */
+/** Reads the gateway's jobs whose end on this host failed their workflow run. Their state is `cancelled`. */
 export async function readFailedRuns(client: Broker, since: number, limit: number): Promise<JobEntry[]> {
   const reasons = [...FAILED_RUNS.keys()];
   const lists = await Promise.all(reasons.map((reason) => closedSessions(client, reason, since)));
@@ -319,17 +322,17 @@ export function hasFailedWithDependency({ ops }: JobEntry): boolean {
   return ops[0]?.errorType === 'dependency_failed';
 }
 
-/** Times in UTC sort as text. */
+/** Orders entries from newest to oldest. UTC timestamps can be compared as text. */
 export function newestFirst({ createdAt: a }: JobEntry, { createdAt: b }: JobEntry): number {
   return Number(a < b) - Number(a > b);
 }
 
-/** The job that this one is a part of, such as the video of a chunk. */
+/** Returns the id of the job that this job is a part of, such as the chunked encode to which a chunk belongs. */
 export function wholeOf(job: JobView): string | undefined {
   return wholeOfQueue(job.queue);
 }
 
-/** Whether it runs, and is not suspended. */
+/** Whether the step is running and not suspended. */
 export function isWorking({ state, progress }: CurrentStep): boolean {
   return state === 'running' && progress?.suspended !== true;
 }
@@ -338,12 +341,12 @@ function isSuspended(job: JobView): boolean {
   return job.suspended_since !== undefined;
 }
 
-/** A gateway's job is a session here. */
+/** Returns the key that groups jobs into entries: the session's id for an op, otherwise the job's id. */
 export function keyOf(job: JobView): string {
   return job.session_id || job.id;
 }
 
-/** All pages of a list. `missing`: how many entries the caller still wants. */
+/** Yields the pages of a job list, newest first. `missing` returns how many entries the caller still wants. */
 export async function* newestJobs(
   client: Broker,
   missing: () => number,
@@ -373,7 +376,7 @@ async function jobsOf(client: Broker, id: string): Promise<readonly JobView[]> {
   return jobs;
 }
 
-/** @param jobs those of one session, or a single one; newest first */
+/** Builds one entry. @param jobs the jobs of one session, newest first, or a single job */
 export function entryOf(jobs: readonly JobView[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
   const { id = '', task = '', title, queue = '', session_id, session } = jobs[0] ?? {};
@@ -389,7 +392,7 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   const found = (['running', 'waiting', 'failed', 'cancelled'] as const).find(has) ?? 'done';
   const closeReason = textOf(remote?.['closeReason']) ?? '';
   const earlyEnd = EARLY_ENDINGS.get(closeReason);
-  // Between two ops nothing runs, and the job goes on all the same.
+  // An open session counts as running even between two ops, when none of its jobs runs.
   const state =
     earlyEnd !== undefined ? 'cancelled' : found !== 'waiting' && session?.state === 'open' ? 'running' : found;
   const isOver = state !== 'running' && state !== 'waiting';
@@ -431,7 +434,10 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
   };
 }
 
-/** An engine learns whether a path exists by listing or reading it. The answer "no" is no failure of its job. */
+/**
+ * Whether an op only found that a path does not exist. An engine client tests for a path by listing or reading it, so
+ * this is not a failure of its job.
+ */
 function foundNothing({ op, errors }: Partial<JobView>): boolean {
   return (op === 'listFiles' || op === 'readFile') && errors?.[0]?.type === 'not_found';
 }
@@ -457,7 +463,7 @@ function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobV
   return {
     id: job.id,
     op: job.op || null,
-    // A program that failed ends a completed job.
+    // The broker records a job as completed even if its program failed.
     state: reason === null ? (STATES[job.state] ?? 'waiting') : 'failed',
     createdAt: timeOf(job.created_at) ?? '',
     startedAt: timeOf(job.started_at),
@@ -467,7 +473,8 @@ function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobV
     suspendedMs: since === undefined ? job.suspended_ms : (job.suspended_ms ?? 0) + Math.max(0, Date.now() - since),
     errorType: job.errors?.[0]?.type || undefined,
     waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
-    // The end of a suspension is the last report of a silent program, and says nothing about its progress.
+    // Drop a bare `resumed` report, which stays the last report of a silent program and says nothing about its
+    // progress.
     progress:
       progress && (progress.stage !== 'resumed' || progress.percent !== null || progress.detail)
         ? {

@@ -1,4 +1,4 @@
-/** The filters that `jobs`, `wait`, `cancel`, `retry` and `priority` share, and the jobs that they select. */
+/** Selects jobs by the filters that `jobs`, `wait`, `cancel`, `retry` and `priority` share. */
 import type { JobView } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { count } from '../../terminal/amounts.js';
@@ -32,7 +32,7 @@ export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>
 
 /** A job must match each member that is set. */
 export interface JobFilter {
-  /** As they were typed. */
+  /** The task names as the user typed them. */
   readonly tasks?: readonly string[] | undefined;
   /** An unknown task is a warning, not an error. */
   readonly onlyWarns?: boolean | undefined;
@@ -41,18 +41,23 @@ export interface JobFilter {
   /** A part of the job's name. */
   readonly find?: string | undefined;
   readonly states?: readonly JobState[] | undefined;
-  /** Unix milliseconds. With a final state the job's end counts, otherwise its submission. */
+  /**
+   * The earliest time, in Unix milliseconds. It applies to a job's end for a final state, otherwise to its submission.
+   */
   readonly since?: number | undefined;
 }
 
-/** The jobs that a command may act on, and how many others matched. */
+/** The jobs that a command may act on. `foreign` counts the other matches, which are remote or in a session. */
 export interface Selection {
-  /** Within a state, the newest first. So a job comes before those that it depends on. */
+  /** Within a state, the newest job comes first, so a job precedes the jobs that it depends on. */
   readonly jobs: readonly JobEntry[];
   readonly foreign: number;
 }
 
-/** The broker's lists, in the order of a job's life: a job that moves on during the search is still found. */
+/**
+ * The broker's lists for each state. They are in the order of a job's life, so that a job that advances during the
+ * search is still found.
+ */
 export const LISTS: Readonly<Record<JobState, readonly string[]>> = {
   waiting: ['scheduled', 'retryable', 'available'],
   running: ['executing'],
@@ -77,8 +82,8 @@ export function filterOf(flags: FilterFlags): JobFilter {
 }
 
 /**
- * The filter of a command that acts on jobs of the states `taken`; undefined if it was given ids.
- * @throws CommandError usage for both ids and filters, for neither, and for another state
+ * Returns the filter of a command that acts on jobs in the states `taken`, or undefined if it was given ids.
+ * @throws CommandError usage for both ids and filters, for neither, and for a state outside `taken`
  */
 export function actionFilter(
   ids: readonly string[],
@@ -100,7 +105,7 @@ export function actionFilter(
   return isFiltered ? filter : undefined;
 }
 
-/** The newest jobs that match. `isCut`: there are more. @throws CommandError usage for an unknown task */
+/** Lists the newest matching jobs. `isCut` is true if there are more. @throws CommandError usage for an unknown task */
 export async function listJobs(
   client: Broker,
   filter: JobFilter,
@@ -127,7 +132,7 @@ export function remarkOnForeign(foreign: number): void {
   if (foreign > 0) remark(`left out: ${count(foreign, 'job')} of a gateway, of Bencher or in a session`);
 }
 
-/** At least the newest `limit` of each state. Steps, and the parts of a chunked encode, never match. */
+/** Finds at least the newest `limit` matches in each state. Steps and the parts of a chunked encode never match. */
 async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean, limit: number): Promise<JobEntry[]> {
   const { since = 0, states } = filter;
   const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns, filter.onlyWarns) : filter.keys;
@@ -135,7 +140,7 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
   const query = { limit, since, tasks, isWanted: hasName };
   if (states === undefined) return [...(await readHistory(client, query)).jobs];
   const found = new Map<string, JobEntry>();
-  // Without a host nothing runs, although the journal says so.
+  // Without a host, show a running job as waiting, although the journal still records it as running.
   const shownState = ({ state }: JobEntry): JobState => (state === 'running' && !hostRuns ? 'waiting' : state);
   const keep = (entries: readonly JobEntry[]): number => {
     const matches = entries.filter(
@@ -151,7 +156,7 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
   );
   for (const state of lists) {
     if (state === 'failed') {
-      // A session is among these if any of its ops has failed.
+      // A session counts as failed if any of its ops has failed.
       for (const job of (await readHistory(client, { ...query, failed: true })).jobs) found.set(job.id, job);
       continue;
     }
@@ -161,7 +166,7 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
       const listed = timely.filter((job) => wholeOf(job) === undefined);
       missing -= keep(listed.filter((job) => job.session_id === undefined).map((job) => entryOf([job])));
       missing -= keep(await readSessions(listed));
-      // Only finished jobs are sorted by that time.
+      // An older job ends the search only in a list of finished jobs, because no other list is sorted by that time.
       if (missing <= 0 || (timely.length < page.length && page[0]?.completed_at !== null)) break;
     }
   }

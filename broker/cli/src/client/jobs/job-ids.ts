@@ -22,7 +22,7 @@ export function withoutDashes(id: string): string {
   return id.replaceAll('-', '').toLowerCase();
 }
 
-/** The job whose id begins so. @throws CommandError usage for none or several */
+/** Finds the job whose id begins with `id`. @throws CommandError usage for no match or several */
 export async function findJob(client: BrokerClient, id: string): Promise<JobEntry> {
   if (!/^[A-Za-z0-9][\w.-]{3,127}$/.test(id)) {
     throw new CommandError(ExitCode.usage, `"${id}" is not a job id; give at least its first 4 characters`);
@@ -40,7 +40,7 @@ export async function findJob(client: BrokerClient, id: string): Promise<JobEntr
   throw new CommandError(ExitCode.usage, `several job ids start with ${id}; give more characters:\n  ${ids}`);
 }
 
-/** Each job once, in the given order. A word may list several ids, as `"$(reelhost submit --jsonl …)"` does. */
+/** Finds each job once, in the given order. A word may list several ids, as `"$(reelhost submit --jsonl …)"` does. */
 export async function findJobs(client: BrokerClient, words: readonly string[]): Promise<JobEntry[]> {
   const found = await inBatches(splitIds(words), (id) => findJob(client, id));
   return [...new Map(found.map((job) => [job.id, job])).values()];
@@ -50,7 +50,7 @@ export function splitIds(words: readonly string[]): string[] {
   return words.flatMap((word) => word.trim().split(/[\s,]+/));
 }
 
-/** False for a session, which has a job for each op. */
+/** Whether the entry is one job of the broker. False for a session, which has a job for each op. */
 export function isSingleJob({ id, ops }: JobEntry): boolean {
   return ops[0]?.id === id;
 }

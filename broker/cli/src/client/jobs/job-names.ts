@@ -1,4 +1,4 @@
-/** How a job is named in `jobs`, `status` and `top`. */
+/** Formats a job's name for `jobs`, `status` and `top`. */
 import { hasCommandOrder, readOrderedEnvironment } from '@reelhost/daemon/internal';
 import { plain } from '../../terminal/terminal.js';
 import type { JobEntry } from './history.js';

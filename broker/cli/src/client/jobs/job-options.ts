@@ -9,7 +9,7 @@ import { isEarlierRelease } from '../connect/connection.js';
 import { olderHostError } from '../connect/older-host.js';
 import { findJobs, singleJobIds } from './job-ids.js';
 
-/** Durations are milliseconds. */
+/** The flags that set a job's options. Durations are in milliseconds. */
 export interface JobFlags extends JobLabels {
   readonly priority?: number;
   /** Ids as they were typed. */
@@ -54,12 +54,15 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
   };
 }
 
-/** The name that a watch or a schedule gives its jobs. Both must work with a broker before 0.5.0, which takes none. */
+/**
+ * Returns the name that a watch or a schedule gives its jobs, or undefined for a broker before 0.5.0, which accepts no
+ * names.
+ */
 export function nameIfSupported({ terms }: BrokerClient, name: string | undefined): string | undefined {
   return isOlderThan(terms.brokerVersion, '0.5') ? undefined : name;
 }
 
-/** A name only helps people, so its characters must not cost the job. */
+/** Replaces unprintable characters and shortens the name, so that a mere label never makes the broker reject a job. */
 export function jobName(name: string | undefined): string | undefined {
   if (!name) return undefined;
   const printable = name.replace(/[\p{Cc}\p{Cs}]/gu, '?');
@@ -67,14 +70,17 @@ export function jobName(name: string | undefined): string | undefined {
   return printable.slice(0, read);
 }
 
-/** By default the longest that the broker allows. Its own default of 30 s would end most real work. */
+/**
+ * Returns the job's timeout, which defaults to the broker's maximum. The broker's own default of 30 s would end most
+ * real work.
+ */
 export function timeoutOf(client: BrokerClient, timeout: number | undefined): number {
-  const most = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
-  if (timeout === undefined) return most;
+  const maxMs = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
+  if (timeout === undefined) return maxMs;
   const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);
-  // An earlier broker does not tell its limit, which its owner may have raised.
-  if (wanted <= most || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
-  const limit = formatDuration(most);
+  // A broker before 0.3.0 does not report its limit, which its owner may have raised.
+  if (wanted <= maxMs || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
+  const limit = formatDuration(maxMs);
   if (isEarlierRelease(client)) throw olderHostError(`a --timeout of more than ${limit}`, ExitCode.usage);
   throw new CommandError(
     ExitCode.usage,

@@ -5,7 +5,7 @@ import type { Broker } from '../connect/connection.js';
 import type { JobEntry } from './history.js';
 import { listedName } from './job-names.js';
 
-/** Tests whether a job's name in `jobs` contains `text`. Without a text, every job passes. */
+/** Returns a test of whether a job's name in `jobs` contains `text`. Without a text, every job passes. */
 export function nameSearch(client: Broker, text: string | undefined): (job: JobEntry) => boolean {
   if (text === undefined) return () => true;
   const stateDir = stateDirOf(client.terms);

@@ -1,4 +1,7 @@
-/** What it costs a gateway's job when the host's owner takes the host back, from the facts that the bridge records. */
+/**
+ * Describes the consequences for a gateway's jobs when the owner pauses or stops the host, from the facts that the
+ * bridge records.
+ */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, type WorkGate } from '@reelhost/daemon/work-gate';
 import { count, formatMoment } from '../../terminal/amounts.js';
@@ -8,7 +11,7 @@ export const HANDED_BACK_REASON = 'handed_back';
 export const OWNER_STOPPED_REASON = 'owner_stopped';
 export const PAUSE_TOO_LONG_REASON = 'pause_too_long';
 
-/** The reasons that fail a workflow run, each with its cause in words. The owner's own stop needs none. */
+/** The close reasons that fail a workflow run, each with its cause in words. The owner's own stop needs no cause. */
 export const FAILED_RUNS: ReadonlyMap<string, string | null> = new Map([
   [OWNER_STOPPED_REASON, null],
   [PAUSE_TOO_LONG_REASON, 'paused too long'],
@@ -53,12 +56,15 @@ export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly
     .sort((a, b) => a.resumeBy.localeCompare(b.resumeBy));
 }
 
-/** Those of them that `pause --now` suspends, which are all but Remotion sessions. */
+/** Like {@link withPauseLimits}, but only the jobs that `pause --now` suspends, which excludes Remotion sessions. */
 export function withSuspendLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
   return withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed !== true);
 }
 
-/** Those for which this pause is a risk. Any pause keeps the engine from rebuilding a Remotion session here. */
+/**
+ * Lists the jobs that this pause puts at risk. Any pause keeps ReelBolt's engine from rebuilding a Remotion session
+ * here.
+ */
 export function limitedBy(gate: WorkGate, jobs: readonly BridgeJob[]): (BridgeJob & PauseLimits)[] {
   return gate.isOpen ? [] : withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed === true || isPausedNow(gate));
 }
@@ -75,7 +81,10 @@ export function continuationLines({ continuesAt }: Partial<PauseLimits>): string
   return [`its op continues by itself at ${formatMoment(new Date(continuesAt))}, even during the pause`];
 }
 
-/** The ids of the gateway's jobs, by what `--now` does to them. A job whose `close` runs has delivered its results. */
+/**
+ * Groups the ids of the gateway's jobs by what `--now` does to them. A job whose `close` op is running is left out,
+ * because it has delivered its results.
+ */
 export function endedNow(remote: readonly BridgeJob[]): {
   /** With `--now`: the ids of jobs that their gateway gets back. */
   handedBack: string[];
@@ -89,7 +98,7 @@ export function endedNow(remote: readonly BridgeJob[]): {
   return { handedBack: idsOf(true), failedRuns: idsOf(false) };
 }
 
-/** What it costs the gateway's customers if the bridge ends at once. */
+/** Describes the consequences for workflow runs if the bridge ends at once. */
 export function runPriceLines(remote: readonly BridgeJob[]): string[] {
   const runs = endedNow(remote).failedRuns.length;
   const sessions = remotionSessions(remote);
@@ -99,7 +108,7 @@ export function runPriceLines(remote: readonly BridgeJob[]): string[] {
   ];
 }
 
-/** The price of ending the bridge while the host runs on. */
+/** Describes the consequences of ending the bridge while the host keeps running. */
 export function drainPriceLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
   const runs = endedNow(remote).failedRuns.length;
   const hasSession = remotionSessions(remote) > 0;
@@ -110,7 +119,10 @@ export function drainPriceLines(remote: readonly BridgeJob[], isSuspended: boole
   ];
 }
 
-/** A Remotion session ends with its bridge or its executor, and ReelBolt does not rebuild it on a paused host. */
+/**
+ * Warns of the workspaces that are lost if the components `leaving` stop during a pause. A Remotion session ends with
+ * its bridge or its executor, and ReelBolt does not rebuild it on a paused host.
+ */
 export function lostWorkspaceLines(remote: readonly BridgeJob[], leaving: readonly string[], gate: WorkGate): string[] {
   if (gate.isOpen || !leaving.some((part) => part === 'bridge' || part === 'executor remotion')) return [];
   const sessions = remotionSessions(remote);

@@ -1,9 +1,11 @@
-/** Shows the command of a `submit -- COMMAND` job. It is in a private file, so only the host's owner sees it. */
+/**
+ * Reads the command of a `submit -- COMMAND` job. The command is in a private file, so only the host's owner sees it.
+ */
 import { isCommandTask, type OrderedCommand, readOrderedCommand, stateDirOf } from '@reelhost/daemon/internal';
 import { commandLine, type JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../connect/connection.js';
 
-/** Null for any other job. */
+/** Returns the job's command, or null if the job is not a queued command. */
 export function queuedCommand(stateDir: string, task: string, jobId: string): OrderedCommand | null {
   return isCommandTask(task) ? readOrderedCommand(stateDir, jobId) : null;
 }

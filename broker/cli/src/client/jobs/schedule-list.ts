@@ -3,11 +3,11 @@ import type { ScheduleView } from '@reelhost/protocol/internal';
 import { timeOf } from '../../core/json-fields.js';
 import { type Broker, inspectPages } from '../connect/connection.js';
 
-/** Times are RFC 3339, UTC. */
+/** A schedule as commands show it. Times are RFC 3339, UTC. */
 export interface ScheduleEntry {
   readonly id: string;
   readonly task: string;
-  /** Null if they are too large for a list. */
+  /** The arguments of the schedule's jobs. Null if they are too large for a list. */
   readonly args: unknown;
   /** Null for a schedule with an interval. */
   readonly cron: string | null;
@@ -15,7 +15,7 @@ export interface ScheduleEntry {
   readonly everyMs: number | null;
   /** The zone or offset in which `cron` is read. */
   readonly timezone: string;
-  /** What a due time does while an earlier job is unfinished: `skip`, `queue` or `allow`. */
+  /** What happens when the schedule is due while an earlier job is unfinished: `skip`, `queue` or `allow`. */
   readonly overlap: string;
   /** Which missed times still get a job: `latest` or `all`. */
   readonly catchUp: string;
@@ -27,7 +27,7 @@ export interface ScheduleEntry {
   readonly lastJobId: string | null;
 }
 
-/** Those that were not removed, by id. */
+/** Reads the schedules that have not been removed, ordered by id. */
 export async function readSchedules(client: Broker): Promise<ScheduleEntry[]> {
   const found: ScheduleView[] = [];
   for await (const page of inspectPages(client, 'schedules')) found.push(...page);

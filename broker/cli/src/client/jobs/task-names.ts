@@ -8,13 +8,13 @@ import { remark } from '../../terminal/terminal.js';
 import { type Broker, inspect } from '../connect/connection.js';
 import { readHistory } from './history.js';
 
-/** Names for the built-in tasks. A task of the owner with such a name comes first. */
+/** Short names for the built-in tasks. An owner's task with the same name takes precedence. */
 const TASK_ALIASES: ReadonlyMap<string, readonly string[]> = new Map<string, readonly string[]>([
   ['run', [LOCAL_RUN_TASK]],
   ['ffmpeg', [LOCAL_RUN_TASK]],
   ['command', Object.values(COMMAND_TASKS)],
 ]);
-/** The newest jobs, whose tasks are offered for a misspelt name. */
+/** How many of the newest jobs are searched for a task to suggest for a misspelt name. */
 const JOBS_FOR_ADVICE = 500;
 
 /** @throws CommandError usage for a name that no executor serves and no kept job has, unless `onlyWarns` */

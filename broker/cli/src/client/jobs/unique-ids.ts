@@ -1,7 +1,7 @@
 /**
- * Decides how much of each id `jobs` and `top` show, so that it names one job. The usual 8 characters do not always: the
- * ids that the broker makes begin with the time, and a producer may choose any. A job that is not listed can make an id
- * ambiguous too, so the broker is asked.
+ * Decides how much of each id `jobs` and `top` show, so that the prefix identifies one job. The usual 8 characters may
+ * be ambiguous, because the broker's ids begin with the time, and a producer may choose any id. The broker is queried,
+ * because an unlisted job can make a prefix ambiguous too.
  */
 
 import { fieldsOf, textOf } from '../../core/json-fields.js';
@@ -13,7 +13,10 @@ import { ID_SHOWN, type IdFormat, shortId, withoutDashes } from './job-ids.js';
 /** A job whose id is shown. The ids in its reasons, and that of a step's job, may be shown too. */
 export type ShownJob = Pick<JobEntry, 'id'> & Partial<JobEntry>;
 
-/** The broker's ids have their millisecond in 12 characters, and a counter in the next 6. After these comes the whole id. */
+/**
+ * The prefix lengths to try before the whole id. The broker's ids encode the millisecond in 12 characters, and a
+ * counter in the next 6.
+ */
 const LENGTHS = [ID_SHOWN, 12, 18];
 const PAGE = 500;
 /** For more ids than this, reading the whole list may cost less than a query for each. */
@@ -72,7 +75,7 @@ function wholeId({ id, from }: Parameters<IdFormat>[0]): string {
   return from === 'bencher' ? withoutDashes(id) : id;
 }
 
-/** Has no entry for an id that is unique at the first length. */
+/** Maps each id to the prefix length that makes it unique. An id that is unique at the first length has no entry. */
 async function neededLengths(client: Broker, scope: Scope, ids: readonly string[]): Promise<Map<string, number>> {
   const { what, topLevel, limit, rowsPerQuery } = scope;
   const known = new Set(ids);
@@ -103,7 +106,7 @@ async function neededLengths(client: Broker, scope: Scope, ids: readonly string[
   return lengths;
 }
 
-/** Of a job or a session. A gateway's job has its id in a label. */
+/** Returns the id of a job or a session. The session of a gateway's job has that job's id in a label. */
 function idOf(item: unknown): string {
   const { id, labels, session_id: sessionId } = fieldsOf(item);
   return textOf(id) ?? textOf(fieldsOf(labels)['jobId']) ?? String(sessionId);

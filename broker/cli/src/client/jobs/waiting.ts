@@ -6,9 +6,9 @@ import { type NamedIdFormat, withShortIds } from '../../terminal/wait-reasons.js
 export interface Waiting {
   /** The broker's code, such as `resource` or `dependency`; `no_host` while no host runs. */
   readonly reason: string;
-  /** Completes "waiting for". */
+  /** What the job waits for, as a phrase that follows "waiting for". */
   readonly message: string;
-  /** RFC 3339, if the job waits for a time. */
+  /** The time that the job waits for, in RFC 3339. Null if it waits for something else. */
   readonly until: string | null;
 }
 

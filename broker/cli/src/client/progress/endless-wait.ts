@@ -12,17 +12,20 @@ export class EndlessWait {
   error: CommandError | undefined;
   /** Resolves when `error` is set. */
   readonly found: Promise<void>;
-  #isAsking = false;
+  #isPolling = false;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `awaited` returns the id of the first unfinished job. Each of the others is the first in its turn. */
+  /**
+   * `awaited` returns the id of the first unfinished job. Checking only that job suffices, because each job gets its
+   * turn.
+   */
   constructor(client: BrokerClient, awaited: () => string) {
     this.found = new Promise((resolve) => {
       const poll = async (): Promise<void> => {
-        if (!client.isConnected || this.#isAsking) return;
-        this.#isAsking = true;
+        if (!client.isConnected || this.#isPolling) return;
+        this.#isPolling = true;
         const { data: job } = await inspect(client, 'job', { id: awaited() }).finally(() => {
-          this.#isAsking = false;
+          this.#isPolling = false;
         });
         if (job.waiting?.endless === undefined) return;
         const why = withShortIds(job.waiting.endless);
@@ -30,7 +33,7 @@ export class EndlessWait {
         this.error = new CommandError(ExitCode.unexpected, message);
         resolve();
       };
-      // A poll that fails is made up for by the next one.
+      // Ignore a failed poll, because another one follows.
       if (enclosingJob() !== undefined) this.#timer = setInterval(() => void poll().catch(() => undefined), POLL_MS);
     });
   }

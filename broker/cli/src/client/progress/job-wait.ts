@@ -1,4 +1,4 @@
-/** The one way in which a command waits for jobs: it shows their progress or why they wait, and handles Ctrl-C. */
+/** Waits for jobs on behalf of a command. It shows their progress or why they wait, and handles Ctrl-C. */
 import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
 import type { ProgressLine } from '../../terminal/progress-line.js';
 import { EndlessWait } from './endless-wait.js';
@@ -15,15 +15,15 @@ export interface JobWait {
   /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
   readonly cancels?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
-  /** Gets the reason why the first unfinished job waits. */
+  /** Receives the reason why the first unfinished job waits. */
   readonly line: Pick<ProgressLine, 'note' | 'clear' | 'around'> | undefined;
-  /** Gets the progress of a single job. */
+  /** Receives the progress reports, if there is only one job. */
   show(report: ProgressReport): void;
 }
 
 /**
  * Resolves with `ended`, at the timeout, or after an interrupt.
- * @throws CommandError within a job, if the wait can never end. It then cancels what an interrupt would.
+ * @throws CommandError within a job, if the wait can never end. With `cancels`, the jobs are cancelled first.
  */
 export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<void> {
   const { jobs, ended, interrupt, line } = wait;
@@ -33,12 +33,12 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   if (only !== undefined) void followProgress(only, (report) => unfinished.size === 0 || wait.show(report));
   const first = (): string => unfinished.values().next().value?.jobId ?? '';
   const endNotes = line && showWaits(client, first, line);
-  // A broker before 0.7.0 would call a wait endless although it has a timeout.
+  // Skip the check if there is a timeout, because a broker before 0.7.0 would still report the wait as endless.
   const endless = wait.timeoutMs === undefined ? new EndlessWait(client, first) : undefined;
   try {
     await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);
     if (wait.cancels === true && (interrupt.aborted || endless?.error !== undefined)) {
-      // The last first, so that none starts in the slot of a cancelled one.
+      // Cancel the last job first, so that no job starts in the slot of a cancelled one.
       const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
       const stopped = Promise.allSettled([...replies, ended]);
       if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);

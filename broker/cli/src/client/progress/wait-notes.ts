@@ -1,4 +1,4 @@
-/** Tells a waiting user why a job has not started, and when its gateway goes and returns. */
+/** Notifies a waiting user why a job has not started, and when its gateway becomes unavailable or returns. */
 
 import { type GatewayOutage, lastAnswerOf } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -11,11 +11,11 @@ import { executorCrashes } from '../health/part-troubles.js';
 import { findEntries } from '../jobs/history.js';
 import { waitText } from '../jobs/waiting.js';
 
-const LOOK_EVERY_MS = 1_000;
-/** A running job seldom waits again, and each query costs the broker CPU time beside an encode. */
+const POLL_MS = 1_000;
+/** A running job is polled less often, because it seldom waits again, and each query takes CPU time from an encode. */
 const WHILE_RUNNING_EVERY_MS = 5_000;
 
-/** `awaited` returns the id of the job. @returns a function that ends the notes */
+/** Starts the notices for the job whose id `awaited` returns. @returns a function that stops them */
 export function showWaits(
   client: BrokerClient,
   awaited: () => string,
@@ -24,34 +24,35 @@ export function showWaits(
   let isOver = false;
   let hasWaited = false;
   let running = { id: '', seenAt: 0 };
-  let openLooks = 0;
+  let pendingPolls = 0;
   let nextSearchAt = 0;
-  let told: readonly string[] = [];
-  // The progress line would cut an error short.
-  const tellCrashes = (task: string): void => {
+  let printedCrashes: readonly string[] = [];
+  // Print crashes on their own lines, because the progress line would truncate an error.
+  const printCrashes = (task: string): void => {
     const crashes = executorCrashes(requireStateDir(client), task);
-    for (const crash of crashes.filter((each) => !told.includes(each))) {
+    for (const crash of crashes.filter((each) => !printedCrashes.includes(each))) {
       line.clear();
       remark(crash);
     }
-    if (crashes.length > 0) told = crashes;
+    if (crashes.length > 0) printedCrashes = crashes;
   };
-  const away = new Map<string, GatewayOutage>();
-  const say = (text: string): void => void line.around(async () => remark(text));
-  const tellOutages = (outages: readonly GatewayOutage[]): void => {
+  const knownOutages = new Map<string, GatewayOutage>();
+  const printAboveLine = (text: string): void => void line.around(async () => remark(text));
+  const printOutages = (outages: readonly GatewayOutage[]): void => {
     for (const outage of outages) {
-      if (!away.has(outage.gateway)) say(outageText(outage));
-      away.set(outage.gateway, outage);
+      if (!knownOutages.has(outage.gateway)) printAboveLine(outageText(outage));
+      knownOutages.set(outage.gateway, outage);
     }
-    for (const { gateway, answeredAt = 0 } of away.values()) {
-      // A report also ends when its job is interrupted, so only the record proves an answer.
+    for (const { gateway, answeredAt = 0 } of knownOutages.values()) {
+      // An outage report also disappears when its job is interrupted, so only a recorded answer proves that the gateway
+      // is back.
       if (outages.some((outage) => outage.gateway === gateway)) continue;
       if ((lastAnswerOf(requireStateDir(client), gateway) ?? 0) <= answeredAt) continue;
-      away.delete(gateway);
-      say('the gateway answers again');
+      knownOutages.delete(gateway);
+      printAboveLine('the gateway answers again');
     }
   };
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     if (!client.isConnected) {
       hasWaited = true;
       return line.note('waiting for the host to come back', 'no_host');
@@ -62,26 +63,26 @@ export function showWaits(
     const op = job?.ops[0];
     if (isOver || job === undefined || op === undefined) return;
     if (op.state === 'running') running = { id, seenAt: performance.now() };
-    if (op.waiting?.reason === 'executor') tellCrashes(job.task);
-    if (op.waiting === undefined) tellOutages(outagesOf([job]));
-    const course = away.size > 0 ? FOR_GATEWAY : 'running';
+    if (op.waiting?.reason === 'executor') printCrashes(job.task);
+    if (op.waiting === undefined) printOutages(outagesOf([job]));
+    const course = knownOutages.size > 0 ? FOR_GATEWAY : 'running';
     if (op.waiting !== undefined) line.note(waitText(op.waiting), op.waiting.reason);
     else if (hasWaited && op.state === 'running') line.note(course, course);
-    hasWaited = op.waiting !== undefined || (hasWaited && away.size > 0);
+    hasWaited = op.waiting !== undefined || (hasWaited && knownOutages.size > 0);
     if (op.waiting === undefined || performance.now() < nextSearchAt) return;
     nextSearchAt = performance.now() + WHILE_RUNNING_EVERY_MS;
-    // The jobs that it waits behind know of the outage.
+    // A waiting job reports no outage itself, so read the reports of the running jobs that it waits behind.
     const outages = await readOutages(client, op.waiting.reason === 'dependency' ? undefined : [job.task]);
-    if (!isOver) tellOutages(outages);
+    if (!isOver) printOutages(outages);
   };
-  // A look that fails is made up for by the next one.
+  // Ignore a failed poll, because another one follows.
   const timer = setInterval(async () => {
-    // Questions to a slow broker must not pile up.
-    if (openLooks > 0 && client.isConnected) return;
-    openLooks += 1;
-    await look().catch(() => undefined);
-    openLooks -= 1;
-  }, LOOK_EVERY_MS);
+    // Queries to a slow broker must not pile up.
+    if (pendingPolls > 0 && client.isConnected) return;
+    pendingPolls += 1;
+    await poll().catch(() => undefined);
+    pendingPolls -= 1;
+  }, POLL_MS);
   return () => {
     isOver = true;
     clearInterval(timer);

@@ -1,4 +1,4 @@
-/** Marks the jobs whose outcome a watch has not recorded yet, so that `clean` keeps them. A mark is an empty file. */
+/** Marks the jobs whose outcome a watch has not recorded yet, so that `clean` keeps them. A marker is an empty file. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 

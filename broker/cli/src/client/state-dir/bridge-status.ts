@@ -20,15 +20,15 @@ export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs
 export const BRIDGES = ['bridge', 'bencher'] as const;
 export type BridgeName = (typeof BRIDGES)[number];
 
-/** The file, and the conclusions from its age and process id. Times are RFC 3339. */
+/** The bridge's status file, with conclusions from its age and process id. Times are RFC 3339. */
 export interface BridgeStatus {
   /** The process exists. */
   readonly alive: boolean;
-  /** It exists, but has not written its status for 15 s. */
+  /** The process exists, but has not written its status for 15 s. */
   readonly stuck: boolean;
   /** The time since the bridge wrote its status. */
   readonly ageMs: number | null;
-  /** Why the file could not be read, when there is one. */
+  /** Why the status file could not be read. Null if it was read, or does not exist. */
   readonly unreadable: string | null;
   readonly pid: number | null;
   /** The state of its connection, such as `connected` or `revoked`. Use `healthy` for alerts. */
@@ -36,9 +36,9 @@ export interface BridgeStatus {
   readonly healthy: boolean;
   /** When `state` began. */
   readonly since: string | null;
-  /** Why it is in `state`, if it says so. */
+  /** Why the bridge is in `state`, if it gives a reason. */
   readonly reason: string | null;
-  /** Its own advice while it is not healthy. */
+  /** The bridge's own advice while it is not healthy. */
   readonly fix: string | null;
   /** When it tries to connect next. Null unless it waits for that. */
   readonly nextAttemptAt: string | null;
@@ -51,10 +51,10 @@ export interface BridgeStatus {
   /** How many more remote jobs it would take now. */
   readonly freeSlots: number | null;
   readonly paused: boolean;
-  /** Why: `owner`, or a rule of a guest. */
+  /** The cause of the pause: `owner`, or the code of a `[guest]` rule. */
   readonly pauseCode: string | null;
   readonly pauseNote: string | null;
-  /** Null without a pause, or if its end is unknown. */
+  /** When the pause ends. Null without a pause, or if its end is unknown. */
   readonly pausedUntil: string | null;
   /** The gateway's operator has paused this host. `paused` is only the host's own pause. */
   readonly pausedByGateway: boolean;
@@ -67,7 +67,7 @@ export interface BridgeStatus {
   /** The remote jobs that it holds. */
   readonly jobs: readonly BridgeJob[];
   readonly lastError: string | null;
-  /** Only if it relays requests to a model server. */
+  /** The state of the model relay. Present only if the bridge relays requests to a model server. */
   readonly model?: ModelRelayView;
 }
 
@@ -83,7 +83,7 @@ export async function readBridgeStatus(
   let file: Unread<BridgeStatusFile> = {};
   let unreadable: string | null = null;
   try {
-    // A power cut can leave it empty.
+    // A power cut can leave the file empty.
     const json: unknown = JSON.parse(readHostFile(stateDir, `${name}Status`) || '{}');
     if (isFields(json)) file = json;
     else unreadable = `${name}.status.json has an unexpected format`;
@@ -140,7 +140,7 @@ export async function readRemoteJobs(stateDir: string): Promise<BridgeJob[]> {
   return (await readLiveBridges(stateDir)).flatMap(({ jobs }) => jobs).filter(({ ending }) => !ending);
 }
 
-/** The lease of a job outlasts its bridge, and the next bridge can resume it. */
+/** Whether a job's lease is still valid. A lease outlasts its bridge, so the next bridge can resume the job. */
 export function isLeased({ ageMs }: BridgeStatus, { leaseLeftMs }: BridgeJob): boolean {
   return (leaseLeftMs ?? 0) > (ageMs ?? Number.POSITIVE_INFINITY);
 }

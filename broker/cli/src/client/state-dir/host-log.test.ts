@@ -39,7 +39,7 @@ it('keeps the last pieces only, for its owner only, and goes on after a restart'
   }
 });
 
-it('gives a reader that follows every line, while pieces come and go', async () => {
+it('gives a following reader every line while the log rotates', async () => {
   const log = new HostLog(dir, LIMITS);
   const end = new AbortController();
   const seen: string[] = [];
@@ -56,7 +56,7 @@ it('gives a reader that follows every line, while pieces come and go', async () 
   expect(seen).toEqual(Array.from({ length: written }, (_, at) => line(at)));
 });
 
-it('never keeps a secret, or what a terminal would obey', async () => {
+it('stores neither secrets nor terminal control characters', async () => {
   const log = new HostLog(dir);
   log.write(JSON.stringify({ msg: 'GET https://store.example/a.mp4?X-Amz-Signature=abcdef \u009b2J' }));
   log.close();

@@ -1,9 +1,10 @@
 /**
- * The log that `up` keeps in the state directory: its own lines and those of its parts, as JSON. It consists of numbered
- * pieces of 1 MiB. The last eight stay. A piece that has a successor is never written again. So a reader that follows
- * finishes its piece, takes the next one, and misses nothing.
+ * Writes and reads the log that `up` keeps in the state directory, which holds its own lines and those of its
+ * components as JSON. The log consists of numbered files (pieces) of 1 MiB, of which the last eight are kept. A piece
+ * that has a successor is never written again, so a following reader can finish its piece and take the next one without
+ * missing a line.
  *
- * Lines are written at once: after a crash the last ones matter most.
+ * Lines are not buffered, because the last lines matter most after a crash.
  */
 import { closeSync, fstatSync, openSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -18,7 +19,7 @@ export type UpLog = (level: 'info' | 'warn' | 'error', event: string, fields?: R
 
 /** Bounds of the log. */
 export const HOST_LOG_LIMITS = { pieceBytes: 1024 * 1024, pieces: 8 } as const;
-const LOOK_EVERY_MS = 200;
+const POLL_MS = 200;
 const READ_BYTES = 65_536;
 
 /** Writes the log. */
@@ -35,7 +36,10 @@ export class HostLog {
     this.#folder = join(stateDir, HOST_FILES.hostLog);
   }
 
-  /** Adds one line, without its line feed. A full disk loses lines, and the next line that fits counts them. */
+  /**
+   * Appends one line, given without its line feed. Lines that are lost to a full disk are counted in a later
+   * `log.dropped` event.
+   */
   write(line: string): void {
     try {
       if (this.#lost > 0) {
@@ -48,7 +52,10 @@ export class HostLog {
     }
   }
 
-  /** The descriptor of the present piece, for what a process says when it crashes. @throws the error of the file system */
+  /**
+   * Returns the descriptor of the current piece, which can also capture a process's crash output.
+   * @throws the file system's error
+   */
   open(): number {
     if (this.#fd !== null && this.#bytes < this.limits.pieceBytes) return this.#fd;
     makePrivateFolder(this.#folder);
@@ -77,8 +84,8 @@ export class HostLog {
 }
 
 /**
- * The lines of the log, oldest first. With `follow` it waits for further ones until the signal, and yields null whenever
- * it has read everything.
+ * Yields the lines of the log, oldest first. With `follow`, it waits for further lines until that signal is aborted,
+ * and yields null whenever it has read everything.
  */
 export async function* readHostLog(stateDir: string, follow?: AbortSignal): AsyncGenerator<string | null> {
   const folder = join(stateDir, HOST_FILES.hostLog);
@@ -89,7 +96,7 @@ export async function* readHostLog(stateDir: string, follow?: AbortSignal): Asyn
   const decoder = new TextDecoder();
   try {
     while (follow?.aborted !== true) {
-      // Asked before the piece is read: with a successor, its end is final.
+      // Check for a successor before reading the piece, because only then is the piece's end known to be final.
       const next = piecesIn(folder).find((number) => number > at);
       for (;;) {
         const { bytesRead } = (await piece?.read(buffer, 0, READ_BYTES, null)) ?? { bytesRead: 0 };
@@ -107,7 +114,7 @@ export async function* readHostLog(stateDir: string, follow?: AbortSignal): Asyn
       } else if (follow === undefined) return;
       else {
         yield null;
-        await wait(LOOK_EVERY_MS, undefined, { signal: follow }).catch(() => undefined);
+        await wait(POLL_MS, undefined, { signal: follow }).catch(() => undefined);
       }
     }
   } finally {

@@ -8,7 +8,7 @@ it('keeps the lines of a traceback apart, below the first one', () => {
   expect(lines.map((line) => line.slice(8))).toEqual(['  job abc: failed', '  Traceback:', '    File "a.py"']);
 });
 
-it('the last words of a command that failed are an error with a reason', () => {
+it('the last line of a failed command becomes an error with a reason', () => {
   expect(readLine('reelhost: no room', 'broker')).toMatchObject({
     part: 'broker',
     level: LEVELS.error,

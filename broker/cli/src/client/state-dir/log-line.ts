@@ -1,4 +1,4 @@
-/** One line of the host's log: how it is stored, and how a person reads it. */
+/** Parses the lines of the host's log, and formats them for a person. */
 
 import { type LoggedEvent, sentenceOf } from '../../core/narration.js';
 import { formatDay } from '../../terminal/amounts.js';
@@ -7,13 +7,13 @@ import type { Colors } from '../../terminal/terminal.js';
 /** The levels of a log line that matter here. */
 export const LEVELS = { info: 30, warn: 40, error: 50 } as const;
 
-/** Reads a line of `part`. What is no event of a log becomes one, `output`. */
+/** Parses a line of the component `part`. A line that is not a log event becomes an `output` event. */
 export function readLine(line: string, part?: string): LoggedEvent {
   const event = readEvent(line) ?? outputOf(line);
   return { time: new Date().toISOString(), ...event, ...(part !== undefined && { part }) };
 }
 
-/** Our commands end with such a line when they fail. */
+/** Wraps plain output in an event. A `reelhost: …` line is an error, because our commands print one when they fail. */
 function outputOf(line: string): LoggedEvent {
   const reason = /^reelhost: (.+)/.exec(line)?.[1];
   if (reason === undefined) return { level: LEVELS.info, event: 'output', msg: line };
@@ -30,7 +30,10 @@ function readEvent(line: string): LoggedEvent | null {
   }
 }
 
-/** The lines of an event, with all but the first indented; none when it says too little. An event without a sentence is shown from the level `shownFrom`. */
+/**
+ * Formats an event as lines, with all but the first indented. Returns none for an event that is not shown. An event
+ * without a sentence of its own is shown only from the level `shownFrom`.
+ */
 export function eventLines(event: LoggedEvent, shownFrom: number, colors: Colors): string[] {
   const sentence = sentenceOf(event, shownFrom);
   if (sentence === null) return [];

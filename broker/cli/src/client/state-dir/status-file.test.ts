@@ -35,7 +35,7 @@ test.runIf(requires('linux'))('no process of an earlier boot counts as running',
   expect(await readBridgeStatus(dir)).toMatchObject({ alive: false, unreadable: null });
 });
 
-test('the file of an earlier release names a running host, but never the reader', async () => {
+test('the status file of an earlier release is accepted, unless it has the pid of the reading process', async () => {
   const dir = await scope.tempDir('boot');
   writeUpStatus(dir, { config: 'a.toml', startedAt: 0, parts: [] });
   change(dir, 'up', { boot: undefined });

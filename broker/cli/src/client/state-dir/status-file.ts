@@ -1,4 +1,6 @@
-/** `up.status.json`: the state of the supervisor for `reelhost status`. Written at every change. */
+/**
+ * Reads and writes `up.status.json`, in which the supervisor records each change of its state for `reelhost status`.
+ */
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +12,7 @@ import type { ConfigSource } from '../../config/config-source.js';
 import type { PartVariable, PartView } from '../../config/part.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 
-/** One part in the file. Times are unix milliseconds. */
+/** The status of one component (`part` in JSON). Times are Unix milliseconds. */
 export interface UpPartStatus {
   readonly name: string;
   /** The name by which the broker knows it, if it is an executor. */
@@ -26,28 +28,34 @@ export interface UpPartStatus {
   readonly resident?: boolean;
   /** Set for an executor that is part of reelhost. Missing before 0.12.0. */
   readonly builtIn?: boolean;
-  /** It is about to stop or restart, after these jobs. */
+  /** The jobs after which the component will stop or restart, if it is draining. */
   readonly leavesAfter?: readonly string[] | null;
-  /** `waiting`: for its start or restart. `standby`: stopped until a job needs it. `failed`: `up` has given up, for good unless `startsAt` is set. */
+  /**
+   * In `waiting`, the component waits for its start or restart. In `standby`, it is stopped until a job needs it. In
+   * `failed`, `up` has given up on it, permanently unless `startsAt` is set.
+   */
   readonly phase: PartView['state']['phase'];
   /** When `phase` began, in Unix milliseconds. */
   readonly since: number;
   /** Null while it has no process. */
   readonly pid: number | null;
-  /** Tells the process from a later one with the same id. See @reelhost/daemon/processes. */
+  /** A fingerprint that distinguishes the process from a later one with the same id. See @reelhost/daemon/processes. */
   readonly mark: string | null;
   readonly restarts: number;
   /** When it starts again, in Unix milliseconds. Null unless it waits for that. A resident executor then still waits for its turn. */
   readonly startsAt: number | null;
   /** Why `up` has given up on it. */
   readonly reason: string | null;
-  /** What it said last when it failed. */
+  /** The last error that the component printed when it failed. */
   readonly lastError: string | null;
-  /** It is an executor that has not connected since its last crash. Missing up to 0.7.0, and if `up` runs no broker. */
+  /**
+   * The component is an executor that has not connected since its last crash. Missing up to 0.7.0, and if `up` runs no
+   * broker.
+   */
   readonly crashed?: boolean;
   /** Null if it has never exited. */
   readonly lastExit: {
-    /** Null if it gave none, as when a signal ended it. */
+    /** The exit code. Null if there is none, as when a signal ended the process. */
     readonly code: number | null;
     readonly signal: string | null;
     readonly at: number;
@@ -61,11 +69,11 @@ export interface LoadedScript {
   readonly fingerprint: string;
 }
 
-/** The content of the file. */
+/** The content of `up.status.json`. */
 export interface UpStatus {
   readonly schema: 'reelhost.up-status/1';
   readonly pid: number;
-  /** Tells the process from a later one with the same id. */
+  /** A fingerprint that distinguishes the process from a later one with the same id. */
   readonly mark: string | null;
   /** The boot in which all its processes ran. Missing before 0.3.0. */
   readonly boot?: string | null;
@@ -73,24 +81,26 @@ export interface UpStatus {
   readonly startedAt: number;
   /** The file that a reload reads. */
   readonly source?: ConfigSource | undefined;
-  /** For `reelhost doctor`, which cannot read the flags of `bencher up` from a file. It holds no key. */
+  /**
+   * The Bencher settings, without the key. `reelhost doctor` needs them, because the flags of `bencher up` are in no
+   * other file.
+   */
   readonly bencher?: BencherConfig | undefined;
-  /** Missing in releases that take no requests. */
+  /** Whether `up` is stopping. Missing in releases that take no requests. */
   readonly stopping?: boolean;
-  /** It knows the request `stop`. Missing before 0.5.0. */
+  /** Whether `up` accepts the `stop` request. Missing before 0.5.0. */
   readonly takesStop?: boolean;
   /** The components that it supervises. */
   readonly parts: readonly UpPartStatus[];
-  /** Missing up to 0.13.0. `status --json` leaves it out. */
+  /** The scripts of the running executors. Missing up to 0.13.0. `status --json` leaves them out. */
   readonly scripts?: readonly LoadedScript[];
 }
 
-/** The path of the file. */
 export function upStatusFile(stateDir: string): string {
   return join(stateDir, HOST_FILES.upStatus);
 }
 
-/** Writes the file. */
+/** Writes the status file, with this process as the supervisor. */
 export function writeUpStatus(stateDir: string, content: Omit<UpStatus, 'schema' | 'pid' | 'mark'>): void {
   const status: UpStatus = {
     schema: 'reelhost.up-status/1',
@@ -115,8 +125,8 @@ export function readUpStatus(stateDir: string): UpStatus | null {
 }
 
 /**
- * A further line for an error about an unusable state directory, or '' unless the file names another boot. A crash
- * before a reboot leaves such a file too, so this is no reason to give up sooner.
+ * Returns an extra line for an error about an unusable state directory, or '' unless the status file names another
+ * boot. This is only a hint, because a crash before a reboot leaves such a file too.
  */
 export function otherMachineHint(stateDir: string): string {
   try {
@@ -127,7 +137,6 @@ export function otherMachineHint(stateDir: string): string {
   return `\nanother machine may be using ${stateDir}; if so, set REELHOST_STATE_DIR to a folder on this machine's own disk`;
 }
 
-/** Removes the file at the end. */
 export function removeUpStatus(stateDir: string): void {
   rmSync(upStatusFile(stateDir), { force: true });
 }
@@ -142,12 +151,12 @@ export function isUpIdentified({ pid, mark }: UpStatus): boolean {
   return mark !== null && processMark(pid) === mark;
 }
 
-/** Whether it has begun to stop, or is gone. */
+/** Whether `up` has begun to stop, or has no status file. */
 export function isUpStopping(up: UpStatus | null): boolean {
   return up === null || (up.stopping ?? up.parts.some(({ phase }) => phase === 'stopping' || phase === 'stopped'));
 }
 
-/** Signals it, unless it is gone. @throws CommandError if it belongs to another user, or cannot be identified */
+/** Signals `up`, unless it is gone. @throws CommandError if it belongs to another user, or cannot be identified */
 export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
   if (!isUpIdentified(up)) {
     if (!isUpAlive(up)) return;
@@ -163,7 +172,7 @@ export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
   }
 }
 
-/** What the supervisor knows of a part. */
+/** Converts the supervisor's view of a component to its entry in the status file. */
 export function describePart(part: PartView): Omit<UpPartStatus, 'lastError'> {
   const { name, executor, folder, variables, stopSec, stopSignal, state } = part;
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;

@@ -39,7 +39,7 @@ it.each([
   ['that has run out', [{ now: true, note: 'editing', forMs: 0 }]],
   ['that was resumed', [{ now: true, note: 'editing', forMs: HOUR_MS }, null]],
   ['of `leave`', [{ note: LEAVE_NOTE, forMs: HOUR_MS }]],
-])('a pause takes nothing over from one %s', (_, earlier) => {
+])('a pause inherits nothing from one %s', (_, earlier) => {
   for (const change of earlier) writePause(dir, change);
   writePause(dir, { inherits: true });
   expect(readGate(dir)).toEqual(PLAIN);

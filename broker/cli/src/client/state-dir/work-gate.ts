@@ -1,13 +1,13 @@
-/** The work gate, as the commands use it, and the one writer of the owner's pause. */
+/** Describes the work gate, which says whether the host may take work, and is the only writer of the owner's pause. */
 import { type BridgeControlFile, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { pauseEndIn } from '@reelhost/daemon/internal';
 import { readGate, type WorkGate } from '@reelhost/daemon/work-gate';
 import { formatMoment } from '../../terminal/amounts.js';
 
-/** Marks the pause that `leave` sets for its own drain, and ends. */
+/** The note that identifies the pause that `leave` sets for its own drain, and later ends. */
 export const LEAVE_NOTE = 'reelhost leave';
 
-/** It replaces the pause in force. */
+/** A new pause, which replaces the current one. */
 export interface PauseChange {
   /** Whether the pause suspends running jobs, or hands them back. */
   readonly now?: boolean | undefined;
@@ -57,7 +57,10 @@ function fieldsOf(change: PauseChange, earlier: PauseFields): PauseFields {
   };
 }
 
-/** The pause of `leave` passes nothing on, because the owner's must outlast it. */
+/**
+ * Returns the fields that a new pause may inherit. The pause of `leave` passes none on, because the owner's pause must
+ * outlast it.
+ */
 function pauseInForce(stateDir: string): PauseFields {
   const { code, note } = readGate(stateDir);
   if (code !== 'owner' || note === LEAVE_NOTE) return {};

@@ -4,7 +4,7 @@ import { count } from '../../terminal/amounts.js';
 
 const MAX_SHOWN = 3;
 const STAYED_BEHIND = 'files that stayed behind';
-/** How the executors' texts begin, and what they are about. The first that fits counts. */
+/** The prefix of each kind of executor warning, and its topic. The first match counts. */
 const KINDS = [
   [WARNING_OPENINGS.changedInputs, 'changed inputs'],
   [WARNING_OPENINGS.replaced, 'replaced files'],
@@ -13,7 +13,10 @@ const KINDS = [
   ['', 'other matters'],
 ] as const;
 
-/** Each text comes once. The first of each kind is always shown, so that many of one kind hide no other. */
+/**
+ * Returns a few warning lines without duplicates. The first warning of each kind is always shown, so that many of one
+ * kind cannot hide another kind.
+ */
 export function fewWarnings(warnings: readonly { readonly label: string; readonly text: string }[]): string[] {
   const byText = new Map<string, { readonly label: string; jobs: number }>();
   for (const { label, text } of warnings) {

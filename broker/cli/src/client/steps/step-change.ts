@@ -1,4 +1,7 @@
-/** Names what differs from a step that has succeeded. The broker compares only a hash, so this reads the step's order. */
+/**
+ * Describes how a step differs from its earlier successful run. The broker compares only a hash, so this reads the
+ * step's order.
+ */
 import { isCommandTask, readOrderedCommand } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -7,7 +10,9 @@ import { inspect, requireStateDir } from '../connect/connection.js';
 import { entryOf } from '../jobs/history.js';
 import { readSteps } from './steps.js';
 
-/** What defines a step. Of its variables and its input, no content is kept after a success. */
+/**
+ * The facts that define a step. The values of its variables and the content of its input are not kept after a success.
+ */
 export interface StepWork {
   readonly task: string;
   readonly cwd: string | undefined;
@@ -25,7 +30,7 @@ export interface StepWork {
 
 const SHOWN_CHARS = 120;
 
-/** Undefined if that cannot be told. */
+/** Describes the first difference from the recorded step, or returns undefined if that is unknown. */
 export async function describeChange(
   client: BrokerClient,
   parent: string,
@@ -66,7 +71,7 @@ async function recordedWork(client: BrokerClient, parent: string, name: string):
   return { ...command, task, variables: [...named, ...Object.keys(templates)], hasStdin };
 }
 
-/** By the words that a message has for them. */
+/** Returns the step's facts, keyed by the words that name them in a message. */
 function factsOf(work: StepWork): Map<string, unknown> {
   const { task, argv = [] } = work;
   const isCommand = isCommandTask(task);
@@ -82,7 +87,7 @@ function factsOf(work: StepWork): Map<string, unknown> {
   return isCommand ? facts.set('--env', work.variables?.toSorted()).set('--stdin', work.hasStdin) : facts;
 }
 
-/** A long text is cut around its first difference from the other. */
+/** Shortens a long text to the section around its first difference from `other`. */
 function excerpt(text: string, other: string): string {
   if (text.length <= SHOWN_CHARS) return text;
   let same = 0;

@@ -7,14 +7,14 @@ import { shortId } from '../jobs/job-ids.js';
 import { stepName } from '../jobs/job-names.js';
 import { readStepViews } from './steps.js';
 
-/** A longer list keeps this many at each end. */
+/** A shortened list keeps this many names at each end. */
 const KEPT_NAMES = 5;
 const KEPT_WARNINGS = 2;
 
 /** The steps that the next attempt of a job will not run. Those inside such a step are left out. */
 export interface SkippedSteps {
   readonly done: readonly string[];
-  /** The script had gone past their failures before it was interrupted. */
+  /** The failed steps that the script had gone past before it was interrupted. */
   readonly failed: readonly string[];
 }
 
@@ -35,7 +35,7 @@ export function hasSucceeded({ state, failure }: JobView): boolean {
   return state === 'completed' && failure === undefined;
 }
 
-/** It continues a sentence whose subject is the job. Undefined if no step is skipped. */
+/** Describes the skipped steps, to continue a sentence whose subject is the job. Undefined if no step is skipped. */
 export function skippedStepsText(id: string, { done, failed }: SkippedSteps): string | undefined {
   const parts = [
     done.length > 0 && `skips ${count(done.length, 'finished step')} without checking any files: ${listed(done)}`,
@@ -54,7 +54,7 @@ export function afreshAdvice(id: string): string {
   return `to run all steps afresh: reelhost rerun ${shortId({ id })}`;
 }
 
-/** Undefined unless this step was replayed after an earlier step had run again. */
+/** Returns a warning if this step was replayed after an earlier step had run again. */
 export function staleWarning({
   id,
   root = id,
@@ -67,7 +67,7 @@ export function staleWarning({
   return `warning: step ${name} is replayed, but step ${quoted(stepName(earlier))} before it has run again; ${advice}`;
 }
 
-/** Undefined unless a job is done although a request for this step was refused. */
+/** Returns a warning if a job is done although a request for this step was refused. */
 function refusalWarning({ id, root = id, step_path: path = [], refused }: JobView): string | undefined {
   if (refused === undefined) return undefined;
   const name = quoted(stepName(path));
@@ -82,7 +82,7 @@ export async function readStaleWarnings(client: Broker, id: string, isWhole = fa
   return staleWarnings(id, await readStepViews(client, id), isWhole);
 }
 
-/** The same for steps that are already read. */
+/** Like {@link readStaleWarnings}, for steps that have already been read. */
 export function staleWarnings(id: string, steps: readonly JobView[], isWhole = false): string[] {
   const warnings = steps.flatMap((step) => refusalWarning(step) ?? staleWarning(step) ?? []);
   const rest = (left: number): string =>

@@ -1,4 +1,7 @@
-/** What `submit --step` and `run --step` share. Outside a job a step is an ordinary job that the command waits for. */
+/**
+ * Requests steps and reports their errors, for `submit --step` and `run --step`. Outside a job, a step is an ordinary
+ * job that the command waits for.
+ */
 
 import { createHash, randomBytes } from 'node:crypto';
 import { fullDiskCode, isInterruptedStep } from '@reelhost/protocol/internal';
@@ -15,13 +18,16 @@ import { afreshAdvice, staleWarning } from './step-replays.js';
 
 export interface Step {
   readonly name: string;
-  /** Undefined outside a job. */
+  /** The id of the enclosing job. Undefined outside a job. */
   readonly parent: string | undefined;
 }
 
 const TIMEOUT_EXIT_CODE = 124;
 
-/** What follows the broker's message, by the reason of `step_rejected`. Its other messages say what to do. */
+/**
+ * The advice to append to the broker's message, by the reason of `step_rejected`. The messages for other reasons
+ * already say what to do.
+ */
 const ADVICE: Readonly<Record<string, string>> = {
   changed: 'restore them or rename the step',
   parent: 'let the script wait for its steps, or unset REELHOST_JOB_ID for an independent job',
@@ -31,7 +37,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 
 /** The advice for a step that cannot be replayed. `rerun` takes only the outermost job. */
 export async function startAfresh(client: BrokerClient, parent: string): Promise<string> {
-  // Without an answer the parent will do: its rerun is refused with the right id.
+  // Without a reply, name the parent. If the parent is itself a step, `rerun` refuses it and prints the right id.
   const answer = await inspect(client, 'job', { id: parent }).catch(() => undefined);
   return afreshAdvice(answer?.data.root ?? parent);
 }
@@ -45,8 +51,8 @@ export async function warnIfStale(client: BrokerClient, jobId: string): Promise<
 }
 
 /**
- * The exit code for the replay of a step that its script had stopped. Such a step has no code of its own, and the script
- * most often got this one, from `timeout`. Undefined for any other error.
+ * Returns the exit code for replaying a step that its script had stopped, or undefined for any other error. Such a step
+ * has no exit code of its own, so it gets that of `timeout`, which is what the script most often saw.
  */
 export function stoppedStepCode(error: OutcomeError): number | undefined {
   return isInterruptedStep(error) ? TIMEOUT_EXIT_CODE : undefined;
@@ -57,14 +63,18 @@ export function stepOf({ step }: { readonly step?: string | undefined }): Step |
   return step === undefined ? undefined : { name: step, parent: enclosingJob() };
 }
 
-/** Waits through a restart of the broker, but starts no host: a job cannot outlive its own. @throws CommandError */
+/**
+ * Connects to the enclosing job's host. It waits through a restart of the broker, but starts no host, because a job
+ * cannot outlive its host.
+ * @throws CommandError
+ */
 export function openJobHost(options: PathOptions): Promise<BrokerClient> {
   return awaitHost({ ...withJobHost(options), wait: true }, 'run');
 }
 
 /**
- * The options of `enqueue`. `work` is whatever decides the result besides task and arguments. It must be the same in
- * each attempt of the parent, so it holds neither the inherited environment nor an id.
+ * Returns the step's options for `enqueue`. `work` is whatever decides the result besides the task and the arguments.
+ * It must be the same in each attempt of the parent, so it holds neither the inherited environment nor an id.
  */
 export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'parent' | 'step' | 'fingerprint'> {
   const { name, parent } = step;
@@ -74,8 +84,9 @@ export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'pare
 }
 
 /**
- * Tells the broker that a script does not get a step's output, because a script that ignores this command's exit code
- * must not be done. A step that has not become a job gets an id that no job has. The broker takes note, and then refuses.
+ * Reports to the broker that a script did not get a step's output, so that the script cannot succeed by ignoring this
+ * command's exit code. A step that has not become a job is reported under an unused id, for which the broker records
+ * the report and then returns an error.
  */
 export async function reportUndelivered(
   client: BrokerClient,
@@ -108,7 +119,7 @@ function isStorageFault(error: unknown): boolean {
   return fullDiskCode(error) !== undefined;
 }
 
-/** Turns the broker's refusal of a step into the end of a command; any other error stays as it is. */
+/** Converts the broker's refusal of a step to a `CommandError` with advice. Any other error is returned unchanged. */
 export async function asStepError(
   client: BrokerClient,
   step: Step | undefined,

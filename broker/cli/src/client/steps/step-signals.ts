@@ -1,13 +1,17 @@
 /**
- * A signal ends the step of a job before it ends this process, as it would end the bare command. Otherwise the step
- * could succeed with files that its script's trap has removed, or overwrite what the script's next command has written.
+ * Makes SIGINT and SIGTERM cancel a step before they end this process, as they would end the bare command. Otherwise
+ * the step could succeed with files that its script's trap has removed, or overwrite what the script's next command has
+ * written.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient } from '@reelhost/sdk';
 
-/** For the broker's reply to a cancel, because the broker may be away. Half of a stopping script's 2 s. */
+/** The wait for the reply to a cancel, since the broker may be unavailable. It is half of a stopping script's 2 s. */
 const STOP_WITHIN_MS = 1_000;
-/** For a cancelled step's program. The script's trap runs only afterwards, and may have just 2 s in all. */
+/**
+ * The wait for a cancelled step's program to exit. The script's trap runs only afterwards, and may have just 2 s in
+ * all.
+ */
 const EXIT_WITHIN_MS = 250;
 
 export class StepSignals {
@@ -36,7 +40,7 @@ export class StepSignals {
   };
 
   async #stop(signal: NodeJS.Signals): Promise<void> {
-    // The broker refuses for a step that has ended, and may be away.
+    // Ignore errors, because the broker refuses to cancel a step that has ended, and may be unavailable.
     const cancelled = this.client.cancel(this.#jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined);
     await Promise.race([cancelled, wait(STOP_WITHIN_MS)]);
     this.#stopListening();

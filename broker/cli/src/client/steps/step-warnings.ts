@@ -1,4 +1,7 @@
-/** What somebody who waits for a job must hear about it and its steps. A script may hide its own standard error. */
+/**
+ * Collects the warnings about a job and its steps for the user who waits for the job, because a script may hide its own
+ * standard error.
+ */
 import { outputDirOf, readJobWarnings, stateDirOf } from '@reelhost/daemon/internal';
 import { MAX_WATCHED_JOBS } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
@@ -19,7 +22,10 @@ const ANSWER_WITHIN_MS = 5_000;
 
 type Label = readonly [id: string, label: string];
 
-/** For jobs that have ended. It never fails, and leaves out a job for which the broker gives no answer. */
+/**
+ * Reads the warnings of jobs that have ended. It never fails, and leaves out a job for which the broker gives no
+ * answer.
+ */
 export async function readStepWarnings(client: BrokerClient, ids: readonly string[]): Promise<string[]> {
   const ask = async <T>(question: () => Promise<T>): Promise<T | undefined> => {
     if (!client.isConnected) return undefined;
@@ -47,14 +53,14 @@ export function executorWarnings(
   ).map((line) => plain(line));
 }
 
-/** A few questions spare a large batch one for each of its jobs. */
+/** Returns the ids of the jobs that have steps. Querying in bulk saves a large batch one query per job. */
 async function withSteps(client: BrokerClient, ids: readonly string[]): Promise<readonly string[]> {
   const found: string[] = [];
   try {
     for (let at = 0; at < ids.length; at += MAX_WATCHED_JOBS)
       found.push(...(await inspect(client, 'with_steps', { jobIds: ids.slice(at, at + MAX_WATCHED_JOBS) })).data);
   } catch (error) {
-    // A broker before 0.7.0 does not know the question, so any job may have steps.
+    // A broker before 0.7.0 does not support this query, so any job may have steps.
     if (codeOf(error) === 'invalid_inspect') return ids;
     throw error;
   }
@@ -80,8 +86,9 @@ async function replayWarnings(client: BrokerClient, id: string, steps: readonly 
 }
 
 /**
- * The steps that had failed or were cut short before the last attempt of their script, which has not asked for them again.
- * `make` does that when it finds half of a target. A failure that the script had gone past is left out.
+ * Lists the steps that failed or were interrupted before their script's last attempt, and that this attempt did not
+ * request again. That happens when `make` finds a half-written target. A failure that the script had gone past is left
+ * out.
  */
 function abandonedSteps(job: JobView, steps: readonly JobView[]): JobView[] {
   const byPath = new Map([job, ...steps].map((each) => [JSON.stringify(each.step_path ?? []), each]));

@@ -1,4 +1,6 @@
-/** The steps of a job. Each is a job for the broker, but lists show only the job that they belong to. */
+/**
+ * Reads and describes the steps of a job. The broker treats each step as a job, but lists show only the outermost job.
+ */
 import type { JobView } from '@reelhost/protocol/internal';
 import { type Broker, codeOf, inspect, inspectPages } from '../connect/connection.js';
 import { entryOf, type JobEntry } from '../jobs/history.js';
@@ -17,13 +19,13 @@ export async function readSteps(client: Broker, { id, root = id, stepPath = [] }
   return withCommandTitles(client, nested).map((step) => entryOf([step]));
 }
 
-/** The same for an outermost job, as the broker shows them. */
+/** Reads all steps of an outermost job, in the broker's own format. */
 export async function readStepViews(client: Broker, root: string): Promise<JobView[]> {
   const all: JobView[] = [];
   try {
     for await (const page of inspectPages(client, 'steps', { id: root, limit: PAGE })) all.push(...page);
   } catch (error) {
-    // A broker before 0.5.0 has no steps, and any may have just forgotten the job.
+    // A broker before 0.5.0 has no steps, and any broker may have just removed the job.
     if (!['invalid_inspect', 'not_found', 'job_expired'].includes(codeOf(error) ?? '')) throw error;
   }
   return all;
