@@ -172,7 +172,10 @@ export function concatList(plan: ChunkPlan, encoded: readonly EncodedChunk[]): s
   return entries.join('');
 }
 
-/** Writes the output. Subtitles, copied audio, attachments, chapters and tags come from the input, as in one pass. */
+/**
+ * Writes the output. Subtitles, copied audio, attachments, chapters and tags come from the input, as in one pass. The
+ * video is copied from the chunks, so it gets no `encoder` tag.
+ */
 export function joinArgv(plan: ChunkPlan, { input, list, audio, output }: JoinFiles): string[] {
   const { tracks, muxerOptions } = plan;
   const encodedAudio = tracks.filter(({ from }) => from === 'audio');

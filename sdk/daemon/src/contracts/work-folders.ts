@@ -14,7 +14,10 @@ import { hasProcessEnded, processMark } from '../platform/processes.js';
 const WORK = 'work';
 /** An older temporary file was left by a crash. */
 const WRITE_WITHIN_MS = 60_000;
-/** How long a folder is remembered whose parent is missing, because its disk may be mounted again. */
+/**
+ * How long a folder is remembered whose parent is missing, because its disk may be mounted again. A folder that lay
+ * directly in a mount point still has a parent after the unmount, so it is forgotten and stays on its disk.
+ */
 const ABSENT_DISK_MS = 7 * 86_400_000;
 
 /** Where a local run works until its outputs are complete: a hidden folder beside them. */

@@ -1,4 +1,8 @@
-/** Three demuxers of ffmpeg 5.1 report EIO for a file that is merely cut. Only the file itself tells that from a disk error. */
+/**
+ * Three demuxers of ffmpeg 5.1 report EIO for a file that is merely cut. Only the file itself tells that from a disk error.
+ * A cut WavPack file gives EIO too, and is not recognised. Neither is a cut file under another extension, in a concat list
+ * or in a filter. Those jobs need `--allow-damaged`.
+ */
 import { spawn } from 'node:child_process';
 import { extname } from 'node:path';
 import { systemPath } from '@reelhost/daemon/internal';
