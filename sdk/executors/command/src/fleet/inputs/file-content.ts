@@ -5,7 +5,10 @@ import { inputChanged, readError } from '../../files/input-scan.js';
 import { CHUNK_BYTES, type PackedFile, versionOf } from './pack-content.js';
 
 export interface SingleFile extends PackedFile {
-  /** Its first and last bytes, by which a file that has only grown differs from a longer version. */
+  /**
+   * Its first and last bytes, by which a file that has only grown differs from a longer version. If a file grows before
+   * its upload, a change between these bytes is not found.
+   */
   readonly edges: Buffer;
 }
 
