@@ -1,6 +1,6 @@
 /**
- * `reelhost argv check` shows an engine developer whether an argv is allowed in a session directory, which rule refuses
- * it, and which words would run. It runs nothing and changes nothing.
+ * Implements `reelhost argv check`, which shows an engine developer whether an argv is allowed in a session directory,
+ * which rule refuses it, and which words would run. It does not run the argv, and changes no file.
  */
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -83,7 +83,7 @@ function parse(words: readonly string[]): Options | string {
   return { session, version: ffmpegVersion, tool, format: jsonl ? 'jsonl' : json ? 'json' : 'text', argv };
 }
 
-/** The version of the ffmpeg that an executor would use; "unknown" without one. */
+/** Returns the version of the ffmpeg that an executor would use, or "unknown" if none is usable. */
 async function installedVersion(): Promise<string> {
   try {
     const programs = await findPrograms({ variables: process.env, nextMarker: () => 'argv-check' });
@@ -144,7 +144,7 @@ async function checkLines(options: Options, version: string, streams: ArgvCheckS
   return 0;
 }
 
-/** The answer to one line. A line that is no question gets one too, so that answers stay in step with lines. */
+/** Checks one line of `--jsonl` input. A malformed line gets an answer too, so that answers stay in step with lines. */
 async function checkLine(line: string, number: number, options: Options, version: string): Promise<object> {
   const bad = (id: unknown, message: string): object => ({
     id: id ?? null,

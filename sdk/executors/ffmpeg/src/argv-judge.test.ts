@@ -15,12 +15,12 @@ beforeAll(() => {
 afterAll(() => rmSync(session, { recursive: true }));
 
 const order = (argv: readonly string[]) => ({ tool: 'ffmpeg' as const, argv, session, version: '7.1' });
-/** Each list is short to name and long to judge: a million files are looked at. */
+/** Each list is short to name and slow to validate, because a million files are checked. */
 const slow = () =>
   order([...Array.from({ length: LISTS }, () => ['-f', 'concat', '-i', 'list.txt']).flat(), 'out.mp4']);
 
-describe('the thread that judges argvs', () => {
-  it('answers as the validator does, and gives back the words to run', async () => {
+describe('the thread that validates argvs', () => {
+  it('gives the same verdict as the validator, and returns the words to run', async () => {
     const verdict = await judgeArgv(order(['-i', 'in.mp4', 'out.mp4']));
     expect(verdict.verdict === 'allow' && verdict.rebuild({ progress: true })).toContain('-progress');
     expect(await judgeArgv(order(['-i', '/etc/passwd', 'out.mp4']))).toMatchObject({ rule: 'path.absolute' });
@@ -30,7 +30,7 @@ describe('the thread that judges argvs', () => {
     expect(await judgeArgv(order(['-i', 'in.mp4', name]))).toMatchObject({ rule: 'output.is-input', index: 2 });
   });
 
-  it('refuses an argv that takes too long, and this process goes on meanwhile', async () => {
+  it('refuses an argv that takes too long, without blocking this process', async () => {
     let turns = 0;
     const counter = setInterval(() => turns++, 5);
     const verdict = await judgeArgv(slow(), undefined, 300);
@@ -50,11 +50,11 @@ describe('the thread that judges argvs', () => {
     expect(await Promise.all(verdicts)).toMatchObject([{ verdict: 'allow' }, { rule: 'argv.time' }]);
   });
 
-  it('ends at once when the op is cancelled, and lets no other op wait', async () => {
+  it('ends at once when the op is cancelled, and delays no other op', async () => {
     const cancel = new AbortController();
-    const judged = judgeArgv(slow(), cancel.signal);
+    const validated = judgeArgv(slow(), cancel.signal);
     expect(await judgeArgv(order(['-i', 'in.mp4', 'out.mp4']))).toMatchObject({ verdict: 'allow' });
     cancel.abort();
-    await expect(judged).rejects.toMatchObject({ code: 'cancelled' });
+    await expect(validated).rejects.toMatchObject({ code: 'cancelled' });
   });
 });

@@ -1,10 +1,10 @@
 /**
  * Runs the argv validator on a thread of its own, with a deadline and a bound for memory. A remote engine chooses the
- * argv and the files it names, so judging them may take long; the executor's event loop, a cancel and a stop signal
+ * argv and the files it names, so validating them may take long; the executor's event loop, a cancel and a stop signal
  * must not wait for it.
  *
- * One idle thread is kept for a while. An op that finds it busy starts another one, so no session waits for a slow argv of
- * another session.
+ * One idle thread is kept for a while. An op that finds it busy starts another one, so no session waits for a slow argv
+ * of another session.
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -21,26 +21,27 @@ import type { LocalNames } from './local/local-names.js';
 import type { Pins } from './session-files.js';
 
 /**
- * Longest time one argv may take to judge; an ordinary one takes about a millisecond. Refused with rule `argv.time`.
- * A wait for a disk does not count.
+ * The time limit for validating one argv, which ordinarily takes about a millisecond. An argv that exceeds it is
+ * refused with the rule `argv.time`. Waiting for a disk does not count, up to `MAX_DISK_WAIT_MS`.
  */
 export const MAX_JUDGE_MS = 10_000;
-/** Most heap that judging one argv may need. Refused with rule `argv.memory`. */
+/** The heap limit for validating one argv. An argv that exceeds it is refused with the rule `argv.memory`. */
 export const MAX_JUDGE_MIB = 256;
 
 /**
- * An argv for one tool. `session` is the real path of the session's directory, or the names of a local run.
+ * A request to validate an argv. `session` is the real path of the session's directory, or the file names of a local
+ * job.
  */
 export type ArgvOrder = {
   tool: 'ffmpeg' | 'ffprobe';
   argv: readonly string[];
   session: string | LocalNames;
   version: string;
-  /** Ignored for a session's directory. */
+  /** Ignored if `session` is a directory. */
   local?: LocalMode;
   pins?: Pins;
 };
-/** What the thread answers: functions cannot be sent. */
+/** The thread's reply. It lacks `rebuild`, because a function cannot be sent between threads. */
 export type ArgvAnswer = Omit<ArgvAllowance, 'rebuild'> | Denial;
 
 /** An unused thread ends after this time, to free its heap. */
@@ -48,13 +49,13 @@ const IDLE_THREAD_MS = 60_000;
 const TICK_MS = 100;
 const VALIDATOR = keepSource(() => readFileSync(builtFile('./bundle-argv-thread.cjs', import.meta.url)));
 
-/** The thread writes its id in the operating system to `systemId`. */
+/** A validator thread. It writes its operating system's thread id to `systemId`. */
 type Thread = Worker & { readonly systemId: Int32Array };
 
 let idle: Thread | undefined;
 let idleTimer: NodeJS.Timeout | undefined;
 
-/** Judges an argv as `checkArgv` does. @throws TaskError the reason of `signal` when it is aborted. */
+/** Validates an argv with `checkArgv` on a thread. @throws TaskError the reason of `signal` when it is aborted */
 export async function judgeArgv(
   order: ArgvOrder,
   signal: AbortSignal = new AbortController().signal,
@@ -84,8 +85,9 @@ export async function judgeArgv(
 }
 
 /**
- * Counts ticks instead of reading a clock. So a flush that blocks this event loop, while the answer may be waiting, costs
- * one tick. A tick at which the thread itself sleeps costs nothing: the validator is synchronous, so it waits for a disk.
+ * Starts the time limit of one validation. It counts timer ticks instead of reading a clock, so a flush that blocks
+ * this event loop costs only one tick. Ticks at which the thread sleeps are free, up to `MAX_DISK_WAIT_MS`, because the
+ * validator is synchronous and so must be waiting for a disk.
  */
 function startDeadline({ systemId }: Thread, maxMs: number): { deadline: AbortSignal; timer: NodeJS.Timeout } {
   const controller = new AbortController();
@@ -99,7 +101,9 @@ function startDeadline({ systemId }: Thread, maxMs: number): { deadline: AbortSi
   return { deadline: controller.signal, timer };
 }
 
-/** By this phrase an engine tells a bad upload from a fault of the platform. */
+/**
+ * Prefixes a refusal of a file's content with the phrase by which an engine tells a bad upload from a platform fault.
+ */
 function forEngine(refusal: Denial, { session }: ArgvOrder): Denial {
   if (typeof session !== 'string' || !/^(?:content|list)\./.test(refusal.rule)) return refusal;
   return { ...refusal, message: `content ${ENGINE_PHRASES.refusedContent}: ${refusal.message}` };
@@ -117,7 +121,7 @@ function startThread(): Thread {
     workerData: systemId,
     resourceLimits: { maxOldGenerationSizeMb: MAX_JUDGE_MIB, maxYoungGenerationSizeMb: 16 },
   });
-  // A thread that fails while it is idle or being ended has nobody to tell.
+  // Ignore the errors of a thread that is idle or being terminated, because no caller waits for it.
   thread.on('error', () => undefined);
   thread.on('exit', () => {
     if (idle === thread) idle = undefined;

@@ -1,4 +1,4 @@
-/** The thread of argv-judge.ts: one question at a time, one answer to each. */
+/** Runs the validator on the thread that argv-judge.ts starts, and answers one request at a time. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { ownThreadId } from '@reelhost/daemon/internal';
 import type { ArgvAnswer, ArgvOrder } from './argv-judge.js';
@@ -23,7 +23,8 @@ parentPort?.on('message', ({ tool, argv, session, version, local, pins }: ArgvOr
     pinned,
     local: typeof session === 'string' ? undefined : local,
   });
-  // The validator also checks the neighbours of some outputs, and a broken one must not fail the command.
+  // Throw a disk error only after a refusal, because the validator also checks the neighbours of some outputs, and an
+  // unreadable neighbour must not fail the command.
   if (verdict.verdict === 'deny' && diskError !== undefined) throw diskError;
   let answer: ArgvAnswer = verdict;
   if (verdict.verdict === 'allow') {

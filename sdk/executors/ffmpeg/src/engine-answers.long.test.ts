@@ -114,7 +114,7 @@ it.each([
   expect(Buffer.byteLength(JSON.stringify(stderrTail))).toBeLessThanOrEqual(2 ** 21);
 });
 
-it('a build whose aselect passes all audio is found out, and cuts no audio for a gateway', async () => {
+it('a build whose aselect passes all audio is detected, and cuts no audio for a gateway', async () => {
   expect(kit.services.capabilities).toMatchObject({ brokenFilters: [], filters: expect.arrayContaining(['aselect']) });
   const variables = await fakeBuild(`exec "${kit.services.programs.ffmpeg}" "\${@/aselect=*/aselect=1}"`);
   const broken = await openMediaKit(variables, 'off');

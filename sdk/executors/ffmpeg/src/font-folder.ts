@@ -1,4 +1,4 @@
-/** The folder of the bundled fonts. It is missing for some seconds while npm installs another release. */
+/** Locates the folder of the bundled fonts, which is missing for some seconds while npm installs another release. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

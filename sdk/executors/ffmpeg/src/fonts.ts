@@ -1,5 +1,5 @@
 /**
- * The bundled fonts: drawtext and subtitles work without any font of the system.
+ * Sets up the bundled fonts, so that drawtext and subtitles work without any font of the system.
  *
  * Each program gets a fontconfig configuration that names only this folder, and an empty home. The folder and its
  * licence are part of the package. Raise the version whenever a font is added, removed or replaced.
@@ -8,13 +8,13 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FONT_FOLDER } from './font-folder.js';
 
-/** Compared by its numbers with `requires.fontsetVersion`. */
+/** The version of the bundled fonts, which is compared numerically with a job's `requires.fontsetVersion`. */
 export const FONTSET_VERSION = '1.1.0';
 
 /** The filters that use the fonts. An ffmpeg that lacks one announces no font set. */
 export const TEXT_FILTERS: readonly string[] = ['drawtext', 'subtitles'];
 
-/** What children need to know. Paths are absolute. */
+/** The fonts and their configuration, as child processes need them. Paths are absolute. */
 export interface FontSet {
   version: string;
   /** The folder with the font files, read only. */
@@ -33,7 +33,10 @@ export async function openFontSet(scratch: string): Promise<FontSet> {
   return { version: FONTSET_VERSION, folder: FONT_FOLDER, fontconfigFile, home };
 }
 
-/** The cache is the home folder itself: the sandbox lets fontconfig create no folder, and it would log an error. */
+/**
+ * Returns the text of fonts.conf. The font cache is the home folder itself, because the sandbox lets fontconfig create
+ * no folder, and fontconfig would log an error.
+ */
 function fontconfig(folder: string): string {
   const alias = (name: string, font: string): string =>
     `  <alias><family>${name}</family><prefer><family>${font}</family></prefer></alias>\n`;

@@ -1,4 +1,4 @@
-/** What `reelhost doctor` says about GPU encoders: which work, and whether the sandbox is why one does not. */
+/** Checks for `reelhost doctor` which GPU encoders work, and whether the sandbox is why the others fail. */
 import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { passedVariables } from '@reelhost/daemon/internal';
 import { GPU_KINDS, type GpuSettings, gpuKindOf } from './core/gpu.js';
@@ -8,10 +8,13 @@ import { gpuDevices } from './probe/gpu-devices.js';
 import { blockedAdvice, blockedText, diagnoseEncoder, type EncoderState } from './probe/gpu-diagnosis.js';
 import type { Toolchain } from './toolchain.js';
 
-/** `unchecked`: it works only as `run --unchecked` starts it. */
+/** The state of one encoder. `unchecked` means that it works only as `run --unchecked` starts it. */
 type Finding = EncoderState | { kind: 'unchecked'; reason: string };
 
-/** A GPU is optional, so only one that works elsewhere is a warning. A trial gets what `run` passes from this shell. */
+/**
+ * Tries the GPU encoders with the variables that `run` would pass from this shell. A GPU is optional, so a failure is a
+ * warning only if the encoder works without the sandbox or with `--unchecked`.
+ */
 export async function checkGpu(
   toolchain: Toolchain,
   gpu: GpuSettings,
@@ -63,7 +66,7 @@ async function examine(question: CapabilityQuestion, encoder: string): Promise<F
   return answer?.kind === 'printed' ? { kind: 'unchecked', reason: state.reason } : state;
 }
 
-/** For each reason, the encoders that fail with it. */
+/** Groups the encoders in the state `kind` by the reason of their failure. */
 function byReason(states: ReadonlyMap<string, Finding>, kind: 'blocked' | 'broken' | 'unchecked'): Map<string, string> {
   const groups = new Map<string, string>();
   for (const [encoder, state] of states) {

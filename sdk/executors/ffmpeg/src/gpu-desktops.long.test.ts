@@ -163,7 +163,7 @@ describe.runIf(canSimulate)('a driver that needs a variable', () => {
     variables: { [name]: value },
   });
 
-  it('gets its name in the trial after a failed job, so it is not blamed', async () => {
+  it('gets that variable in the trial after a failed job, so it is not blamed', async () => {
     const script = [encodeWith('h264_vaapi').replace('-c:v', '-map 0:a -c:v'), encodeWith('h264_vaapi')];
     const output = await onDesktop(needing('LIBVA_DRIVER_NAME', 'radeonsi'), 'bubblewrap', script.join('\n'));
     expect(output).toMatch(/^exit [1-9].*^exit 0$/ms);

@@ -1,6 +1,6 @@
 /**
- * What `reelhost doctor` says about this executor: the ffmpeg it would run and the sandbox it would choose, by the same
- * search and the same self-test. Works in a private temporary folder that is removed, and changes nothing else.
+ * Checks for `reelhost doctor` which ffmpeg this executor would run and which sandbox it would choose, with the
+ * executor's own search and self-test. The checks use a private temporary folder, which they remove.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -64,7 +64,7 @@ export async function checkHost(variables: Variables, args: readonly string[] = 
   }
 }
 
-/** The check of the configuration reports bad arguments. */
+/** Parses the executor's arguments. Returns undefined for bad ones, because the configuration check reports those. */
 function optionsOf(args: readonly string[], variables: Variables): OptionValues<typeof OPTIONS> | undefined {
   try {
     const options = readOptions({ ...SESSION_OPTIONS, ...OPTIONS }, args, variables);
@@ -75,7 +75,7 @@ function optionsOf(args: readonly string[], variables: Variables): OptionValues<
   return undefined;
 }
 
-/** A relative path depends on the folder in which the executor starts, which is not known here. */
+/** Drops a relative path, because it depends on the folder in which the executor starts, which is not known here. */
 function locatable(program: string | undefined): string | undefined {
   return program?.includes('/') && !isAbsolute(program) ? undefined : program;
 }
@@ -104,7 +104,10 @@ function sandboxCheck(report: SandboxReport, mode: string): CheckResult {
   return pass('sandbox', `${name}, network closed${why}`);
 }
 
-/** 9P makes a new inode for each look-up, and Landlock's rules hold inodes. The self-test runs on the Linux disk. */
+/**
+ * Warns of Landlock under WSL. Windows drives use 9P, which makes a new inode for each lookup, while Landlock's rules
+ * refer to inodes. The self-test misses this, because it runs on the Linux disk.
+ */
 function windowsDriveChecks({ name }: SandboxReport): CheckResult[] {
   if (name !== 'landlock' || !isWsl()) return [];
   return [
@@ -112,7 +115,7 @@ function windowsDriveChecks({ name }: SandboxReport): CheckResult[] {
   ];
 }
 
-/** The choice. `notTaken` has a sentence for each mechanism that comes before it and did not pass. */
+/** The chosen sandbox. `notTaken` says why each preferred mechanism was not chosen. */
 export interface SandboxReport {
   name: SandboxName;
   network: Sandbox['network'];
@@ -125,8 +128,8 @@ export interface SandboxReport {
 }
 
 /**
- * Takes a second or two: ffmpeg is started several times. @throws ProgramsMissing when there is no ffmpeg to try it
- * with.
+ * Reports which sandbox the executor would choose. This takes a second or two, because it starts ffmpeg several times.
+ * @throws ProgramsMissing if there is no usable ffmpeg
  */
 export function reportSandbox(variables: Variables): Promise<SandboxReport> {
   return withToolchain({ variables }, async (toolchain) => reportOf(toolchain));

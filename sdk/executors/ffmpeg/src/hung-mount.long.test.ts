@@ -43,7 +43,7 @@ test.runIf(requires('faulty-disk', 'system-ffmpeg'))(
 
     disk.freeze();
     scope.defer('hang', async () => disk.thaw());
-    const patient = await submit(`-i ${nas}/in.mp4 -c copy ${nas}/late.mp4`);
+    const waitingJob = await submit(`-i ${nas}/in.mp4 -c copy ${nas}/late.mp4`);
     const stuck = await Promise.all([
       submit('-i link.mp4 a.mp4'),
       submit(`-i in.mp4 ${nas}/new/a.mp4`),
@@ -63,7 +63,7 @@ test.runIf(requires('faulty-disk', 'system-ffmpeg'))(
     expect(ends.map(({ stopped }) => stopped)).not.toContain(false);
 
     disk.thaw();
-    expect((await patient.outcome).state).toBe('completed');
+    expect((await waitingJob.outcome).state).toBe('completed');
     expect(readdirSync(nas).sort()).toEqual(['in.mp4', 'late.mp4']);
     expect(statSync(`${nas}/late.mp4`).size).toBe(statSync(`${nas}/in.mp4`).size);
   },

@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, shareOf } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { MOST } from './core/argv/demand.js';
+import { LIMITS } from './core/argv/demand.js';
 import { type MediaKit, type MediaSession, openMediaKit } from './media-session.test-kit.js';
 import { noSandbox } from './sandbox/sandbox.js';
 import { MAIN_SANDBOXES, makeSandbox, selectionParts } from './sandbox/sandbox.test-kit.js';
@@ -52,7 +52,7 @@ for (const [turn, [build, ffmpeg, hasBuild]] of BUILDS.entries()) {
       });
 
       it('mixes the most inputs', async () => {
-        const count = MOST['demand.inputs'];
+        const count = LIMITS['demand.inputs'];
         const inputs = times(count, () => ['-protocol_whitelist', 'file', '-i', 'in.wav']).flat();
         const mix = `amix=inputs=${count}:normalize=0,volume=0.25`;
         expect(await levels([...inputs, '-filter_complex', mix])).toEqual(Array(SAMPLES).fill(25 * count));

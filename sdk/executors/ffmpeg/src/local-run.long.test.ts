@@ -142,7 +142,7 @@ it('a watched film is not read when its folder has become a link to one of the s
   expect(readdirSync(films)).not.toContain('stolen.mov');
 });
 
-it('an order that others can write, or that belongs to another user, is none', async () => {
+it('an order that others can write, or that belongs to another user, is refused', async () => {
   const argv = ['-i', 'in.mov', 'stolen.mov'];
   expect(await codeOf(run(argv, (file) => chmodSync(file, 0o666)))).toBe('not_local');
   // Only root can give a file away.

@@ -1,13 +1,13 @@
 /**
- * Runs an ffmpeg command that the person at this computer typed, on that person's own files.
+ * Runs an ffmpeg command that a local user typed, on that user's own files.
  *
- * Only here may a command name files outside a session. What allows it is the order: a file that this user alone can
- * write (@reelhost/daemon/local-run). The arguments of the job are never read, because whoever may use the broker's
- * socket can choose them. Ops of sessions do not pass here, and this file is not in their table.
+ * Only this task may name files outside a session. Its authority is the order, a file that only this user can write
+ * (@reelhost/daemon/local-run). The job's arguments are never read, because any client of the broker can choose them.
+ * The ops of sessions cannot reach this code.
  *
  * Order of events: order → its disks answer (job-disks.ts) → safe names → validator → hidden folder beside the output →
- * ffmpeg, with the inputs shown read-only → each output gets its final name (job-outputs.ts) → the folder is removed.
- * A job that was interrupted begins again, unless its outputs were complete.
+ * ffmpeg, with the inputs exposed read-only → each output gets its final name (job-outputs.ts) → the folder is removed.
+ * An interrupted job starts again, unless its outputs were complete.
  */
 
 import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
@@ -66,7 +66,11 @@ import type { ShownFile } from './sandbox/sandbox.js';
 
 const turns = new JobTurns();
 
-/** @returns outputs with their size, notices, and the end of the log @throws TaskError not_local, argv_not_allowed, ffmpeg_failed … */
+/**
+ * Runs the order of a local job.
+ * @returns the outputs with their sizes, notices, and the end of the log
+ * @throws TaskError not_local, argv_not_allowed, ffmpeg_failed and others
+ */
 export async function runLocally(context: LocalContext, services: MediaServices): Promise<JsonObject> {
   const stateDir = stateDirOf(context.terms);
   const order = stateDir === undefined ? null : readLocalOrder(stateDir, context.jobId);
@@ -90,12 +94,14 @@ function runJob(job: LocalJob): Promise<JsonObject> {
 async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   const { job, disks } = coordinator;
   const { order, stateDir, context, services } = job;
-  // One at a time: a sweep that is still removing this job's old folder would also remove the new one.
+  // Run one sweep at a time, because a sweep that is still removing this job's old folder would also remove the new
+  // one.
   await turns.run('sweep', () => sweepWorkFolders(stateDir));
   if (order.clears !== undefined && order.gateway !== undefined) {
     const { clears, gateway } = order;
     const { clearFleet } = await import('./chunked/fleet-run.js');
-    // A retry clears its own leftovers. One that starts now waits for its turn, or it would lose its new jobs.
+    // Clear only a job that has ended, because a retry clears its own leftovers. A retry that starts during the
+    // clearing waits for its turn, or it would lose its new jobs at the gateway.
     if (await coordinator.steps.hasEnded(clears)) await turns.run(clears, () => clearFleet(job, gateway, clears));
     return {};
   }
@@ -106,7 +112,7 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
     const isChanged = watchChanges();
     const { report, ...end } = await runAsTyped(job);
     if (end.exitCode !== 0) throw failure(end.exitCode, end.stderrTail);
-    // Only the validator knows the outputs of a command.
+    // Flush whole file systems, because without the validator the command's outputs are unknown.
     if (!onlyPrintsInformation(order.argv))
       await flushFileSystems(order.cwd, order.argv, undefined, runScript, isChanged);
     return { ...end, ...coordinator.withNotices(report), outputs: [] };
@@ -132,7 +138,10 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   }
 }
 
-/** `-version`, `-h encoder=libx264`: no media is opened. `-sources` and `-sinks` would open devices. */
+/**
+ * Whether the command opens no media, as `-version` and `-h encoder=libx264` do not. `-sources` and `-sinks` are
+ * excluded, because they open devices.
+ */
 function onlyPrintsInformation(argv: readonly string[]): boolean {
   const isLevel = (word: string | undefined): boolean => word === '-v' || word === '-loglevel';
   const words = argv.filter((word, at) => word !== '-hide_banner' && !isLevel(word) && !isLevel(argv[at - 1]));
@@ -140,7 +149,10 @@ function onlyPrintsInformation(argv: readonly string[]): boolean {
   return EXIT_OPTIONS.has(name ?? '');
 }
 
-/** With `< in.mp4`, ffmpeg can seek in /dev/stdin, and from release 6 on also in `-`. */
+/**
+ * Returns the argv with the redirected file in place of standard input where ffmpeg could seek in it. After `< in.mp4`
+ * it can seek in /dev/stdin, and from release 6 on also in `-`.
+ */
 function withStdinFile({ order: { argv, pipes }, services }: LocalJob): string[] {
   const [major = 6] = releaseOf(services.programs.version) ?? [];
   const seeks = (name: string): boolean => isStdin(name) && !name.startsWith('pipe:') && (name !== '-' || major >= 6);
@@ -157,14 +169,14 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const local = found === undefined && preset === undefined ? 'typed' : 'found';
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
-  // No argument names some of them, such as the log of a first pass.
+  // Add the disks of all outputs, because no argument names some outputs, such as the log of a first pass.
   disks.include(verdict.outputs.map((name) => realPath(names, name)));
   refuseReplacedInputs(guardedOutputs(verdict.model, names), verdict, names);
   const isDry = preset?.dryRun === true;
   if (found === undefined && !isDry) refuseTakenOutputs(verdict.model, names);
 
   requireOutFolder(order);
-  // Beside the main output, which then needs no copy.
+  // Put the work folder beside the main output, so that its delivery needs no copy.
   const [main] = [
     ...guardedOutputs(verdict.model, names),
     ...verdict.outputs.slice(-1).map((name) => realPath(names, name)),
@@ -173,11 +185,11 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
   const forget = await turns.run('sweep', async () => noteWorkFolder(stateDir, context.jobId, folder));
   try {
-    // An interrupted run of this job may have left it, and its note may be gone.
+    // An interrupted run of this job may have left the folder, and the note by which a sweep finds it may be gone.
     await removeTree(folder).catch(() => undefined);
     const shown = prepareFolder(folder, verdict, names, stateDir);
     const links = await placeInputs({ folder, verdict, names, shown }, services.sandbox, scratch);
-    // The log names the inputs as the user did.
+    // Strip the folder of the links from the log, so that it names the inputs as the user did.
     if (links !== undefined) renamed.typed.set(`${links}/`, '');
     checkInput();
     const command = { verdict, renamed, shown, links, run: runIn(folder, coordinator, links, shown) };
@@ -199,7 +211,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   }
 }
 
-/** On the fleet, in chunks or in one piece. The outputs are in the work folder afterwards. */
+/** Encodes on the fleet, in chunks or in one piece, and leaves the outputs in the work folder. */
 async function encode(coordinator: Coordinator, command: PreparedCommand, checkInput: () => void): Promise<PresetEnd> {
   const { job } = coordinator;
   const { gateway, preset } = job.order;
@@ -223,7 +235,10 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
   );
 }
 
-/** The bounds of a gateway's session do not hold for the person's own disk. What the host needs stays free. */
+/**
+ * Returns the context in which a local job's programs run. A session's size limits do not apply to the user's own disk,
+ * but the host's reserve stays free.
+ */
 function runIn(
   folder: string,
   { job: { order, stateDir, context, services }, disks, memoryWait }: Coordinator,
@@ -233,14 +248,14 @@ function runIn(
   const isSameDisk = statSync(folder).dev === statSync(stateDir).dev;
   const hostReserveBytes = isSameDisk ? context.terms.hostReserveBytes : 0;
   const endless = { maxOutputBytes: Number.POSITIVE_INFINITY, sessionQuotaBytes: Number.POSITIVE_INFINITY };
-  // The links to the inputs lie in the temporary folder too.
+  // Restore the links to the inputs as well, because they are in the temporary folder, which the system may clean.
   const prepare: MediaServices['prepare'] = async () => {
     const fault = await services.prepare?.();
     const isSameHome = links?.startsWith(`${services.environment['HOME']}/`) === true;
     if (fault === undefined && isSameHome && !existsSync(links)) linkFiles(links, shown);
     return fault;
   };
-  // A pipe cannot be replayed, and may carry an endless recording.
+  // A job with a pipe never restarts for memory, because a pipe cannot be replayed and may carry an endless recording.
   const crowd = order.pipes === undefined ? services.crowd : undefined;
   const competingJob = { jobId: context.jobId, restart: memoryWait };
   const own = { ...services, ...endless, prepare, crowd, competingJob };
@@ -254,7 +269,8 @@ function runIn(
     timeLimitMs: Number.POSITIVE_INFINITY,
     progress: context.progress,
     waitForDisks: () => disks.wait(),
-    // Another disk may hang at any moment, and its only bound is the number of files.
+    // On a disk other than the host's, check only the number of files, which is the only limit there, and do so in a
+    // child process, because that disk may hang at any moment.
     mayExceedBounds: async () => isSameDisk || (await disks.hasMoreEntries(folder, services.sessionMaxFiles)),
     services: own,
   };

@@ -1,6 +1,6 @@
 /**
- * The ffmpeg executor: finds ffmpeg, learns what it can do, chooses a sandbox, and serves media sessions with the ops
- * `ffmpeg` and `ffprobe`. While ffmpeg or its sandbox cannot start, the tasks are withdrawn.
+ * Starts the ffmpeg executor, which finds ffmpeg, learns what it can do, chooses a sandbox, and serves media sessions
+ * with the ops `ffmpeg` and `ffprobe`. While ffmpeg or its sandbox cannot start, the tasks are withdrawn.
  */
 
 import type { Logger } from '@reelhost/daemon';
@@ -22,7 +22,7 @@ import { hasSelfTestTimedOut, openToolchain, sandboxFix, sandboxReasons, type To
 import { programFault, startFault, type ToolchainListener, ToolchainWatch } from './toolchain-watch.js';
 import { isHostTaken } from './whole-host.js';
 
-/** The executor as session-ops serves it. */
+/** The definition of this executor, for `serveSessions`. */
 export const FFMPEG_EXECUTOR: SessionExecutor<MediaOwnServices, typeof OPTIONS> = {
   name: 'ffmpeg',
   about: 'Serves video.compile and video.analyze.extract sessions with the ffmpeg of this host.',
@@ -133,7 +133,7 @@ function attributesOf(toolchain: Toolchain, gpu: GpuSettings): JsonObject {
     fontsetVersion: TEXT_FILTERS.every((name) => filters.includes(name)) ? FONTSET_VERSION : '0',
     sandbox: sandbox.name,
     sandboxNetwork: sandbox.network,
-    // Otherwise the broker copies a session's pinned sources before each op.
+    // Without this attribute, the broker copies a session's pinned sources before each op.
     knowsPins: true,
     ...(reason !== '' && { sandboxMissing: { reason, fix: sandboxFix(toolchain) } }),
     ...(hasSelfTestTimedOut(toolchain) && { sandboxTimedOut: true }),
@@ -141,7 +141,7 @@ function attributesOf(toolchain: Toolchain, gpu: GpuSettings): JsonObject {
     filters,
     gpu: gpu.for,
     gpuEncoders: hardwareEncoders,
-    // A gateway learns of those that it may use.
+    // Announce to a gateway only the GPU encoders that its jobs may use.
     hardwareEncoders: gpu.for === 'all' ? hardwareEncoders : [],
   };
 }

@@ -101,7 +101,7 @@ describe('a transfer', () => {
     expect(await readdir(session.dir)).toEqual([]);
   });
 
-  it('sends no more than maxBytes and than the cap of the job, and asks nobody when there is more', async () => {
+  it('sends no more than maxBytes and than the cap of the job, and makes no request for a larger file', async () => {
     await write('a', TEN);
     const args = { path: 'a', putUrl: url('put'), contentType: 'a/b' };
     expect(await session.op('publish', { ...args, maxBytes: 10 })).toEqual({ bytes: 10, sha256: sha256(TEN) });
@@ -126,7 +126,7 @@ describe('the files of a session', () => {
     expect(await code(session.op('read', { path: 'ten', maxBytes: 9 }))).toBe('file_too_large');
   });
 
-  it('are told from folders, from links and from nothing', async () => {
+  it('are distinguished from folders, links and missing files', async () => {
     await mkdir(join(session.dir, 'folder'));
     await symlink('/etc/hostname', join(session.dir, 'link'));
     expect(await session.op('stat', { path: 'folder' })).toEqual({ exists: true, bytes: 0 });
@@ -148,7 +148,7 @@ describe('the files of a session', () => {
       expect(await code(session.op('stat', { path: wrong }))).toBe('invalid_path');
   });
 
-  it('are lost with their session, and every op says so', async () => {
+  it('are lost with their session, and every op reports that', async () => {
     await rm(session.dir, { recursive: true });
     for (const [op, args] of Object.entries({
       stage: { url: url('ten'), path: 'a', maxBytes: 10 },
@@ -174,7 +174,7 @@ describe('the files of a session', () => {
 });
 
 describe('a program', () => {
-  it('that ends before anybody looked has its quota all the same', async () => {
+  it('that ends before the first quota check is still held to its quota', async () => {
     const frames = '-f lavfi -i testsrc2=size=640x360:rate=25 -frames:v 10 f%02d.bmp';
     expect(await code(session.ffmpeg(frames, { services: { sessionQuotaBytes: 3 << 20 } }))).toBe('disk_full');
     expect(await readdir(session.dir)).toEqual([]);
@@ -203,7 +203,7 @@ describe('a program', () => {
     expect(exitCode).not.toBe(0);
   });
 
-  it('has what it prints about media left as it is, but for paths of the host', async () => {
+  it('has its output about media left unchanged, except for paths of the host', async () => {
     const comment = `https://host/session/1 ${session.dir}/x`;
     await session.encode(['-f', 'lavfi', '-i', 'anullsrc', '-t', '0.1', '-metadata', `comment=${comment}`, 'a.mka']);
     const probed = await session.op('ffprobe', { argv: ['-v', 'error', '-show_format', '-of', 'json', 'a.mka'] });

@@ -1,6 +1,6 @@
 /**
- * What the tests of ops share: one set of services with the real ffmpeg, and sessions in fresh folders. The broker is
- * left out: ops are called as the task handler calls them.
+ * Gives the tests of ops one set of services with the real ffmpeg, and sessions in fresh folders. There is no broker,
+ * so the kit calls ops as the task handler does.
  */
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -36,7 +36,7 @@ export interface MediaKit {
   close(): Promise<void>;
 }
 
-/** What may differ for one op. */
+/** Overrides for one op. */
 export interface OpVariation {
   signal?: AbortSignal;
   limits?: object;
@@ -48,11 +48,11 @@ export interface MediaSession {
   dir: string;
   reports: Report[];
   op(name: string, args?: object, more?: OpVariation): Promise<Record<string, unknown>>;
-  /** Arguments separated by single blanks. */
+  /** Runs the op `ffmpeg`. A string is split into arguments at single spaces. */
   ffmpeg(line: string | readonly string[], more?: OpVariation, args?: object): Promise<Record<string, unknown>>;
   /** Runs ffmpeg and fails with its log when the exit code is not 0. @returns the end of the log. */
   encode(line: string | readonly string[]): Promise<string>;
-  /** ffprobe's JSON. */
+  /** Runs ffprobe, and returns its parsed JSON. */
   probe(line: string): Promise<Probe>;
   file(name: string): Promise<Buffer>;
 }
@@ -72,7 +72,7 @@ export interface Probe {
   frames?: { pkt_pts_time?: string; pts_time?: string; pict_type?: string }[];
 }
 
-/** `variables` name the programs, as the environment would. */
+/** Opens a kit. `variables` select ffmpeg and ffprobe, as the executor's environment would. */
 export async function openMediaKit(
   variables: Readonly<Record<string, string | undefined>> = process.env,
   sandbox: 'auto' | 'off' = 'auto',

@@ -147,7 +147,7 @@ describe('a media session', () => {
     expect(markedProcesses(kit.owner)).toEqual([]);
   });
 
-  it('stops a runaway encode that crosses the quota or the output cap, and gives its room back [RB-ARG-10]', async () => {
+  it('stops a runaway encode that crosses the quota or the output cap, and frees its space [RB-ARG-10]', async () => {
     const runaway = '-f lavfi -i testsrc2=size=640x360:rate=25 -c:v rawvideo -f nut big.nut';
     const small = { services: { sessionQuotaBytes: 20 << 20 } };
     expect(await code(ffmpeg(runaway, small))).toBe('disk_full');
@@ -270,7 +270,7 @@ describe('the files of a session', () => {
     expect(await readdir(dir)).toEqual(['ten']);
   });
 
-  it('belong to ops of this job type and sessions that exist only [RB-MED-01]', async () => {
+  it('are reached only by ops of this job type, in sessions that exist [RB-MED-01]', async () => {
     expect(await code(op('render', {}))).toBe('unsupported_op');
     expect(await code(op('toString', {}))).toBe('unsupported_op');
     expect(await code(op('read', { path: 7 }))).toBe('invalid_args');

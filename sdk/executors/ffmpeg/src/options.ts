@@ -1,4 +1,4 @@
-/** The options of this executor besides those of every session executor. */
+/** Declares the options that this executor adds to those of every session executor. */
 import { anyText, type OptionTable, oneOf, UsageError } from '@reelhost/session-ops/options';
 
 export const OPTIONS = {

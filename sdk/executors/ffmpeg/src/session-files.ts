@@ -1,5 +1,5 @@
 /**
- * Lets the validator look at a real session directory. It checks every part of a path with lstat and opens files
+ * Lets the validator inspect a real session directory. It checks every part of a path with lstat and opens files
  * without following links, so it leaves the directory only for a pinned source, which counts as a regular file. Paths
  * are relative and normalised.
  */
@@ -46,7 +46,7 @@ function one(real: string, name: string, pin?: string): FileFacts {
   try {
     const stat = lstatSync(real, { bigint: true });
     const id = `${stat.dev}:${stat.ino}`;
-    // With the id of its link, so that two names of one source are two files, as copies are.
+    // Use the id of the pin's link, so that two names of one source count as two files, as copies would.
     if (pin !== undefined) return { kind: 'file', bytes: statSync(pin).size, id, links: 1 };
     if (stat.isSymbolicLink()) return name === '' ? { kind: 'directory', id } : { kind: 'symlink', at: name };
     if (stat.isDirectory()) return { kind: 'directory', id };

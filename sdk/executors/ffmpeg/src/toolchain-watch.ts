@@ -2,8 +2,8 @@
  * Keeps the toolchain usable while the executor runs.
  *
  * Systems clean temporary folders, so missing scratch files are made again before each job and each program. If ffmpeg
- * or its sandbox cannot start, that is a fault of the host: it is reported, and the toolchain is opened anew until it
- * works. A fault never opens files or a network that the sandbox had closed.
+ * or its sandbox cannot start, that is a fault of the host: it is reported, and the toolchain is reopened until it
+ * works. A sandbox that is weaker than the previous one is never accepted.
  */
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -24,20 +24,22 @@ import {
   type ToolchainRequest,
 } from './toolchain.js';
 
-/** The first check comes soon, because the start may have relied on a remembered self-test. */
+/** The first check comes soon, because the executor's start may have relied on a cached self-test. */
 const FIRST_CHECK_MS = 30_000;
-/** Between two checks of a working toolchain, so that an idle host notices a fault too. */
+/** The interval between checks of a working toolchain, so that an idle host notices a fault too. */
 const CHECK_MS = 15 * 60_000;
-/** Between two attempts to end a fault. It doubles up to MAX_RETRY_MS. */
+/** The first delay between attempts to recover from a fault. It doubles up to MAX_RETRY_MS. */
 const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 
 export interface ToolchainListener {
-  /** While true, the periodic check waits: it would disturb a benchmark. */
+  /**
+   * Whether an exclusive job holds the host. The periodic check is then skipped, because it would disturb a benchmark.
+   */
   isHostTaken(): Promise<boolean>;
-  /** `isNew` is false if the fault is found again, as after each failed attempt to end it. */
+  /** Receives a fault. `isNew` is false if there already was one, as after each failed attempt to recover. */
   faulted(fault: ExecutorFault, isNew: boolean): void;
-  /** `ended` is the fault that this toolchain ends, if there was one. */
+  /** Receives a reopened toolchain, and the fault that it has ended, if there was one. */
   reopened(toolchain: Toolchain, ended: ExecutorFault | undefined): void;
 }
 
@@ -50,8 +52,8 @@ export class ToolchainWatch {
   #isClosed = false;
 
   /**
-   * `request` must have no probe memory: a remembered self-test proves nothing after a fault.
-   * @param minStrength that of the sandbox which the executor had before it went on standby
+   * @param request must have no probe cache (`memory`), because a cached self-test proves nothing after a fault
+   * @param minStrength the strength of the sandbox that the executor had before it went on standby
    */
   constructor(
     private toolchain: Toolchain,
@@ -69,12 +71,16 @@ export class ToolchainWatch {
     return this.#fault;
   }
 
-  /** Call before a job or a program. Starts no process while all is well. @returns the fault that keeps the job from running */
+  /**
+   * Restores the toolchain if necessary, so call it before a job or a program. It starts no process while the scratch
+   * files exist and there is no fault.
+   * @returns the fault that keeps the job from running
+   */
   async prepare(): Promise<ExecutorFault | undefined> {
     return this.#isIntact() ? undefined : this.check();
   }
 
-  /** Tests whether ffmpeg starts in its sandbox, or tries to end the fault. @returns the fault that remains */
+  /** Tests whether ffmpeg starts in its sandbox, or tries to recover from a fault. @returns the fault that remains */
   async check(): Promise<ExecutorFault | undefined> {
     this.#queue = this.#queue
       .then(() => (this.#isIntact() ? this.#tryStart() : this.#reopen()))
@@ -115,13 +121,18 @@ export class ToolchainWatch {
     return this.#scratchFiles.every((name) => existsSync(join(this.#scratch, name)));
   }
 
-  /** Once the folder has been removed, another user can take its name. */
+  /**
+   * Whether the scratch folder exists and belongs to this user. Once it was removed, another user can take its name.
+   */
   #ownsScratch(): boolean {
     const seen = existsSync(this.#scratch) ? lstatSync(this.#scratch, { throwIfNoEntry: false }) : undefined;
     return seen?.isDirectory() === true && seen.uid === process.getuid?.();
   }
 
-  /** Running jobs know the folder by its path, so it returns there if that place is still private and has room. */
+  /**
+   * Recreates the scratch folder at its old path, because running jobs use that path. Returns false if the location is
+   * no longer private or lacks space.
+   */
   #remakeScratch(): boolean {
     const isOurs = (folder: string): boolean => claimPrivateFolder([folder]) !== undefined;
     const base = dirname(this.#scratch);
@@ -133,7 +144,7 @@ export class ToolchainWatch {
     const problemIn = async (by: Sandbox): Promise<string | undefined> => {
       const question = { ...this.request, ffmpeg: programs.ffmpeg, sandbox: by, environment, folder: home };
       const answer = await askFfmpeg(question, ['-version']);
-      // An overloaded host is not a broken one.
+      // A timeout is no fault, because the host may only be overloaded.
       return answer.kind === 'failed' ? answer.reason : undefined;
     };
     const inside = await problemIn(sandbox);
@@ -142,11 +153,11 @@ export class ToolchainWatch {
     this.report(outside === undefined ? sandboxFault(inside) : programFault('ffmpeg', outside));
   }
 
-  /** Reports a fault if its sandbox is weaker than an earlier one. */
+  /** Returns false, and reports a fault, if the sandbox of `found` is weaker than an earlier one. */
   #accepts(found: Toolchain): boolean {
     const needed = Math.max(this.minStrength, sandboxStrength(this.toolchain.sandbox));
     if (sandboxStrength(found.sandbox) >= needed) return true;
-    // A restart would forget the earlier sandbox, and this executor tries again by itself.
+    // Do not advise a restart, which would forget the earlier sandbox. This executor retries by itself.
     const fix = hasSelfTestTimedOut(found) ? 'wait until the host is less busy' : undefined;
     this.report(sandboxFault(sandboxReasons(found).join('; '), fix));
     return false;
@@ -170,7 +181,10 @@ export function programFault(program: 'ffmpeg' | 'ffprobe', reason: string): Exe
   return { code: `${program}_unavailable`, message: `${program} cannot start: ${reason}`, fix };
 }
 
-/** The fault of an executor that could not open its first toolchain. These errors say themselves what to install. */
+/**
+ * Returns the fault of an executor that could not open its first toolchain. The error's message already says what to
+ * install.
+ */
 export function startFault(error: Error): ExecutorFault | undefined {
   const fix = 'work resumes automatically once that is fixed; "reelhost doctor" checks it';
   if (error instanceof ProgramsMissing) return { ...programFault('ffmpeg', error.message), fix };

@@ -1,4 +1,7 @@
-/** Finds out what jobs run with on this host: ffmpeg, its abilities, the fonts and the sandbox. Executor and `doctor` share it. */
+/**
+ * Finds what jobs run with on this host: ffmpeg, its capabilities, the fonts and the sandbox. Both the executor and
+ * `doctor` use it.
+ */
 
 import { childEnvironment } from '@reelhost/session-ops/process/child-environment';
 import type { GpuSettings } from './core/gpu.js';
@@ -18,9 +21,9 @@ export interface Toolchain {
   readonly environment: Readonly<Record<string, string>>;
   /** A private folder that stands in for a session in probes. */
   readonly home: string;
-  /** The mechanisms that come before `sandbox`, and why each failed. */
+  /** The mechanisms that were preferred to `sandbox`, and why each failed. */
   readonly unusableSandboxes: readonly { mechanism: string; reason: string }[];
-  /** Set if a wrapper script or a shim cannot start in the sandbox. */
+  /** The blocker, as a sentence, if a wrapper script or a shim cannot start in the sandbox. */
   readonly wrapperObstacle?: string | undefined;
   readonly unusableEncoders: readonly { encoder: string; reason: string }[];
 }
@@ -30,7 +33,7 @@ export interface ToolchainRequest extends ProgramSearch {
   scratch: string;
   mode: 'auto' | 'required' | 'off';
   gpu: GpuSettings;
-  /** Most processes and threads of one program. */
+  /** The maximum number of processes and threads of one program. */
   processes?: number;
 }
 
@@ -40,7 +43,7 @@ export async function openToolchain(request: ToolchainRequest): Promise<Toolchai
   const { folder, home, fontconfigFile } = await openFontSet(request.scratch);
   const environment = childEnvironment({ home, temporary: home, fontconfigFile });
   const parts = { ...request, ffmpeg: programs.ffmpeg, environment };
-  // What is remembered of a program does not hold with a wrapper's own libraries or options.
+  // Skip the probe cache if a wrapper adds libraries or options, because these can change a probe's result.
   const { argv = [], variables = {} } = programs.wrappers?.ffmpeg ?? {};
   if (argv.length + Object.keys(variables).length > 0) delete parts.memory;
   const unusableSandboxes: Toolchain['unusableSandboxes'][number][] = [];
@@ -60,11 +63,11 @@ export async function openToolchain(request: ToolchainRequest): Promise<Toolchai
   return { programs, capabilities, sandbox, environment, home, unusableSandboxes, wrapperObstacle, unusableEncoders };
 }
 
-/** A sentence for each sandbox that was not taken, after one for a wrapper that is in the way. */
+/** Returns why each preferred sandbox was not chosen. If a wrapper is the blocker, that reason comes first. */
 export function sandboxReasons({ programs, unusableSandboxes, wrapperObstacle }: Toolchain): string[] {
   const reasons = unusableSandboxes.map(({ mechanism, reason }) => `${mechanism}: ${reason}`);
   if (wrapperObstacle === undefined) return reasons;
-  // A sandbox that got as far as starting the script works, and its "No such file" means the script's shell.
+  // If a sandbox got as far as starting the script, it works, and its "No such file" refers to the script's shell.
   const isOnlyCause = reasons.some((reason) => reason.includes(programs.ffmpeg));
   return isOnlyCause ? [wrapperObstacle] : [wrapperObstacle, ...reasons];
 }
@@ -75,7 +78,7 @@ export function sandboxFix(toolchain: Toolchain): string {
   return toolchain.wrapperObstacle === undefined ? sandboxAdvice() : WRAPPER_ADVICE;
 }
 
-/** If so, another start may find a better sandbox without any change to the host. */
+/** Whether a self-test timed out, in which case another start may find a better sandbox on the unchanged host. */
 export function hasSelfTestTimedOut({ unusableSandboxes }: Toolchain): boolean {
   return unusableSandboxes.some(({ reason }) => reason === TIMED_OUT);
 }

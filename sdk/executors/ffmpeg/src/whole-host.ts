@@ -1,9 +1,12 @@
-/** Work that the executor starts by itself is no job, so the broker cannot hold it back for a benchmark. It asks. */
+/**
+ * Asks the broker whether an exclusive job runs. The executor's own checks are not jobs, so the broker cannot hold them
+ * back during a benchmark.
+ */
 import { BrokerClient, type ResourcesView } from '@reelhost/sdk';
 
 const ANSWER_MS = 5_000;
 
-/** Whether a job holds the whole host. False if the broker does not say. */
+/** Whether a job holds the whole host. False if the broker does not answer. */
 export async function isHostTaken(socketPath: string | undefined): Promise<boolean> {
   const timeouts = { connectTimeoutMs: ANSWER_MS, requestTimeoutMs: ANSWER_MS };
   let client: BrokerClient | undefined;

@@ -1,6 +1,6 @@
 /**
- * The life of a local job that leaves its encoding to other jobs, here (host-runner.ts) or on the fleet (fleet-run.ts).
- * Its modes are in modes.ts. Its folder of chunks survives every failure that a retry could fix.
+ * Manages a local job that leaves its encoding to other jobs, on this host (host-runner.ts) or on the fleet
+ * (fleet-run.ts). Its modes are in modes.ts. Its folder of chunks survives every failure that a retry could fix.
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -21,16 +21,16 @@ import { Reporter } from './reporter.js';
 import { sandboxedProbe } from './sandboxed-probe.js';
 import { StepJobs } from './step-jobs.js';
 
-/** The chunks are of no more use. */
+/** The error codes after which the finished chunks are useless. */
 const FINAL = /^(?:output_mismatch|input_(?!missing)\w+)$/;
 const CHUNK = /(?:^|\/)chunk-[\w-]{1,64}\.\w{3}$/;
-/** See fleet-outputs.ts. */
+/** Matches a downloaded output of fleet-outputs.ts. */
 const OUTPUT = /^output-\d+-[0-9a-f]{16}(?:\.[^.]*)?$/;
 const KILLED = ['memory_limit', 'killed'];
 const MAX_TRIES = 3;
 const STARTS_OVER = 'the encode was killed, most likely because memory ran out, so it had to start over';
 
-/** A coordinator's folder, and how it orders a command that writes there. */
+/** A coordinator's folder of chunks. `orderOf` builds the order for a part that writes there. */
 export interface Workplace {
   readonly folder: string;
   orderOf(argv: readonly string[]): LocalRunOrder;
@@ -41,9 +41,9 @@ export class Coordinator {
   readonly steps: StepJobs;
   readonly modes: Modes;
   readonly disks: JobDisks;
-  /** For the job's result. */
+  /** The notices for the job's result. */
   readonly notices: JsonObject[] = [];
-  /** What `reelhost run` shows at once. */
+  /** The job's log, which `reelhost run` prints as it grows. */
   readonly log: Spool;
   readonly memoryWait: MemoryWait;
   #isOpen = false;
@@ -110,7 +110,7 @@ export class Coordinator {
       this.modes.whileBusy(() => this.disks.wait([cwd]).then(() => ffprobe(argv, onStdout)), run.signal);
   }
 
-  /** Says why there are no chunks. */
+  /** Adds the notice that says why the job is not split into chunks. */
   inOnePiece(why: string): void {
     this.#note('one_piece', `encoding in one piece: ${why}`);
   }
@@ -119,7 +119,7 @@ export class Coordinator {
     return { ...report, notices: [...this.notices, ...((report['notices'] ?? []) as JsonObject[])] };
   }
 
-  /** Ends all steps and removes their files. */
+  /** Cancels all parts, and removes their files. */
   async discard(): Promise<void> {
     await this.steps.cancelAll();
     await removeChunks(this.job.stateDir, this.job.context.jobId);
@@ -127,7 +127,7 @@ export class Coordinator {
     this.#isOpen = false;
   }
 
-  /** Steps have their own retries. This is for a killed probe or cut, which the coordinator runs itself. */
+  /** Repeats the work if a probe or cut that the coordinator runs itself was killed. Parts have their own retries. */
   async #despiteKills(work: () => Promise<JsonObject>): Promise<JsonObject> {
     for (let tries = 1; ; tries += 1) {
       try {
@@ -142,7 +142,7 @@ export class Coordinator {
 
   #startOver(): void {
     this.notices.length = 0;
-    // The log of a step is read as ffmpeg's own.
+    // A part gets no such note, because its log is parsed as ffmpeg's output.
     if (this.job.order.step === undefined) this.#note('started_over', STARTS_OVER);
   }
 
@@ -162,7 +162,7 @@ export class Coordinator {
     }
     const folder = chunkFolderOf(stateDir, context.jobId, pathExists);
     if (folder === undefined) return context.signal.aborted ? error : explainedByOutFolder(error, order);
-    // The cancel of a part may arrive before the job's own.
+    // Ask the broker, because a part's cancellation may arrive before that of the job itself.
     const cancellation = await this.steps.cancellation().catch(() => undefined);
     if (cancellation === 'cancelled') await this.discard();
     else if (cancellation === 'interrupted') await this.steps.cancelAll();
@@ -192,7 +192,11 @@ export class Coordinator {
   }
 }
 
-/** A step may start before its coordinator is back, or after its end. @throws TaskError */
+/**
+ * Fails a part whose folder of chunks is gone, or whose input is missing or has changed. A part may start before its
+ * coordinator has restarted, or after it has ended.
+ * @throws TaskError
+ */
 export function refuseStaleStep({ order: { step }, stateDir }: LocalJob): void {
   if (step === undefined) return;
   if (chunkFolderOf(stateDir, step.of, pathExists) === undefined)
@@ -209,7 +213,7 @@ function markAt(path: string): string {
 function asTaskError(cause: unknown, folder: string): unknown {
   const { code, message, path, errno } = cause as NodeJS.ErrnoException;
   if (fullDiskCode(cause) !== undefined || code === 'disk_full') {
-    // Only the check before the work has figures.
+    // Keep the message of the space check before the encode, because only that one has figures.
     const text =
       code === 'ENOSPC' && errno === undefined
         ? message

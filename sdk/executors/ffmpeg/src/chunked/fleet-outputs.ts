@@ -1,6 +1,7 @@
 /**
- * The outputs of a fleet job, in its folder of chunks. A download gets its name only when it is complete and flushed, and
- * that name has the stamp of the inputs. So a job that was killed before its delivery finds them and does not encode again.
+ * Keeps the outputs of a fleet job in its folder of chunks. A download gets its name only when it is complete and
+ * flushed, and that name contains the fingerprint of the inputs. So a job that was killed before its delivery finds the
+ * outputs, and does not encode again.
  */
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { link, rename } from 'node:fs/promises';
@@ -29,7 +30,7 @@ export class FleetOutputs {
     this.#record = join(folder, `result-${stamp}.json`);
   }
 
-  /** The folder belongs to one command, so only the inputs need a stamp. */
+  /** Only the inputs go into the fingerprint (`stamp`), because the folder belongs to one command. */
   static async open(folder: string, command: PreparedCommand): Promise<FleetOutputs> {
     const { verdict, renamed, shown } = command;
     const read = [...verdict.inputs.map((name) => realPath(renamed.names, name)), ...shown.map(({ path }) => path)];
@@ -37,7 +38,10 @@ export class FleetOutputs {
     return new FleetOutputs(folder, command, (await stampOf([], files)).slice(0, 16));
   }
 
-  /** The result of an earlier run, if all its outputs are here. Otherwise it removes them, for their space. */
+  /**
+   * Returns the result of an earlier run if all its outputs exist. Otherwise it removes the leftovers, to free their
+   * space.
+   */
   recover(): EncodeResult | undefined {
     if (this.#paths.length === 0 || !this.#paths.every((path) => pathExists(path))) {
       for (const name of readdirSync(this.folder))
@@ -50,7 +54,7 @@ export class FleetOutputs {
     return { ...result, notices: [RESUMED, ...result.notices] };
   }
 
-  /** Where the engine must put the output that the command names. @throws TaskError */
+  /** Returns the path to which the engine client must download an output of the command. @throws TaskError */
   place(path: string): string {
     const { verdict, renamed } = this.command;
     const placed = this.#paths[verdict.outputs.findIndex((name) => realPath(renamed.names, name) === path)];
@@ -62,7 +66,10 @@ export class FleetOutputs {
     writeWhole(this.#record, JSON.stringify(result));
   }
 
-  /** Brings them into the job's work folder, which no restart survives. Chunks can be joined again; other outputs stay. */
+  /**
+   * Puts the outputs into the job's work folder, which a restart discards. A joined output is moved, because its chunks
+   * can be joined again. Other outputs are linked or copied, so that they survive.
+   */
   async handOver({ outputs, chunks }: EncodeResult): Promise<void> {
     const { verdict, run } = this.command;
     for (const path of outputs) {

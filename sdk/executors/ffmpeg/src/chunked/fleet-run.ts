@@ -48,13 +48,16 @@ export interface FleetJob {
   runHere(job: LocalJob): Promise<JsonObject>;
 }
 
-/** Faults of the network or the fleet, which say nothing about the video. */
+/** The codes of network or fleet faults. They are retryable, because they say nothing about the video. */
 const PASSING = ['gateway_away', 'store_failed', 'session_lost', 'no_runner'];
 const UNAUTHORIZED = 401;
 const TRY_AGAIN_MS = 5_000;
-/** Exists once a runner has taken work, so address and token were right. */
+/** This file in the folder of chunks shows that a runner has taken work, so the address and token were right. */
 const REACHED = 'reached';
-/** A cut only copies packets, and a scan precedes all chunks. In the queue they would keep runners idle. */
+/**
+ * The kinds of part that the coordinator runs itself, because in the queue they would keep runners idle. A cut only
+ * copies packets, and all chunks wait for the scan.
+ */
 const AT_ONCE: readonly (StepKind | undefined)[] = ['cut', 'scan'];
 
 /** @throws TaskError */
@@ -63,8 +66,8 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
   const { argv, preset } = coordinator.job.order;
   const { verdict, renamed, run } = command;
   const startedAt = performance.now();
-  const place = coordinator.open(command);
-  const outputs = await FleetOutputs.open(place.folder, command);
+  const workplace = coordinator.open(command);
+  const outputs = await FleetOutputs.open(workplace.folder, command);
   let result = outputs.recover();
   if (result === undefined) {
     const [input, output] = [verdict.inputs, verdict.outputs].map(([name = '']) => realPath(renamed.names, name));
@@ -72,17 +75,18 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
     const request =
       preset === undefined ? { argv } : { preset: preset.name, allowDamaged: preset.allowDamaged === true, ...files };
     const placeOutput = (path: string): string => outputs.place(path);
-    // The engine client creates a missing folder for a download, which may come hours later.
+    // Check the output folder again, because a download may come hours later, and would create a missing folder.
     const checkFolder = async (): Promise<void> => {
-      await coordinator.disks.wait([place.folder]);
+      await coordinator.disks.wait([workplace.folder]);
       requireOutFolder(coordinator.job.order);
     };
-    const options = { ...optionsOf(fleet, place), placeOutput };
-    result = await withFolderCheck(checkFolder, () => encodePatiently(fleet, place, request, options));
+    const options = { ...optionsOf(fleet, workplace), placeOutput };
+    result = await withFolderCheck(checkFolder, () => encodeWithRetries(fleet, workplace, request, options));
     outputs.record(result);
   } else {
     if (result.fallback !== undefined) coordinator.inOnePiece(result.fallback);
-    // The kill may have come before the store was cleared. The delivery does not depend on the gateway.
+    // The earlier run may have been killed before it cleared the store. Ignore a failure, because the delivery does not
+    // need the gateway.
     await clearFleet(coordinator.job, fleet.gateway, coordinator.job.context.jobId).catch(() => undefined);
   }
   await coordinator.modes.deliver(run.signal);
@@ -107,10 +111,13 @@ function accessOf(stateDir: string, jobId: string, gateway: GatewayOrder): Param
   return { gateway: url, token: tokenIn(tokenFile), ...(org !== undefined && { orgId: org }) };
 }
 
-/** A fleet that has worked is waited for: after a reboot or a sleep, the network comes later than this job. */
-async function encodePatiently(
+/**
+ * Encodes on the fleet, and retries through an outage if the fleet has worked before. After a reboot or a sleep, this
+ * job starts before the network is up.
+ */
+async function encodeWithRetries(
   fleet: FleetJob,
-  place: Workplace,
+  workplace: Workplace,
   request: EncodeRequest,
   options: EncodeOptions,
 ): Promise<EncodeResult> {
@@ -120,7 +127,7 @@ async function encodePatiently(
   const contact = new GatewayContact(job.stateDir, fleet.gateway.url, submittedAt);
   contact.watch((outage) => {
     reporter.outage = outage;
-    // The engine takes its own report of the outage back only a moment later.
+    // Clear this too, because the engine client withdraws its own report of the outage only a moment later.
     if (outage === undefined) reporter.waitingForFleet = undefined;
   });
   for (;;) {
@@ -136,7 +143,7 @@ async function encodePatiently(
       // An upload that cannot read its file is no outage of the store.
       if (error instanceof StoreFailed && isDiskError(error.cause)) throw error.cause;
       if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
-      const hasWorked = hasReachedRunner(place) || (contact.outage !== undefined && contact.isKnown);
+      const hasWorked = hasReachedRunner(workplace) || (contact.outage !== undefined && contact.isKnown);
       if (!isOutage(error) || !hasWorked) throw asTaskError(error);
       showWait(fleet.coordinator, error.message);
       renewLocalOrder(job.stateDir, job.context.jobId);
@@ -158,7 +165,10 @@ function showWait({ reporter, modes }: Coordinator, why: string | undefined): vo
   modes.delegate();
 }
 
-/** A runner with the missing encoder or filter may come. If this host does not know the name either, it is a typo. */
+/**
+ * Fails the job if neither a runner nor this host has an encoder or filter, because the name is probably a typo. If
+ * this host has it, the job waits for a runner that has it too.
+ */
 function refuseUnknown(
   { services: { capabilities } }: LocalJob,
   missing: readonly { list: string; name: string }[],
@@ -171,21 +181,21 @@ function refuseUnknown(
   }
 }
 
-function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
+function optionsOf(fleet: FleetJob, workplace: Workplace): EncodeOptions {
   const { coordinator, command, checkInput } = fleet;
   const { job, reporter, steps, modes } = coordinator;
   const { cwd, chunkSec } = job.order;
   const { signal, jobId } = job.context;
   return {
-    ...{ cwd, chunkSec, signal, group: jobId, workDir: place.folder },
-    // A kill before the delivery must cost only the join.
+    ...{ cwd, chunkSec, signal, group: jobId, workDir: workplace.folder },
+    // Keep the chunks, so that a kill before the delivery costs only the join.
     keepChunks: true,
     tools: {
       ffprobe: coordinator.probeFor(command, checkInput),
       ffmpeg: (argv, stop = signal, kind) =>
         AT_ONCE.includes(kind)
-          ? modes.whileBusy(() => runAtOnce(fleet, place.orderOf(argv), stop), stop)
-          : steps.run(place.orderOf(argv), stop),
+          ? modes.whileBusy(() => runAtOnce(fleet, workplace.orderOf(argv), stop), stop)
+          : steps.run(workplace.orderOf(argv), stop),
     },
     onFallback: (why) => coordinator.inOnePiece(why),
     onProgress(progress) {
@@ -194,7 +204,7 @@ function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
     },
     onWaiting: (why) => showWait(coordinator, why),
     onUnmet(_text, missing = []) {
-      if (!hasReachedRunner(place)) refuseUnknown(job, missing);
+      if (!hasReachedRunner(workplace)) refuseUnknown(job, missing);
     },
     onEvent(event) {
       modes.delegate();
@@ -202,7 +212,7 @@ function optionsOf(fleet: FleetJob, place: Workplace): EncodeOptions {
       if (event.type !== 'opened') return;
       reporter.waitingForFleet = undefined;
       renewLocalOrder(job.stateDir, jobId);
-      new Spool(join(place.folder, REACHED)).write(Buffer.from('\n'));
+      new Spool(join(workplace.folder, REACHED)).write(Buffer.from('\n'));
     },
   };
 }
@@ -232,7 +242,7 @@ async function runAtOnce(
 function tokenIn(tokenFile: string): string {
   try {
     const token = readSettingsFile(tokenFile).trim();
-    // An error about a bad header would quote it.
+    // Check the characters here, because an error about a bad header would quote the token.
     if (/^[ -~]+$/.test(token)) return token;
   } catch (cause) {
     throw new TaskError('token_missing', `the token file ${tokenFile} cannot be read (${readFailureOf(cause)})`, {
@@ -245,7 +255,7 @@ function tokenIn(tokenFile: string): string {
 function asTaskError(cause: EngineError): TaskError {
   if (cause instanceof ProgramFailed) return failure(cause.exitCode, cause.output);
   if (cause instanceof MediaRejected && cause.cause instanceof MediaError) return presetFailure(cause.cause, '');
-  // A watch must not mark every file as failed because of a wrong token.
+  // A wrong token is retryable, so that a watch does not mark every file as failed because of it.
   const retryable = PASSING.includes(cause.code) || cause.cause === UNAUTHORIZED;
   return new TaskError(cause.code, cause.message, { retryable, cause });
 }

@@ -1,4 +1,7 @@
-/** The runner of `@reelhost/chunked` for this host. Each step is a local job. The output ends in the job's work folder. */
+/**
+ * Implements the runner of `@reelhost/chunked` for this host. Each part is a local job, and the output ends up in the
+ * job's work folder.
+ */
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
@@ -40,7 +43,7 @@ import { digest, type StepEnd } from './step-jobs.js';
 const MEASURING = /print_format|detect\b|\b(?:astats|ebur128|drmeter|replaygain)\b/;
 const LOG_CHARACTERS = 4_000;
 
-/** How a job encodes on this host, or would. */
+/** Returns the functions that encode a job on this host, or predict its chunks for a dry run. */
 export function onThisHost(coordinator: Coordinator, command: PreparedCommand, checkInput: () => void): PresetChunks {
   const { order, context } = coordinator.job;
   const ffprobe = coordinator.probeFor(command, checkInput);
@@ -83,22 +86,22 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     this.#output = command.verdict.outputs[0] ?? '';
   }
 
-  get #place(): Workplace {
+  get #workplace(): Workplace {
     this.#opened ??= this.coordinator.open(this.command);
     return this.#opened;
   }
 
   /**
-   * Holds the reason why this attempt has given up its chunks. The next coordinator must follow the same step in one
-   * piece, because a new step would count its crashes anew.
+   * The file that says why this attempt has given up its chunks. After a restart, the coordinator must follow the same
+   * single-piece part, because a new part would count its crashes from zero.
    */
   get #fallbackFile(): string {
     const { jobId, attempt } = this.coordinator.job.context;
-    return join(this.#place.folder, `one-piece-${digest([jobId, attempt])}`);
+    return join(this.#workplace.folder, `one-piece-${digest([jobId, attempt])}`);
   }
 
   async open(): ReturnType<EncodeRunner<PresetEnd>['open']> {
-    const workDir = this.#place.folder;
+    const workDir = this.#workplace.folder;
     this.#resumesOnePiece = existsSync(this.#fallbackFile);
     if (this.#resumesOnePiece) throw new NotChunkable(readFileSync(this.#fallbackFile, 'utf8'));
     this.coordinator.job.context.progress({ stage: 'planning chunks' });
@@ -114,7 +117,7 @@ class HostRunner implements EncodeRunner<PresetEnd> {
 
   async ffmpeg(kind: StepKind, argv: readonly string[], signal: AbortSignal | undefined): Promise<StepEnd> {
     const { steps, job, log } = this.coordinator;
-    const end = await steps.run(this.#place.orderOf(argv), signal ?? job.context.signal);
+    const end = await steps.run(this.#workplace.orderOf(argv), signal ?? job.context.signal);
     if (kind === 'audio' && job.order.preset === undefined) {
       const { options } = readCommand(job.order.argv);
       if (options.some(({ name, value }) => name === 'filter' && MEASURING.test(value)))
@@ -123,7 +126,10 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     return end;
   }
 
-  /** It reports no free slot and no start, so two chunks are under way at a time. An encoder uses many cores itself. */
+  /**
+   * Returns the runner for the chunks. It reports neither free slots nor starts, so the pipeline keeps two chunks under
+   * way at a time. An encoder uses many cores itself.
+   */
   chunks(plan: ChunkPlan, { input, workDir, stamp, checkLog }: ChunkSource): PipelineRunner {
     const { steps, job } = this.coordinator;
     return {
@@ -134,8 +140,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
         const file = `chunk-${chunk.index}-${digest([stamp, build]).slice(0, 8)}.${plan.chunkExtension}`;
         const output = join(workDir, file);
         const argv = encodeArgv(plan, chunk, { input, output, version });
-        // ffmpeg's own share counts from the length of the whole input.
-        const end = await steps.run(this.#place.orderOf(argv), signal, ({ frame }) => {
+        // Count frames, because ffmpeg's own percentage refers to the length of the whole input.
+        const end = await steps.run(this.#workplace.orderOf(argv), signal, ({ frame }) => {
           if (frame !== undefined) onProgress(Math.min(1, frame / frameCount(plan, chunk)));
         });
         expectSuccess(`chunk ${chunk.index + 1}`, end);
@@ -165,19 +171,19 @@ class HostRunner implements EncodeRunner<PresetEnd> {
       record.write(Buffer.from(fallback.reason));
       await record.flush();
     }
-    const output = join(this.#place.folder, `whole${extname(this.#output)}`);
+    const output = join(this.#workplace.folder, `whole${extname(this.#output)}`);
     const end = await this.#inOneStep(fallback.recipe, output);
     return await onePass.judge({ ...(await this.#handOver(end, output)), log: end.stderrTail });
   }
 
   async #inOneStep(recipe: Recipe, output: string): Promise<StepEnd> {
     const { steps, reporter, job } = this.coordinator;
-    const { argv, covers } = recipe.commandsIn(this.#place.folder);
+    const { argv, covers } = recipe.commandsIn(this.#workplace.folder);
     const options = argv.toSpliced(argv.lastIndexOf(readCommand(argv).output), 1).filter((word) => word !== '-n');
     let end: StepEnd = { exitCode: 0, stderrTail: '' };
     reporter.show(0, 'in one piece');
     for (const words of [...covers, ['-y', ...options, output]]) {
-      const order = { ...this.#place.orderOf(words), allowDamaged: allowsDamage(job.order) };
+      const order = { ...this.#workplace.orderOf(words), allowDamaged: allowsDamage(job.order) };
       end = await steps.run(order, job.context.signal, ({ percent = 0 }) =>
         reporter.show(percent / 100, 'in one piece'),
       );

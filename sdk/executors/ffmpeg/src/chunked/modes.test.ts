@@ -3,7 +3,7 @@ import { Modes } from './modes.js';
 
 afterEach(() => vi.useRealTimers());
 
-it('starts its own work at once while it has its slot, and afterwards only when the broker has admitted it', async () => {
+it('a coordinator works at once in its slot, and without one only when the broker has admitted it', async () => {
   vi.useFakeTimers();
   const { signal } = new AbortController();
   const work = vi.fn(async () => undefined);

@@ -1,27 +1,31 @@
 /**
- * The modes of a coordinator, and what leaves each:
+ * Tracks the mode of a coordinator:
  *
- * - `planning`: an ordinary job with a slot. It leaves when its first step is queued or the fleet has its request. If it
+ * - `planning`: it is an ordinary job with a slot, until its first part is queued or the fleet has its request. If it
  *   gave the slot up earlier, the next video would take it.
- * - `waiting`: for steps or the fleet, without a slot. It leaves for a probe, a cut or the delivery.
- * - `busy`: probes and cuts run. They are too short for the queue, where they would leave runners idle. No whole-host
- *   job starts meanwhile. It leaves shortly after the last one.
- * - `delivering`: as `busy`, until the job ends or has to start over.
+ * - `waiting`: it waits for its parts or the fleet without a slot, until a probe, a cut or the delivery begins.
+ * - `busy`: it runs probes and cuts, until shortly after the last one. They are too short for the queue, where they
+ *   would leave runners idle. No whole-host job starts meanwhile.
+ * - `delivering`: like `busy`, until the job ends or has to start over.
  *
- * Order of events for own work: report `busy` → that report comes back without `waiting` → the disks answer → work.
+ * Before its own work, the coordinator reports `busy`, waits until the broker pushes that report back without
+ * `waiting`, and then waits for its disks.
  */
 import type { JobDisks } from '../local/job-disks.js';
 import type { Reporter } from './reporter.js';
 
 type Mode = 'planning' | 'waiting' | 'busy' | 'delivering';
 
-/** Programs that follow each other share one period. */
+/** The job stays `busy` this long after a program, so that consecutive programs share one busy period. */
 const LINGER_MS = 200;
 
 export class Modes {
   #mode: Mode = 'planning';
   #programs = 0;
-  /** Unique among the job's executions, so that an old report is never taken for the current one. */
+  /**
+   * The id of the busy period. It is unique across the job's executions, so that an old report is never taken for the
+   * current one.
+   */
   #period = Date.now();
   #linger: NodeJS.Timeout | undefined;
 
@@ -31,12 +35,12 @@ export class Modes {
     private readonly onSlotGivenUp?: () => void,
   ) {}
 
-  /** Without it, the job must leave heavy work to steps. */
+  /** Whether the job still has its slot. Without one, it must leave heavy work to its parts. */
   get hasSlot(): boolean {
     return this.#mode === 'planning';
   }
 
-  /** Other jobs do the encoding from now on. */
+  /** Gives up the slot or ends a delivery, because other jobs do the encoding from here on. */
   delegate(): void {
     if (this.#mode === 'planning' || this.#mode === 'delivering') this.#enter(this.#programs > 0 ? 'busy' : 'waiting');
   }
@@ -55,7 +59,7 @@ export class Modes {
     }
   }
 
-  /** A job that still has its slot delivers in it. */
+  /** Waits until the job may deliver its output. A job that still has its slot need not wait. */
   async deliver(signal: AbortSignal): Promise<void> {
     if (!this.hasSlot) this.#enter('delivering');
     await this.#untilHostIsFree(signal);

@@ -1,6 +1,6 @@
 /**
- * The one progress bar of a coordinator. Each report also tells the broker that the job needs no slot or time limit.
- * The broker pushes the report back, with the reason if the job or its steps have to wait.
+ * Reports the combined progress of a coordinator. Each report also tells the broker that the job needs no slot or time
+ * limit. The broker pushes the report back, with the reason if the job or its parts have to wait.
  */
 import { EventEmitter, once } from 'node:events';
 import { type GatewayOutage, outageReport } from '@reelhost/daemon/internal';
@@ -18,24 +18,24 @@ const TRANSFER_TEXTS = {
 } as const;
 
 export class Reporter {
-  /** Continues "waiting for". */
+  /** The text after "waiting for", while the job waits for the fleet. */
   waitingForFleet: string | undefined;
   outage: GatewayOutage | undefined;
   /** The latest report that the broker has pushed back. */
   echo: ProgressReport | undefined;
-  /** The latest report of each unfinished step. */
+  /** The latest report of each unfinished part, by job id. */
   readonly steps = new Map<string, ProgressReport>();
   readonly #echoes = new EventEmitter().setMaxListeners(0);
   #busy: number | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #obstacle: ProgressReport | undefined;
-  /** Undefined while the length of the output is unknown. */
+  #blocker: ProgressReport | undefined;
+  /** The progress from 0 to 1. Undefined while the length of the output is unknown. */
   #share: number | undefined = 0;
   #text = 'starting';
-  /** Continues the text while some parts wait and others work. */
+  /** A suffix for the progress text while some parts wait and others work. */
   #waitingParts = '';
   #transfer: EncodeProgress['transfer'];
-  /** Without the chunks of earlier runs and the time spent waiting. */
+  /** The basis of the estimated time left. It excludes the chunks of earlier runs and the time spent waiting. */
   #pace: { from: number; ms: number } | undefined;
 
   constructor(
@@ -57,7 +57,7 @@ export class Reporter {
   }
 
   showChunks({ share, finished, chunks, detail, transfer }: EncodeProgress): void {
-    // Each transfer, and each try of it, has a bar and a pace of its own.
+    // Each transfer, and each retry of one, has its own percentage and estimate.
     const before = this.#transfer;
     if (transfer?.stage !== before?.stage || (transfer?.share ?? 0) < (before?.share ?? 0)) this.#pace = undefined;
     this.#transfer = transfer;
@@ -69,7 +69,7 @@ export class Reporter {
 
   /** Resolves when `echo` has changed, or on an abort. */
   async nextEcho(signal: AbortSignal): Promise<void> {
-    // A derived signal: each probe waits here, and an AbortSignal warns of more than ten listeners.
+    // Derive a signal, because each probe waits here, and an AbortSignal warns of more than ten listeners.
     await once(this.#echoes, 'echo', { signal: AbortSignal.any([signal]) }).catch(() => undefined);
   }
 
@@ -91,11 +91,11 @@ export class Reporter {
     const [{ detail = '' } = {}] = waiting;
     this.#waitingParts = waiting.length === 0 ? '' : `, ${waiting.length} ${detail}`;
     const why = this.echo?.waiting ?? this.waitingForFleet;
-    if (paused !== undefined) this.#obstacle = { stage: 'paused', detail: paused.detail ?? '' };
-    else if (this.outage !== undefined) this.#obstacle = outageReport(this.outage);
-    else if (waiting.length > 0 && waiting.length === started.length) this.#obstacle = { stage: 'waiting', detail };
-    else this.#obstacle = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
-    if (this.#obstacle === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
+    if (paused !== undefined) this.#blocker = { stage: 'paused', detail: paused.detail ?? '' };
+    else if (this.outage !== undefined) this.#blocker = outageReport(this.outage);
+    else if (waiting.length > 0 && waiting.length === started.length) this.#blocker = { stage: 'waiting', detail };
+    else this.#blocker = why === undefined ? undefined : { stage: 'waiting', detail: `waiting for ${why}` };
+    if (this.#blocker === undefined && this.#pace !== undefined) this.#pace.ms += REPORT_EVERY_MS;
     this.#report();
   }
 
@@ -107,6 +107,6 @@ export class Reporter {
     const detail = leftSec > 0 && Number.isFinite(leftSec) ? `${text}, ${formatTime(leftSec)} left` : text;
     const known = this.#share !== undefined && { percent: Math.min(99, 100 * share) };
     const terms = { held: true, coordinating: true, ...(this.#busy !== undefined && { busy: this.#busy }) };
-    this.context.progress({ stage: 'ffmpeg', ...known, detail, ...this.#obstacle, ...terms });
+    this.context.progress({ stage: 'ffmpeg', ...known, detail, ...this.#blocker, ...terms });
   }
 }

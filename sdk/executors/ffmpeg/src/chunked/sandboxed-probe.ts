@@ -1,4 +1,7 @@
-/** ffprobe for any one file of the user, with streamed output and no time limit: a packet list can take minutes. */
+/**
+ * Runs ffprobe in the sandbox on one of the user's files. The output is streamed, and there is no time limit, because
+ * listing packets can take minutes.
+ */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +23,7 @@ const NO_LIMIT = 0;
 /** Exit codes from here on mean a signal. */
 const SIGNALLED = 128;
 
-/** The file is the last word of each command. */
+/** Returns an ffprobe function. The last word of each argv must be the file. */
 export function sandboxedProbe(cwd: string, run: OpRun<MediaServices>, checkInput: () => void): StreamingFfprobe {
   return async (typed, onStdout) => {
     const { environment, programs, sandbox } = run.services;

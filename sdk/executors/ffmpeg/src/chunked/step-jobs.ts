@@ -1,10 +1,10 @@
 /**
- * Runs the ffmpeg commands of a chunked encode as ordinary local jobs: validated, sandboxed and delivered whole. The id
- * of a step follows from its command, so a coordinator that starts again finds the steps that ran on without it. So
- * does a later job that has taken over the folder of a failed one.
+ * Runs the parts of a chunked encode (`step` in the code) as ordinary local jobs, which are validated, sandboxed and
+ * delivered whole. A part's id derives from its command, so a restarted coordinator finds the parts that kept running.
+ * So does a later job that has taken over the folder of a failed one.
  *
- * A step's definition names its job and that job's attempt, which a retry raises and an interruption does not. The broker
- * refuses an id with another definition, so its journal tells the steps of this attempt from those of earlier ones.
+ * A part's definition names its job and that job's attempt, which a retry increases and an interruption does not. The
+ * broker refuses a known id with another definition, which tells the parts of this attempt from earlier ones.
  */
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -39,23 +39,26 @@ export interface StepEnd {
   readonly stderrTail: string;
 }
 
-/** Ends that say nothing about the command. A step of 0.3.0 may have lost its order in a power cut. */
+/**
+ * Errors that say nothing about the command. `not_local` is one, because a part of release 0.3.0 may have lost its
+ * order in a power cut.
+ */
 const HOST_FAULT = /^(?:executor_lost|memory_limit|not_local|output_lost|\w+_unavailable)$/;
-/** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
+/** The exit codes after SIGKILL and SIGTERM in a sandbox, and ffmpeg's own exit code after a signal. */
 export const SIGNALLED = [137, 143, 255];
-/** ffmpeg 5 can exit with 0 after this. */
+/** Matches a log line about a full disk, after which ffmpeg 5 can still exit with 0. */
 const FULL = /: (?:No space left on device|Dis[ck] quota exceeded)$/m;
 const OUTPUT_LOST = { type: 'output_lost', message: 'a temporary file was removed', retryable: true, details: {} };
 const MAX_JOBS_PER_STEP = 3;
 const BROKER_BUSY = ['request_timeout', 'unknown_outcome', 'unavailable', 'capacity'];
-const ASK_AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 const CANCEL_WITHIN_MS = 5_000;
 
 export function digest(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
 }
 
-/** The steps of one job. */
+/** The parts of one job. */
 export class StepJobs {
   #client: Promise<BrokerClient> | undefined;
   readonly #list: string;
@@ -68,7 +71,10 @@ export class StepJobs {
     this.#list = jobFile(job.stateDir, job.context.jobId, 'steps');
   }
 
-  /** The output is the command's last word. @throws TaskError for any other failure than ffmpeg's own */
+  /**
+   * Runs one part, whose output is the last word of its argv.
+   * @throws TaskError for any failure other than ffmpeg's own
+   */
   async run(
     order: LocalRunOrder,
     signal: AbortSignal,
@@ -94,7 +100,7 @@ export class StepJobs {
       const { type, message, details, retryable } = outcome.state === 'completed' ? OUTPUT_LOST : outcome.error;
       if (type === 'argv_not_allowed') return { exitCode: 1, stderrTail: `[error] ${message}` };
       if (isExcusedStep(this.job.order, details)) return { exitCode: 1, stderrTail };
-      // Another try at once would meet the same outage or the same bad sector.
+      // Do not retry here, because an immediate retry would meet the same outage or bad sector.
       if (type === 'disk_unavailable') throw new TaskError(type, message, { retryable });
       const exitCode = Number((details as JsonObject | undefined)?.['exitCode']);
       if (HOST_FAULT.test(type) || SIGNALLED.includes(exitCode)) {
@@ -118,8 +124,9 @@ export class StepJobs {
   }
 
   /**
-   * How the job was cancelled, if it was: by a user, or with its script's attempt. An abort alone does not tell: the broker
-   * also gives up an execution that was away too long, and starts another.
+   * Returns `cancelled` if a user cancelled the job, or `interrupted` if it ended with the attempt of its script. The
+   * abort signal cannot tell, because the broker also abandons an execution that was disconnected too long, and starts
+   * another.
    */
   async cancellation(): Promise<'cancelled' | 'interrupted' | undefined> {
     const client = await this.#broker();
@@ -136,16 +143,16 @@ export class StepJobs {
     return (data as { readonly created_at: number }).created_at;
   }
 
-  /** Cancels the steps of this and earlier runs. */
+  /** Cancels the parts of this and earlier runs. */
   async cancelAll(): Promise<void> {
     for (const id of this.#ids().reverse()) {
       const client = await this.#broker();
-      // The broker refuses for a step that has ended.
+      // Ignore errors, because the broker refuses to cancel a part that has ended.
       if (client.isConnected) await client.cancel(id, { waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
     }
   }
 
-  /** Removes their orders and logs. */
+  /** Removes the orders and logs of all parts. */
   forget(): void {
     for (const id of this.#ids()) removeLocalOrder(this.job.stateDir, id);
     rmSync(this.#list, { force: true });
@@ -170,7 +177,7 @@ export class StepJobs {
     return this.#client;
   }
 
-  /** The handle has no `job` if the step is that of an earlier job or attempt. */
+  /** Enqueues a part. The handle has no `job` if the part belongs to an earlier job or attempt. */
   async #enqueue(id: string, order: LocalRunOrder, signal: AbortSignal): Promise<JobHandle> {
     const { stateDir, context } = this.job;
     const client = await this.#broker();
@@ -193,7 +200,7 @@ export class StepJobs {
         const isOfEarlierJob = cause.code === 'invalid_enqueue' && (await client.status(id).then(Boolean, () => false));
         if (isOfEarlierJob) return client.attach(id);
         if (!BROKER_BUSY.includes(cause.code)) throw new TaskError(cause.code, cause.message, { cause });
-        await wait(ASK_AGAIN_MS, undefined, { signal });
+        await wait(RETRY_MS, undefined, { signal });
       }
     }
   }
@@ -227,7 +234,10 @@ export class StepJobs {
   }
 }
 
-/** A step that crashes its executor also ends its coordinator, so only the next coordinator can see this outcome. */
+/**
+ * Fails the job if a part has crashed its executor too often. Such a crash also ends the coordinator, so only a
+ * restarted coordinator sees this outcome.
+ */
 function throwIfCrashing(outcome: JobOutcome): void {
   if (outcome.state === 'completed' || outcome.error.type !== 'interrupted_too_often') return;
   const message = 'the host or its executor crashed too often during one part, perhaps because memory ran out';

@@ -14,7 +14,7 @@ describe('a full disk', () => {
     `[out#0/mp4 @ 0x55d1] Task finished with error code: -28 (${FULL})`,
     `[out#0/mp4 @ 0x55d1] Terminating thread with return code -28 (${FULL})`,
     'av_interleaved_write_frame(): Disk quota exceeded',
-  ])('is what ffmpeg means by %j', (line) => {
+  ])('is recognised in the log line %j', (line) => {
     expect(isDiskFull(1, `Press [q] to stop\n${line}\nConversion failed!\n`)).toBe(true);
   });
 
@@ -26,7 +26,7 @@ describe('a full disk', () => {
     `[Parsed_metadata_0 @ 0x55d1] title: ${FULL}`,
     `${FULL}.mp4: Invalid data found when processing input`,
     `Error opening input file ${FULL}.mp4.`,
-  ])('is not what the media says: %j', (line) => {
+  ])('is not inferred from text of the media: %j', (line) => {
     expect(isDiskFull(1, `${line}\nConversion failed!\n`)).toBe(false);
   });
 

@@ -1,26 +1,25 @@
 /**
- * Whether ffmpeg seems to have failed because it could write no more. Only the disk can confirm it: a name inside the
- * media may hold a line break and then a line in ffmpeg's own words. Its log also holds texts from the media (a title
- * may be "No space left on device"), so only the exit code and lines that ffmpeg words itself count. Texts of the media
- * stand in indented lines.
+ * Decides whether ffmpeg seems to have run out of space. The log also holds texts from the media (a title may be "No
+ * space left on device"), so only the exit code and ffmpeg's own, unindented lines count. Only the disk can confirm the
+ * result, because a name in the media may hold a line break, followed by an imitation of such a line.
  */
 
-/** 128 + SIGXFSZ, and since ffmpeg 6.1 the error itself: -ENOSPC and -EFBIG as a byte. */
+/** The exit codes for lack of space: 128 + SIGXFSZ, and since ffmpeg 6.1 also -ENOSPC and -EFBIG as a byte. */
 const EXIT_CODES: ReadonlySet<number> = new Set([153, 228, 229]);
 
 /**
- * `Error writing trailer of out.mp4: REASON`, `out.mp4: REASON`, `[out#0/mp4 @ 0x5d1] Task finished with error code:
- * -28 (REASON)`.
+ * Matches lines such as `Error writing trailer of out.mp4: REASON`, `out.mp4: REASON`, `[out#0/mp4 @ 0x5d1] Task
+ * finished with error code: -28 (REASON)`.
  */
 const OWN_LINE =
   /^(?:\[[^\]\n]*\] (?=Error |Task |Terminating |av_))?[^\s[:][^:\n]*(?:: (?:-\d+ \()?| -\d+ \()(?:No space left on device|File too large|Dis[ck] quota exceeded)\)?\r?$/m;
 
-/** Whether these words of the operating system mean that it could write no more. */
+/** Whether this error text of the operating system means a full disk, an exceeded quota or a file that is too large. */
 export function isLackOfSpace(reason: string): boolean {
   return OWN_LINE.test(`Error: ${reason}`);
 }
 
-/** Judges a run that has ended. */
+/** Whether the exit code or the log of a finished run points to a lack of space. */
 export function isDiskFull(exitCode: number, log: string): boolean {
   return EXIT_CODES.has(exitCode) || OWN_LINE.test(log);
 }

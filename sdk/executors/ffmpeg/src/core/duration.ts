@@ -8,15 +8,15 @@ import { timeUs } from './argv/time.js';
 const LENGTH_CHANGING =
   /(^|[\],;[\s])(concat|xfade|acrossfade|loop|aloop|tpad|apad|setpts|asetpts|atempo|select|aselect|trim|atrim|reverse|areverse|minterpolate|movie|amovie)(=|[\s,;[@]|$)/;
 
-/** A time that is not negative, in microseconds. */
+/** Parses a time into microseconds. Returns undefined if it is invalid or negative. */
 export function parseDurationUs(text: string): number | undefined {
   const us = timeUs(text);
   return us !== undefined && us >= 0 ? us : undefined;
 }
 
 /**
- * The length the argv itself promises: -t, or -to minus -ss, of the last output.
- * Input options are those before an -i, output options all after the last one.
+ * Returns the length that the argv itself sets, in microseconds: -t, or -to minus -ss, of the last output. Input
+ * options are those before an -i, output options all after the last one.
  */
 export function durationFromArgv(argv: readonly string[]): number | undefined {
   const lastInput = argv.lastIndexOf('-i');

@@ -1,6 +1,6 @@
 /** Reads the tables that `ffmpeg -encoders`, `-decoders` and `-filters` print. */
 
-/** Encoders that run on special hardware have one of these endings. */
+/** Encoders that run on special hardware have one of these suffixes. */
 const HARDWARE = /_(nvenc|qsv|vaapi|videotoolbox|amf|v4l2m2m|vulkan|mf|omx|mediacodec|rkmpp|d3d12va)$/;
 
 /** Names of video, audio and subtitle encoders, in the order they are listed. */

@@ -4,7 +4,7 @@ import { memorySession } from './argv/memory-session.test-kit.js';
 import { gpuKindsOf } from './gpu.js';
 
 const files = memorySession({ 'in.mp4': 'media' });
-const judge = (line: string) => checkArgv({ tool: 'ffmpeg', argv: line.split(' '), files, version: '7.1' });
+const validate = (line: string) => checkArgv({ tool: 'ffmpeg', argv: line.split(' '), files, version: '7.1' });
 const NODE = '/dev/dri/renderD128';
 
 it.each([
@@ -15,7 +15,7 @@ it.each([
   ['-i in.mp4 -codec:v:0 h264_amf out.mp4 -c:v libx264 two.mp4', ['amf']],
   ['-c:v h264_cuvid -i in.mp4 -c:v libx264 -metadata title=h264_nvenc out.mp4', []],
 ])('%s needs %j', (line, kinds) => {
-  const verdict = judge(line);
+  const verdict = validate(line);
   expect(verdict).toMatchObject({ verdict: 'allow' });
   if (verdict.verdict === 'allow') expect(gpuKindsOf(verdict.model)).toEqual(kinds);
 });
@@ -27,7 +27,7 @@ it.each([
   ['-c:v h264_v4l2m2m -i in.mp4 out.mp4', 'needs a device that the sandbox lacks; leave the option out'],
   [`-vaapi_device ${NODE} -i in.mp4 -c:v h264_vaapi out.mp4`, 'leave out this option and the filter hwupload'],
 ])('the refusal of %s says what to do', (line, advice) => {
-  expect(judge(line)).toMatchObject({ verdict: 'deny', message: expect.stringContaining(advice) });
+  expect(validate(line)).toMatchObject({ verdict: 'deny', message: expect.stringContaining(advice) });
 });
 
 describe('VAAPI', () => {
@@ -42,7 +42,7 @@ describe('VAAPI', () => {
       '-filter:v hflip,format=nv12|vaapi,hwupload -c:v h264_vaapi a.mp4 -vf vflip -c:v libx264 b.mp4',
     ],
   ])('the executor writes device and upload: %s', (line, end) => {
-    const verdict = judge(line);
+    const verdict = validate(line);
     if (verdict.verdict !== 'allow') throw new Error(verdict.message);
     const words = verdict.rebuild({ vaapiDevice: NODE });
     expect(words.slice(0, 4)).toEqual(['-nostdin', '-hide_banner', '-vaapi_device', NODE]);
@@ -52,7 +52,7 @@ describe('VAAPI', () => {
 
   it('is refused beside a complex graph, to which no upload can be added', () => {
     const line = '-i in.mp4 -filter_complex [0:v]hflip[v] -map [v] -c:v h264_vaapi out.mp4';
-    expect(judge(line)).toMatchObject({ verdict: 'deny', rule: 'gpu.graph', argument: 'h264_vaapi' });
+    expect(validate(line)).toMatchObject({ verdict: 'deny', rule: 'gpu.graph', argument: 'h264_vaapi' });
   });
 });
 
@@ -71,6 +71,6 @@ it.each([
   "-i in.mp4 -vf drawtext=text='open -c:v h264_vaapi out.mp4",
   '-i in.mp4 -vf drawtext=text=x\\ -c:v h264_vaapi out.mp4',
   '-i in.mp4 -c:v ../../x_vaapi out.mp4',
-])('a device string is code, and no other way leads to one: %s', (line) => {
-  expect(judge(line)).toMatchObject({ verdict: 'deny' });
+])('refuses another way to name a device: %s', (line) => {
+  expect(validate(line)).toMatchObject({ verdict: 'deny' });
 });

@@ -1,17 +1,17 @@
 /**
- * Which encoders of an accepted argv need a graphics processor, and the words that VAAPI needs besides.
+ * Decides which encoders of an accepted argv need a GPU, and adds the filters that VAAPI needs.
  *
  * A device string of ffmpeg is code: it can open files, connect, and load programs. So an argv may name an encoder, and
  * never a device. The executor writes the device itself, when it rebuilds the argv.
  */
 import type { Problem } from './argv/verdict.js';
 
-// What these rules read of argv/model.ts, which imports them.
+// These types repeat parts of argv/model.ts, which cannot be imported here because it imports this file.
 type ModelOption = { words: readonly string[]; name: string };
 type ModelFile = { role: 'input' | 'output'; options: readonly ModelOption[] };
 type CommandModel = { global: readonly ModelOption[]; files: readonly ModelFile[] };
 
-/** What the owner has decided about the graphics processor. */
+/** Whose jobs the owner allows to use the GPU, and the render node that the owner has chosen. */
 export interface GpuSettings {
   readonly for: 'off' | 'local' | 'all';
   readonly device: string | undefined;
@@ -21,7 +21,7 @@ export interface GpuSettings {
 export const GPU_KINDS = ['nvenc', 'vaapi', 'qsv', 'amf', 'videotoolbox'] as const;
 export type GpuKind = (typeof GPU_KINDS)[number];
 
-/** Brings ordinary frames to the device. Frames that are there already stay. */
+/** The filters that upload frames to the GPU. Frames that are already there pass unchanged. */
 export const UPLOAD = 'format=nv12|vaapi,hwupload';
 const DEEP_UPLOAD = 'format=p010le|vaapi,hwupload';
 
@@ -41,20 +41,20 @@ const CODER_OPTIONS: ReadonlySet<string> = new Set(['c', 'codec', 'vcodec']);
 const COMPLEX: ReadonlySet<string> = new Set(
   'filter_complex lavfi filter_complex_script /filter_complex /lavfi'.split(' '),
 );
-/** The filters of one video output, by each of their names. */
+/** Matches each spelling of the option that sets an output's video filters. */
 const VIDEO_FILTERS = /^-(?:vf|filter:v(?::\d+)?)$/;
 
-/** What an encoder needs; undefined for one that runs on the processor. */
+/** Returns the GPU interface that an encoder needs, or undefined for any other encoder. */
 export function gpuKindOf(encoder: string): GpuKind | undefined {
   return ENCODER.exec(encoder)?.[1] as GpuKind | undefined;
 }
 
-/** The usual encoder on the processor for the format of a hardware encoder. */
+/** Returns the usual CPU encoder for the format of a hardware encoder. */
 export function softwareEncoderFor(encoder: string): string {
   return SOFTWARE_ENCODERS.get(encoder.split('_')[0] ?? '') ?? 'libx264';
 }
 
-/** What the encoders of an argv need. */
+/** Returns the GPU interfaces that the encoders of an argv need. */
 export function gpuKindsOf(model: CommandModel): GpuKind[] {
   return [...new Set(model.files.flatMap((file) => (file.role === 'output' ? kindsOf(file) : [])))];
 }
@@ -73,21 +73,21 @@ function codersOf({ options }: Pick<ModelFile, 'options'>): string[] {
   return options.filter(({ name }) => CODER_OPTIONS.has(name)).map(({ words }) => words[1] ?? '');
 }
 
-/** Why the words for VAAPI cannot be added to this argv. */
+/** Returns why VAAPI's upload filters cannot be added to this argv, or undefined. */
 export function vaapiProblem(model: CommandModel): Problem | undefined {
   if (!gpuKindsOf(model).includes('vaapi') || !model.global.some(({ name }) => COMPLEX.has(name))) return undefined;
   return { rule: 'gpu.graph', message: 'a VAAPI encoder takes no -filter_complex; write its filters as -vf' };
 }
 
 /**
- * The options of an output, with the upload that VAAPI needs. The validator has seen that no quote of the filters is
- * open, so the addition is two filters of its own.
+ * Returns the options of an output with the upload filters that VAAPI needs. The validator has refused unclosed quotes,
+ * so the appended text is parsed as two separate filters.
  */
 export function withUpload(output: Pick<ModelFile, 'options'>): readonly ModelOption[] {
   if (!kindsOf(output).includes('vaapi')) return output.options;
   const isDeep = output.options.some(({ name, words }) => name === 'pix_fmt' && /10|p010/.test(words[1] ?? ''));
   const upload = isDeep ? DEEP_UPLOAD : UPLOAD;
-  // The encoder's own format is that of the device.
+  // Drop -pix_fmt, because the encoder takes the device's own pixel format.
   const options = output.options.filter(({ name }) => name !== 'pix_fmt');
   if (!options.some(isVideoFilter)) return [...options, { name: 'vf', words: ['-vf', upload] }];
   return options.map((option) =>

@@ -82,7 +82,7 @@ describe('progress of an encode', () => {
     expect(withoutSuspension(block, 99_000, 0)).toEqual(block);
   });
 
-  it('tells speed and the time that is left', () => {
+  it('reports the speed and the time that is left', () => {
     const meter = new ProgressMeter('ffmpeg', 10e6);
     expect(meter.report({ outTimeUs: 2.5e6, speed: 2.5, frame: 62, ended: false })).toEqual({
       stage: 'ffmpeg',
@@ -95,7 +95,7 @@ describe('progress of an encode', () => {
     expect(formatTime(59.96)).toBe('1:00');
   });
 
-  it('learns a length that only the log tells, and does not fall because of it', () => {
+  it('takes the length from the log, without lowering the percentage', () => {
     const meter = new ProgressMeter('ffmpeg');
     expect(meter.report({ outTimeUs: 5e6, ended: false }).percent).toBeUndefined();
     meter.learnDuration(10e6);

@@ -8,7 +8,7 @@
  */
 import { formatTime } from '@reelhost/media/internal';
 
-/** What a finished block says. Times in microseconds of media time. */
+/** The values of one finished progress block. Times are microseconds of media time. */
 export interface ProgressBlock {
   outTimeUs?: number;
   frame?: number;
@@ -33,7 +33,7 @@ type Pace = { time?: number; speed?: number; eta?: number };
 
 /** A longer line is no progress line: it is skipped to its end. */
 export const MAX_LINE_BYTES = 1024;
-/** The most that is said before exit code 0 is known. */
+/** The highest percentage that is reported before ffmpeg has exited with 0. */
 export const MAX_RUNNING_PERCENT = 99;
 
 /** Splits text into progress blocks; feed it decoded text in pieces of any size. */
@@ -88,8 +88,8 @@ export class ProgressParser {
 }
 
 /**
- * Follows one ffmpeg run and says what to report. `durationUs` may become known later; a percentage never falls because
- * of it.
+ * Follows one ffmpeg run and builds its progress reports. `durationUs` may become known later; a percentage never falls
+ * because of it.
  */
 export class ProgressMeter {
   #percent: number | undefined;
@@ -100,7 +100,7 @@ export class ProgressMeter {
     private readonly maxFrames?: number,
   ) {}
 
-  /** The length of what is being written, when it is learnt from the log after the start. */
+  /** Sets the output's length once the log has revealed it, unless a length is already known. */
   learnDuration(durationUs: number): void {
     if (Number.isFinite(durationUs) && durationUs > 0) this.durationUs ??= durationUs;
   }
@@ -132,20 +132,20 @@ export class ProgressMeter {
     this.#percent = Math.max(this.#percent ?? 0, Math.round(now * 10) / 10);
   }
 
-  /** To be reported after exit code 0, and only then. */
+  /** Returns the report of 100 percent. Call it only after exit code 0. */
   finished(): MediaProgress {
     this.#percent = 100;
     return { stage: this.stage, percent: 100 };
   }
 }
 
-/** ffmpeg's own speed counts the time in which it was suspended, which would inflate the time that is left. */
+/** Recomputes the speed without the time in which ffmpeg was suspended, which would inflate the estimated time left. */
 export function withoutSuspension(block: ProgressBlock, elapsedMs: number, suspendedMs: number): ProgressBlock {
   if (suspendedMs === 0 || elapsedMs <= suspendedMs || !block.outTimeUs) return block;
   return { ...block, speed: Number((block.outTimeUs / 1_000 / (elapsedMs - suspendedMs)).toPrecision(3)) };
 }
 
-/** Beyond a gateway this text is all that arrives, so senders and the dashboard rely on its labels. */
+/** Formats the progress detail. A gateway passes on only this text, so senders and the dashboard rely on its labels. */
 function describe(frame: number | undefined, { time, speed, eta }: Pace): string {
   const parts: string[] = [];
   if (frame !== undefined) parts.push(`frame ${frame}`);

@@ -4,8 +4,8 @@
  */
 
 /**
- * `text` is the word after "version"; the numbers are those of the release, or of the release the libavcodec belongs
- * to.
+ * A program's version. `text` is the word after "version". The numbers are those of the release, or for a snapshot
+ * those of the release to which its libavcodec belongs.
  */
 export interface ProgramVersion {
   text: string;
@@ -39,7 +39,9 @@ export function parseVersion(banner: string): ProgramVersion {
   return { text, major: known.major, minor };
 }
 
-/** A version that is not known is not old: it may be a snapshot newer than this table. */
+/**
+ * Whether the version is older than `limit`. An unknown one is not, because it may be a snapshot newer than our table.
+ */
 export function isOlderThan(version: ProgramVersion, limit: { major: number; minor: number }): boolean {
   if (version.major === undefined) return false;
   return version.major < limit.major || (version.major === limit.major && (version.minor ?? 0) < limit.minor);

@@ -6,11 +6,11 @@ import { flushFile, flushFolder } from '@reelhost/daemon/platform';
 import { damageIn } from '@reelhost/media';
 import { withTypedNames } from './names.js';
 
-/** The most that one job saves of one stream. */
+/** The maximum that one job saves of one stream. */
 export const MAX_SPOOL_BYTES = 256 * 1024 * 1024;
 const MAX_LINE_BYTES = 65_536;
 
-/** A bounded file that is created by its first byte. A full disk ends the file, not the job. */
+/** A file of limited size, created by its first write. If the disk is full, the file is cut and the job continues. */
 export class Spool {
   bytes = 0;
   isCut = false;
@@ -33,7 +33,7 @@ export class Spool {
     try {
       await Promise.all([flushFile(this.path), flushFolder(dirname(this.path))]);
     } catch (error) {
-      // `reelhost run` removes a log that it has shown.
+      // A missing file is no loss, because `reelhost run` removes a log that it has printed.
       this.isCut ||= (error as NodeJS.ErrnoException).code !== 'ENOENT';
     }
   }

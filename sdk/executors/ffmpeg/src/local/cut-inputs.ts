@@ -1,7 +1,7 @@
 /**
- * Three demuxers of ffmpeg 5.1 report EIO for a file that is merely cut. Only the file itself tells that from a disk error.
- * A cut WavPack file gives EIO too, and is not recognised. Neither is a cut file under another extension, in a concat list
- * or in a filter. Those jobs need `--allow-damaged`.
+ * Tells truncated inputs from disk errors by reading the file, because three demuxers of ffmpeg 5.1 report EIO for a
+ * file that is merely truncated. A truncated WavPack file gives EIO too, and is not recognised. Neither is a truncated
+ * file under another extension, in a concat list or in a filter. Those jobs need `--allow-damaged`.
  */
 import { spawn } from 'node:child_process';
 import { extname } from 'node:path';
@@ -28,7 +28,7 @@ const EXPLAINS_EIO: Readonly<Record<string, (end: FileEnd) => boolean>> = {
   '.mpc': () => true,
 };
 
-/** The first of these read errors that a cut file does not explain. */
+/** Returns the first of these read errors that a truncated file does not explain. */
 export async function firstDiskError(
   errors: readonly FileError[],
   shown: readonly ShownFile[],
@@ -45,7 +45,10 @@ export async function firstDiskError(
   return undefined;
 }
 
-/** Undefined if any part is unreadable. A descriptor of this process would freeze all jobs if the share hung. */
+/**
+ * Reads a whole file, and returns its end, or undefined if any part is unreadable. A child process reads it, because a
+ * descriptor of this process would freeze all jobs if the share hung.
+ */
 function readThrough(path: string, signal: AbortSignal): Promise<FileEnd | undefined> {
   return new Promise((resolve) => {
     const env = { PATH: systemPath() };

@@ -1,10 +1,10 @@
 /**
- * Gives finished outputs their final names. Each appears whole or not at all, and never replaces a file that the person
- * has not given up.
+ * Gives finished outputs their final names. Each appears whole or not at all, and never replaces a file unless the user
+ * has allowed that.
  *
  * Order of events: every output is flushed and lies beside its target under a hidden name → the list of them is durable
  * (@reelhost/daemon/local-run) → each gets its name. A job that was killed after that does not run ffmpeg again: it
- * gives the remaining names.
+ * only renames the remaining files.
  */
 
 import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
@@ -21,9 +21,11 @@ import { needsFreeName, refuseTakenSegment } from './segments.js';
 
 const FLUSHES_AT_ONCE = 16;
 
-/** What is allowed, and what tells the names of this job from others. */
+/**
+ * How one output is delivered. `mark` is a marker that keeps this job's temporary and fallback names apart from others.
+ */
 export interface DeliveryTerms {
-  /** It may replace an older file. */
+  /** Whether the output may replace an existing file. */
   readonly replaces: boolean;
   readonly creator: Creator;
   readonly mark: string;
@@ -40,11 +42,14 @@ export function behindLinks(path: string): string {
   return behindLinks(resolve(realpathSync(dirname(path)), readlinkSync(path)));
 }
 
-/** Brings a complete file beside its target, with the permissions of a new file there or of the one it replaces. */
+/**
+ * Moves a complete file to a hidden name beside its target, with the permissions of a new file there or of the one it
+ * replaces.
+ */
 export async function bringBeside(from: string, to: string, terms: DeliveryTerms): Promise<FinishedFile> {
   const { dir, name, ext } = parse(to);
   const beside = `${dir}/.reelhost-${terms.mark}${extname(to)}`;
-  const ending = `-${terms.mark}${ext}`;
+  const suffix = `-${terms.mark}${ext}`;
   const there = lstatSync(to, { throwIfNoEntry: false });
   const replaces = terms.replaces && (there?.isFile() ?? true);
   const old = replaces ? there : undefined;
@@ -69,7 +74,7 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
   return {
     beside,
     to,
-    instead: `${dir}/${fitStem(name, ending)}${ending}`,
+    instead: `${dir}/${fitStem(name, suffix)}${suffix}`,
     replaces,
     id: `${dev}:${ino}`,
     bytes: Number(size),
@@ -87,7 +92,8 @@ async function takesMode(path: string, mode: number): Promise<boolean> {
 }
 
 async function copyAnew(from: string, to: string, mode: number): Promise<string> {
-  // Private until it has its final permissions. Not every file system has modes.
+  // Keep the copy private until it has its final permissions. Ignore a failure, because not every file system has
+  // modes.
   await chmod(from, 0o600).catch(() => undefined);
   await rm(to);
   await copyContent(from, to, mode);
@@ -95,7 +101,10 @@ async function copyAnew(from: string, to: string, mode: number): Promise<string>
   return to;
 }
 
-/** A power cut must not leave an empty file under a final name. Concurrent flushes share a commit of the disk. */
+/**
+ * Flushes the files, so that a power cut leaves no empty file under a final name. Concurrent flushes share a commit of
+ * the disk.
+ */
 export async function flushAll(finished: readonly FinishedFile[]): Promise<void> {
   for (let at = 0; at < finished.length; at += FLUSHES_AT_ONCE)
     await Promise.all(finished.slice(at, at + FLUSHES_AT_ONCE).map(({ beside }) => flushFile(beside)));
@@ -110,7 +119,10 @@ export async function giveNames(finished: readonly FinishedFile[]): Promise<{ pa
   return outputs;
 }
 
-/** They go first, so a job that loses a name to another job fails before it replaces a file or shows its playlist. */
+/**
+ * Names the segments that need a free name. They go first, so that a job that loses a name to another job fails before
+ * it replaces a file or publishes its playlist.
+ */
 async function nameNewSegments(finished: readonly FinishedFile[]): Promise<ReadonlyMap<FinishedFile, string>> {
   const paths = new Map<FinishedFile, string>();
   try {
@@ -122,7 +134,10 @@ async function nameNewSegments(finished: readonly FinishedFile[]): Promise<Reado
   }
 }
 
-/** Gives the final name. When it was taken meanwhile, the file gets another one. @returns the final path */
+/**
+ * Gives a file its final name, or its fallback name if that is taken and may not be replaced.
+ * @returns the final path
+ */
 async function giveName(file: FinishedFile): Promise<string> {
   const { beside, to, instead, replaces } = file;
   const given = [to, instead].find((path) => isAt(path, file));
@@ -144,15 +159,15 @@ async function giveName(file: FinishedFile): Promise<string> {
   return instead;
 }
 
-/** Whether every file of an earlier run is still there. If not, what it has left is removed. */
+/** Whether every output of an earlier run still exists. If some are missing, it removes the others. */
 export async function areComplete(files: readonly FinishedFile[]): Promise<boolean> {
-  const places = files.map((file) => [file.to, file.instead, file.beside].filter((path) => isAt(path, file)));
-  if (files.length > 0 && places.every((paths) => paths.length > 0)) return true;
-  for (const path of places.flat()) await rm(path, { force: true });
+  const foundPaths = files.map((file) => [file.to, file.instead, file.beside].filter((path) => isAt(path, file)));
+  if (files.length > 0 && foundPaths.every((paths) => paths.length > 0)) return true;
+  for (const path of foundPaths.flat()) await rm(path, { force: true });
   return false;
 }
 
-/** The device is not compared: a reboot may give the disk another number. */
+/** Whether `path` has the file's inode and size. The device is not compared, because a reboot may renumber the disk. */
 function isAt(path: string, { id, bytes }: FinishedFile): boolean {
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });
   return found !== undefined && id.endsWith(`:${found.ino}`) && Number(found.size) === bytes;

@@ -17,17 +17,20 @@ import { inputsOnSshfs, whileOpen } from './sshfs-inputs.js';
 
 export interface FileCheck {
   readonly files: readonly CommandFile[];
-  /** Gives a file's name, or a log, in the user's terms. */
+  /** Translates a file's name, or the names in a log, into those that the user knows. */
   nameOf(text: string): string;
   readonly allowDamaged?: boolean | undefined;
-  /** Gets the read error that `allowDamaged` has excused. */
+  /** Receives the read error that `allowDamaged` has excused. */
   onExcused?(message: string): void;
 }
 
-/** An error may have 16 KiB of details. */
+/** How much of the log an error carries. An error may have 16 KiB of details. */
 const LOG_BYTES = 4_000;
 const ADVICE = 'check the disk or share, and try again';
-/** Errors whose cause is a call of the file system. The causes of others may be sockets, which use the same codes. */
+/**
+ * The error codes whose cause is a file system call. The cause of another error may be a socket, which uses the same
+ * codes.
+ */
 const WRAPPING: readonly string[] = ['output_folder', 'ffmpeg_unavailable', 'ffprobe_unavailable'];
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
 
@@ -71,7 +74,7 @@ function writeFailure(error: FileError, check: FileCheck, exitCode: number, stde
     return new TaskError('disk_full', `no space is left on the disk of ${check.nameOf(error.name)}`);
   // An earlier error may be the cause.
   const earlier = exitCode === 0 ? '' : `${failure(exitCode, stderrTail).message}; `;
-  // `reelhost run` exits with this code, and a chunked encode reads it.
+  // Report a non-zero exit code, because `reelhost run` exits with it, and a chunked encode reads it.
   return new TaskError('ffmpeg_failed', earlier + message, { details: { exitCode: exitCode || 1, stderrTail } });
 }
 
@@ -80,8 +83,10 @@ function describe({ name, reason, code }: FileError, check: FileCheck): string {
 }
 
 /**
- * The HLS and DASH muxers lose segments on a full disk without a line in the log, so only the disk can tell.
- * @param made the files in the work folder @throws TaskError disk_full, disk_unavailable
+ * Tests the disk after a playlist was written, because the HLS and DASH muxers lose segments on a full disk without
+ * logging it.
+ * @param made the files in the work folder
+ * @throws TaskError disk_full, disk_unavailable
  */
 export async function checkPlaylistDisk(
   workFolder: string,
@@ -112,7 +117,10 @@ export function allowsDamage(order: LocalRunOrder): boolean {
   return (order.preset ?? order).allowDamaged === true;
 }
 
-/** Whether a step has failed at a read error that its job excuses. The job then encodes in one piece, so that all tracks end together. */
+/**
+ * Whether a part has failed at a read error that `--allow-damaged` excuses. The job then encodes in one piece, so that
+ * all tracks end together.
+ */
 export function isExcusedStep(order: LocalRunOrder, details: unknown): boolean {
   return allowsDamage(order) && (details as JsonObject | undefined)?.['isSalvageable'] === true;
 }

@@ -1,4 +1,7 @@
-/** ffmpeg answers a signal with exit code 255 only once its inputs are open. Before that, it may even exit with 0. */
+/**
+ * Detects an ffmpeg that was stopped before it opened its inputs. Only afterwards does it answer a signal with exit
+ * code 255. Before that, it may even exit with 0.
+ */
 import { interruptIfStopping } from '@reelhost/sdk/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 

@@ -9,7 +9,7 @@ const CHMOD_REFUSED: ReadonlySet<string> = new Set(['EPERM', 'EACCES', 'ENOSYS',
 /** `to` must not exist. It gets the mode of `from`, or `mode` on a disk where a mode cannot be changed later. */
 export async function copyContent(from: string, to: string, mode = 0o600): Promise<void> {
   try {
-    // Btrfs, XFS and APFS then share the blocks.
+    // Request a clone, so that Btrfs, XFS and APFS share the blocks.
     await copyFile(from, to, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
   } catch (error) {
     if (!CHMOD_REFUSED.has((error as NodeJS.ErrnoException).code ?? '')) throw error;

@@ -59,7 +59,7 @@ it.each([
   ['a.mp4|b.ts', 'Illegal seek', 'Illegal seek'],
   ['[onfail=ignore]a.mp4|b.ts', 'Illegal seek', undefined],
   ['[f=nut]pipe:1|b.ts', 'Broken pipe', undefined],
-])('judges the failed first target of %s', (name, reason, found) => {
+])('decides whether the failed first target of %s is a write error', (name, reason, found) => {
   const errors = new FileErrors([{ role: 'output', name, kind: 'file' }]);
   errors.feed(Buffer.from(`[tee @ 0x5630c099c840] Slave muxer #0 failed: ${reason}, continuing with 1/2 slaves.\n`));
   expect(errors.write?.reason).toBe(found);

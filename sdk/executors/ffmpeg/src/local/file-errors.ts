@@ -8,7 +8,7 @@ import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 
 export type DiskErrorCode = (typeof DISK_ERRORS)[number];
 
-/** The wording of glibc, and then that of musl, which static builds use. */
+/** The text of each error in glibc, and then in musl, which static builds use. */
 export const DISK_ERROR_TEXTS: Readonly<Record<DiskErrorCode, readonly string[]>> = {
   EIO: ['Input/output error', 'I/O error'],
   ENOTCONN: ['Transport endpoint is not connected', 'Socket not connected'],
@@ -28,21 +28,21 @@ export interface FileError {
   readonly name: string;
   /** The operating system's or ffmpeg's words. */
   readonly reason: string;
-  /** Undefined for any other error than one of the disk. */
+  /** Undefined if this is not a disk error. */
   readonly code: DiskErrorCode | undefined;
 }
 
 interface Line {
   /** The component that logged it, such as `in#0/matroska`; empty for the program itself. */
   readonly source: string;
-  /** All before the last colon. */
+  /** The text before the last colon. */
   readonly subject: string;
   readonly reason: string;
   readonly code: DiskErrorCode | undefined;
 }
 
 const MAX_LINE_CHARACTERS = 65_536;
-/** The time, the components and the level, as far as `-loglevel` asks for them. */
+/** Matches the prefix of a log line: the time, the components and the level, as far as `-loglevel` enables them. */
 const PREFIX =
   /^(?:[\d :-]{8,19}\.\d{3} )?(?:\[([^\]@]{1,80}) @ \w{1,18}\] ){0,2}(?:\[(?:trace|debug|verbose|info|warning|error|fatal)\] )?/;
 const FINISHING = /^Error (?:writing trailer(?: of)?|closing file)(?: |$)/;
@@ -54,7 +54,7 @@ export const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
   Object.entries(DISK_ERROR_TEXTS).flatMap(([code, texts]) => texts.map((text) => [text, code as DiskErrorCode])),
 );
 
-/** Reads the whole log as it arrives, because later warnings can push the one line out of any tail. */
+/** Finds file errors in the log as it arrives, because later warnings can push the relevant line out of any tail. */
 export class FileErrors {
   /** The distinct disk errors of the inputs. */
   readonly reads: FileError[] = [];
@@ -64,7 +64,7 @@ export class FileErrors {
   segment: FileError | undefined;
   /** The line in which bubblewrap says that a disk error kept it from mounting a file. */
   mount: string | undefined;
-  /** The Matroska demuxer has met the end of a cut file. Within the header, it reports that as EIO. */
+  /** Whether the Matroska demuxer has met the end of a truncated file. Within the header, it reports that as EIO. */
   isCut = false;
   readonly #inputs: readonly CommandFile[];
   readonly #outputs: readonly CommandFile[];
@@ -72,7 +72,10 @@ export class FileErrors {
   readonly #decoder = new StringDecoder();
   readonly #hasMovieFilter: boolean;
   #rest = '';
-  /** Release 5 names no output for a packet's disk error, and may then give another reason for the trailer. */
+  /**
+   * The first disk error of a written packet. Release 5 names no output for it, and may then give another reason for
+   * the trailer.
+   */
   #packetError: Line | undefined;
 
   constructor(files: readonly CommandFile[], argv: readonly string[] = []) {
@@ -113,7 +116,7 @@ export class FileErrors {
 
   #takeRead(line: Line): void {
     const { reason, code } = line;
-    // The filters of a GPU report EIO too.
+    // Require a movie filter, because GPU filters report EIO too.
     if (code !== undefined && line.subject === 'Error while filtering' && this.#hasMovieFilter)
       this.#addRead({ name: 'the file of a movie filter', reason, code });
     const input = this.#inputOf(line);
@@ -128,7 +131,10 @@ export class FileErrors {
     if (!this.reads.some(({ name, code }) => name === error.name && code === error.code)) this.reads.push(error);
   }
 
-  /** Before release 6.1 ffmpeg names the file, as ffprobe still does. Later releases give its number. */
+  /**
+   * Returns the input that a line is about. Before release 6.1 ffmpeg names the file, as ffprobe still does. Later
+   * releases give its number.
+   */
   #inputOf({ source, subject }: Line): CommandFile | undefined {
     if (source !== '') return this.#inputs[Number(/^in#(\d{1,4})/.exec(source)?.[1])];
     // A demuxer's line loses its prefix if another thread is in the middle of a line. Tags are indented further.

@@ -7,13 +7,16 @@ import { type FoundFile, fileMark } from '@reelhost/daemon/local-run';
 import { TaskError } from '@reelhost/sdk';
 
 /**
- * `O_PATH` on Linux. Closing any other descriptor waits for a share that hangs, and each new child process closes its
- * copy while this process waits for it.
+ * The open mode, which is `O_PATH` on Linux. Closing any other descriptor waits for a share that hangs, and each new
+ * child process closes its copy while this process waits for it.
  */
 const ACCESS = process.platform === 'linux' ? 0o10000000 : constants.O_RDONLY;
 
 export class FoundInput {
-  /** FAT, exFAT and FUSE keep an inode number only while the kernel caches the file. An open file stays cached. */
+  /**
+   * Keeps the input open, and so cached, because FAT, exFAT and FUSE keep an inode number only while the kernel caches
+   * the file.
+   */
   readonly #descriptor: number | undefined;
   readonly #standing: string | undefined;
 
@@ -47,7 +50,10 @@ export class FoundInput {
   }
 }
 
-/** Tells a found file from all others: size and time can be set, these two cannot. Undefined if it is not there. */
+/**
+ * Returns the file's inode and ctime, which cannot be forged as its size and mtime can. Returns undefined if the file
+ * is missing, has another fingerprint, or is reached through a link.
+ */
 function standingOf({ path, mark }: FoundFile): string | undefined {
   if (fileMark(path) !== mark || realpathSync(path) !== path) return undefined;
   const { ino, ctimeNs } = lstatSync(path, { bigint: true });

@@ -5,13 +5,13 @@ import { filterTable } from '../core/argv/filter-table.js';
 import { localFileOptions } from '../core/argv/local-policy.js';
 import type { NewNames } from './local-names.js';
 
-/** The new name of a file, by its use. */
+/** The functions that return a file's new name, one for each use. */
 export type GraphNames = Pick<NewNames, 'input' | 'folder' | 'output'>;
 
 /** `columns` selects the release of ffmpeg, which decides what a value without a name means. */
 export function renameInGraph(text: string, names: GraphNames, columns: readonly number[]): string {
-  return mapArguments(text, (name, { key, value }, place) => {
-    const use = localFileOptions(name)?.[key ?? filterTable(name, columns)?.byPlace[place]?.[0] ?? ''];
+  return mapArguments(text, (name, { key, value }, position) => {
+    const use = localFileOptions(name)?.[key ?? filterTable(name, columns)?.byPlace[position]?.[0] ?? ''];
     if (use === 'read' || use === 'read-media') return names.input(value);
     if (use === 'read-directory') return names.folder(value);
     if (use !== 'write' && use !== 'write-or-stdout') return value;

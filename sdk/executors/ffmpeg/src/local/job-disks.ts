@@ -1,16 +1,19 @@
 /**
- * The disks of one local job. The executor's file calls are mostly synchronous, so one on a hung share would freeze all
- * its jobs. A job therefore waits here before its first call, and again whenever it has waited for something else. A
- * hang that begins between two calls is not caught.
+ * Waits for the disks of one local job. The executor's file calls are mostly synchronous, so one on a hung share would
+ * freeze all its jobs. A job therefore waits here before its first call, and again whenever it has waited for something
+ * else. A hang that begins between two calls is not caught.
  */
 import { answersSoon, waitForDisks } from '@reelhost/daemon/internal';
 import { ScriptPool } from '@reelhost/session-ops/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 
-/** Longer than the interval of a running encode's disk checks, so that one shell serves the whole job. */
+/**
+ * How long an idle shell is kept. It exceeds the interval of an encode's disk checks, so one shell serves the whole
+ * job.
+ */
 const SHELL_IDLE_MS = 2_500;
 const scripts = new ScriptPool(SHELL_IDLE_MS);
-/** The first line of `find` is the folder itself. */
+/** Tests whether the folder $1 has more than $2 entries. The first line of `find` is the folder itself. */
 const HAS_MORE_ENTRIES = '[ "$(find "$1" 2>/dev/null | wc -l)" -gt "$(($2 + 1))" ]';
 
 export class JobDisks {
@@ -36,7 +39,10 @@ export class JobDisks {
     });
   }
 
-  /** A child process counts, because even Node's asynchronous `opendir` makes synchronous calls on sshfs. */
+  /**
+   * Whether a folder has more than `limit` entries. A child process counts them, because even Node's asynchronous
+   * `opendir` makes synchronous calls on sshfs.
+   */
   async hasMoreEntries(folder: string, limit: number): Promise<boolean> {
     const { exitCode } = await scripts.run(HAS_MORE_ENTRIES, [folder, String(limit)], this.signal);
     return exitCode === 0;

@@ -14,7 +14,10 @@ import { guardedOutputs, refuseReplacedInputs } from './refusals.js';
 import { findSegments, refuseTakenSegment } from './segments.js';
 import { madeFiles } from './work-folder.js';
 
-/** A result may have 4 MiB, and the frames of a long video would exceed it. Further outputs are only counted. */
+/**
+ * The limit for the list of outputs. A result may have 4 MiB, which the frames of a long video would exceed, so further
+ * outputs are only counted.
+ */
 const MAX_LISTED_BYTES = 3_500_000;
 
 /** @returns the report, with the outputs and the notices of their delivery */
@@ -27,14 +30,14 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
   const isForced = verdict.model.global.some(({ name }) => name === 'y');
   const notices = [...((report['notices'] ?? []) as JsonObject[])];
   const notice = (code: string, message: string): void => {
-    // A watch is meant to create folders. One notice of a kind is enough for a sequence.
+    // A watch is expected to create folders, so it gets no notice. Each code is reported once, also for a sequence.
     const isExpected = code === 'folder_created' && found !== undefined;
     if (!isExpected && !notices.some((known) => known['code'] === code)) notices.push({ code, message });
   };
   const made = await madeFiles(run.sessionDir, shown);
   requireOutFolder(order);
   await checkPlaylistDisk(run.sessionDir, made, verdict.model.files);
-  // Only now are the names of segments and pictures known.
+  // Check the inputs again, because the names of segments and pictures were unknown before the encode.
   const targets = made.map((name) => realPath(renamed.names, name));
   refuseReplacedInputs(targets, verdict, renamed.names);
   const segments = found && (await findSegments(run.sessionDir, made));
@@ -54,7 +57,7 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
       finished.push(segments?.has(name) === true ? { ...file, isSegment: true } : file);
     }
     for (const file of finished) await refuseTakenSegment(file);
-    // NFS can report a full disk or a quota as late as the flush, and a new name needs room too.
+    // NFS can report a full disk or a quota as late as the flush, and a new name needs space too.
     const ifFull = (error: NodeJS.ErrnoException): never => throwWriteError(error, targets[0] ?? run.sessionDir);
     await flushAll(finished).catch(ifFull);
     const old = found === undefined ? [] : resultsOfOtherFiles(found, finished);
@@ -73,7 +76,7 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
   }
 }
 
-/** The paths that the job replaces, and that hold results of an earlier file of its name. */
+/** Returns the paths that the job replaces, and that hold the results of an earlier input with the same name. */
 function resultsOfOtherFiles(found: FoundFile, finished: readonly FinishedFile[]): string[] {
   const replaced = finished.filter(({ replaces }) => replaces).map(({ to }) => to);
   if (found.needsBackup === true) return replaced.filter((path) => pathExists(path));
@@ -83,10 +86,10 @@ function resultsOfOtherFiles(found: FoundFile, finished: readonly FinishedFile[]
 
 /** The fields of a job's result that name its outputs. */
 export function listed(outputs: { path: string; bytes: number }[]): JsonObject {
-  let room = MAX_LISTED_BYTES;
+  let bytesLeft = MAX_LISTED_BYTES;
   const end = outputs.findIndex((output) => {
-    room -= Buffer.byteLength(JSON.stringify(output)) + 1;
-    return room < 0;
+    bytesLeft -= Buffer.byteLength(JSON.stringify(output)) + 1;
+    return bytesLeft < 0;
   });
   if (end < 0) return { outputs };
   const bytes = outputs.slice(end).reduce((sum, output) => sum + output.bytes, 0);

@@ -1,7 +1,8 @@
 /**
- * Only bubblewrap can mount inputs into the work folder; the other sandboxes need links. exFAT, FAT and many shares have
- * none. There the links go into a folder of the host, and the command names its inputs below that folder. The work
- * folder stays beside the output, which therefore needs no space on another disk.
+ * Lets a command read its inputs when its work folder cannot hold links, as on exFAT, FAT and many shares. Only
+ * bubblewrap can mount inputs into the work folder, and the other sandboxes need links. The links then go into a folder
+ * of the host, and the command names its inputs below that folder. The work folder stays beside the output, which
+ * therefore needs no space on another disk.
  */
 import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +13,10 @@ import { type GraphNames, renameInGraph } from './graph-names.js';
 
 const JOINED = 'concat:';
 
-/** Tries it, because the type of a file system does not tell: FUSE and SMB come with and without links. */
+/**
+ * Whether the folder can hold symbolic links. It creates one to find out, because FUSE and SMB come with and without
+ * them.
+ */
 export function holdsLinks(folder: string): boolean {
   const trial = join(folder, '.reelhost-link');
   try {
@@ -24,7 +28,10 @@ export function holdsLinks(folder: string): boolean {
   return true;
 }
 
-/** The validated command, reading below `links`. Lists and playlists need no change: their entries are relative to them. */
+/**
+ * Returns the command with its inputs below `links`. Lists and playlists need no change, because their entries are
+ * relative.
+ */
 export function withLinkedInputs(model: CommandModel, links: string | undefined, version: string): CommandModel {
   if (links === undefined) return model;
   const linked = (name: string): string => (name === '' || name.startsWith('pipe:') ? name : join(links, name));

@@ -1,5 +1,5 @@
 /**
- * Rewrites a concat list that names files elsewhere, or files with awkward names. The person's list stays as it is: a
+ * Rewrites a concat list that names files elsewhere, or files with awkward names. The user's list stays as it is, and a
  * copy has the new names. Everything else in it is left to the validator.
  */
 import { readFileSync, statSync, writeFileSync } from 'node:fs';

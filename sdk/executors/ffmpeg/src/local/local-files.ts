@@ -1,6 +1,6 @@
 /**
- * Lets the validator look at the files of the person at this computer, under the names of names.ts. Links are followed:
- * the person named them. Only a local run ever gets this view.
+ * Lets the validator inspect a local user's files, under the names that names.ts gives them. Links are followed,
+ * because the user named them. Only local jobs get this view.
  */
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,10 @@ import { isDiskError } from '@reelhost/daemon/internal';
 import type { SessionFiles } from '../core/argv/session-files.js';
 import { type LocalNames, realPath } from './local-names.js';
 
-/** The view. A file that a disk error hides counts as absent, and `onDiskError` gets the error. */
+/**
+ * Returns the user's files for the validator. A file that a disk error hides counts as absent, and `onDiskError` gets
+ * the error.
+ */
 export function localFiles(names: LocalNames, onDiskError?: (error: Error) => void): SessionFiles {
   const report = (error: unknown, path: string): void => {
     if (isDiskError(error)) onDiskError?.(Object.assign(error, { path: realPath(names, path) }));
@@ -46,7 +49,7 @@ export function localFiles(names: LocalNames, onDiskError?: (error: Error) => vo
     },
     names(folder) {
       try {
-        // ffmpeg writes in a folder of its own, so a socket in the user's folder is not in its way.
+        // Hide special files, because ffmpeg writes in its own folder, so a socket in the user's folder is harmless.
         return readdirSync(realPath(names, folder)).filter((name) => facts(join(folder, name)).kind !== 'other');
       } catch (error) {
         report(error, folder);

@@ -17,7 +17,7 @@ for (const name of ['hls/list.m3u8', 'hls/fake.mp4']) writeFileSync(join(cwd, na
 writeFileSync(join(cwd, 'graph'), 'drawtext=text=a');
 afterAll(() => rmSync(cwd, { recursive: true }));
 
-const judge = (line, more = {}) =>
+const validate = (line, more = {}) =>
   judgeArgv({
     tool: 'ffmpeg',
     argv: line.split(' '),
@@ -37,7 +37,7 @@ it.each([
   ['-f lavfi -i sine,showcqt o.mp4', true],
   ['-sub_type:s bitmap -i a.ts -filter_complex [0:v][0:s]overlay o.mp4', true],
 ])('%s needs fonts: %s', async (line, expected) => {
-  expect(drawsText(await judge(line))).toBe(expected);
+  expect(drawsText(await validate(line))).toBe(expected);
 });
 
 it.each([
@@ -60,8 +60,8 @@ it.each([
   '-i a.ts -lavfi libvmaf=log_path=v.json -f null -',
   '-i a.ts o.mp4 -crf 20',
 ])('a session may not use %s, even if the local mode is asked for', async (line) => {
-  expect(await judge(line)).toMatchObject({ verdict: 'allow' });
-  expect(await judge(line, { session: cwd })).toMatchObject({ verdict: 'deny' });
+  expect(await validate(line)).toMatchObject({ verdict: 'allow' });
+  expect(await validate(line, { session: cwd })).toMatchObject({ verdict: 'deny' });
 });
 
 it.each([
@@ -72,20 +72,20 @@ it.each([
   ['-i a.ts -progress a.ts o.mp4', 'output.is-input'],
   ['-i hls/fake.mp4 o.mp4', 'content.playlist'],
 ])('a local job may not use %s', async (line, rule) => {
-  expect(await judge(line)).toMatchObject({ rule });
+  expect(await validate(line)).toMatchObject({ rule });
 });
 
 it("the user's protocol whitelist only narrows the executor's", async () => {
-  const argv = (await judge('-protocol_whitelist file,http,tcp -i a.ts o.mp4')).rebuild();
+  const argv = (await validate('-protocol_whitelist file,http,tcp -i a.ts o.mp4')).rebuild();
   expect(argv[argv.lastIndexOf('-protocol_whitelist') + 1]).toBe('file');
 });
 
 it('a playlist stays below its folder, and is not followed in a watched folder', async () => {
-  expect(await judge('-i hls/list.m3u8 o.mp4')).toMatchObject({ inputs: ['hls/list.m3u8', 'hls/b.ts'] });
-  expect(await judge('-i hls/list.m3u8 o.mp4', { local: 'found' })).toMatchObject({ rule: 'content.playlist' });
+  expect(await validate('-i hls/list.m3u8 o.mp4')).toMatchObject({ inputs: ['hls/list.m3u8', 'hls/b.ts'] });
+  expect(await validate('-i hls/list.m3u8 o.mp4', { local: 'found' })).toMatchObject({ rule: 'content.playlist' });
   for (const entry of ['../a.ts', `${cwd}/a.ts`, '#EXT-X-MAP:URI="../a.ts"', '#EXT-X-KEY:URI=../data', 'bad.m3u8']) {
     writeFileSync(join(cwd, 'hls/bad.m3u8'), `#EXTM3U\n${entry}\n`);
-    expect(await judge('-i hls/bad.m3u8 o.mp4'), entry).toMatchObject({ rule: 'content.playlist' });
+    expect(await validate('-i hls/bad.m3u8 o.mp4'), entry).toMatchObject({ rule: 'content.playlist' });
   }
 });
 
@@ -93,7 +93,7 @@ it.each([
   ['5.1', '-vsync 2 -fps_mode cfr x.mp4 y.mp4'],
   ['9.0', '-fps_mode vfr -fps_mode cfr x.mp4 -fps_mode vfr y.mp4'],
 ])("a gateway's -vsync runs on ffmpeg %s", async (version, expected) => {
-  const verdict = await judge('-filter_complex color -fps_mode cfr x.mp4 -vsync 2 y.mp4', { session: cwd, version });
+  const verdict = await validate('-filter_complex color -fps_mode cfr x.mp4 -vsync 2 y.mp4', { session: cwd, version });
   expect(verdict.rebuild().slice(4).join(' ')).toBe(expected);
 });
 

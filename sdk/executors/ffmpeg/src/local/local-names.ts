@@ -1,4 +1,4 @@
-/** The names that a local run gives to the person's files, each with what the person typed. */
+/** Gives the user's files safe names for a local job, and remembers what the user typed for each. */
 
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path';
@@ -6,29 +6,35 @@ import { pathExists } from '@reelhost/daemon/internal';
 import { isStdin, isStdout } from '@reelhost/daemon/local-run';
 import { foldedPath, normalPath, pathProblem } from '../core/argv/path-rules.js';
 
-/** From this number on the sandbox exposes the folder of a sequence or list, because a mount for each file is slow. */
+/**
+ * From this many files on, the sandbox exposes the whole folder of a sequence or list, because a mount for each file is
+ * slow.
+ */
 export const MANY_FILES = 32;
 
-/** Which file each name stands for; it can be sent to a thread. */
+/** The file that each name stands for. This is plain data, so it can be sent to a thread. */
 export interface LocalNames {
-  /** The person's folder, absolute. */
+  /** The user's working directory, as an absolute path. */
   readonly cwd: string;
-  /** Names that were given, of files or folders, and their absolute paths. */
+  /** The absolute path of each file or folder that was given a new name. */
   readonly given: Readonly<Record<string, string>>;
 }
 
-/** The file on this computer behind a name of the working folder. */
+/** Returns the path on this host that a name in the work folder stands for. */
 export function realPath({ cwd, given }: LocalNames, path: string): string {
   const [first = ''] = path.split('/');
   const known = [path, first].find((name) => Object.hasOwn(given, name));
   return known === undefined ? join(cwd, path) : join(given[known] ?? '', path.slice(known.length));
 }
 
-/** These stay as they are, for the validator to refuse. Any other name with a colon is a file. */
+/**
+ * Matches names with a protocol, which stay unchanged for the validator to refuse. Any other name with a colon is a
+ * file.
+ */
 const PROTOCOL =
   /^(?:[a-z][a-z0-9+.-]*:\/\/|(?:async|bluray|cache|concatf?|crypto|data|fd|md5|pipe|rtp|srt|tcp|tee|udp|unix|zmq):|subfile,)/i;
 const PATTERN = /[%*?[\]{}]/;
-/** The work folder may be on a disk that cannot store such a name: FAT, exFAT, NTFS. */
+/** Matches the characters that FAT, exFAT and NTFS cannot store in a name. The work folder may be on such a disk. */
 const NOT_PORTABLE = /["<>|\\:]/;
 
 /** Collects the names that were given. Each method takes what the user typed and returns the name to use. */
@@ -51,7 +57,9 @@ export class NewNames implements LocalNames {
     }
   }
 
-  /** The absolute path. As in the kernel, `..` after a link leads to the parent of its target. */
+  /**
+   * Returns the absolute path of a typed name. As in the kernel, `..` after a link leads to the parent of its target.
+   */
   pathOf(typed: string, base = this.cwd): string {
     const name = typed.replace(/^file:/, '');
     const whole = isAbsolute(name) ? name : `${base}/${name}`;
@@ -59,7 +67,7 @@ export class NewNames implements LocalNames {
     return climbs ? join(realpathSync.native(dirname(whole)), basename(whole)) : resolve(whole);
   }
 
-  /** A file or an image sequence to read. */
+  /** Names a file or an image sequence to read. */
   input(typed: string): string {
     if (isStdin(typed)) return 'pipe:0';
     if (typed === '' || isUrl(typed) || this.#fitsWorkFolder(typed)) return typed;
@@ -67,13 +75,13 @@ export class NewNames implements LocalNames {
     return isFile(path) || !PATTERN.test(basename(path)) ? this.file(path, typed) : this.inFolder(typed);
   }
 
-  /** A file to read that keeps its base name and its neighbours. */
+  /** Names a file to read through its folder, so that it keeps its base name and its neighbours. */
   inFolder(typed: string): string {
     const path = this.pathOf(typed);
     return this.#below('in', dirname(path), basename(path), typed, !isFile(path));
   }
 
-  /** A file to write. `keepsName`: ffmpeg derives other names from it, or writes it into a playlist. */
+  /** Names a file to write. Set `keepsName` if ffmpeg derives other names from it, or writes it into a playlist. */
   output(typed: string, keepsName = false): string {
     if (isStdout(typed)) return 'pipe:1';
     if (typed === '/dev/stderr') return 'pipe:2';
@@ -85,7 +93,9 @@ export class NewNames implements LocalNames {
     return this.#below('out', folder, path.slice(folder.length).replace(/^\//, ''), typed, keepsName);
   }
 
-  /** A folder. Inputs and outputs get different names for it, so that the inputs' can be mounted read-only. */
+  /**
+   * Names a folder. Inputs and outputs get different names for it, so that the input folder can be mounted read-only.
+   */
   folder(typed: string, use: 'in' | 'out' = 'in'): string {
     const path = this.pathOf(typed);
     const name = this.#folders.get(`${use}:${path}`) ?? this.#give(path, typed, '');
@@ -93,12 +103,15 @@ export class NewNames implements LocalNames {
     return name;
   }
 
-  /** One file, under a new name with the same extension. */
+  /** Gives one file a new name with the same extension. */
   file(path: string, typed: string): string {
     return this.#give(path, typed, safeExtension(path));
   }
 
-  /** The work folder may ignore case where the user's folder does not, so two spellings cannot both stay. */
+  /**
+   * Whether a typed name can stay unchanged. Two names that differ only in case cannot, because the work folder may
+   * ignore case where the user's folder does not.
+   */
   #fitsWorkFolder(typed: string): boolean {
     if (pathProblem(typed) !== undefined || PATTERN.test(typed) || NOT_PORTABLE.test(typed)) return false;
     return (this.#spellings.get(foldedPath(typed))?.size ?? 0) <= 1;
@@ -111,7 +124,7 @@ export class NewNames implements LocalNames {
     return this.#give(join(folder, rest), typed, safeExtension(rest), `${parent}/`);
   }
 
-  /** The name is unusual, because it is replaced wherever it appears in the log. */
+  /** Generates a name. It is unusual on purpose, because it is replaced wherever it appears in the log. */
   #give(path: string, typed: string, extension: string, parent = ''): string {
     this.#count += 1;
     const name = `${parent}reelhost_${this.#count}_${extension}`;
@@ -122,18 +135,18 @@ export class NewNames implements LocalNames {
   }
 }
 
-/** Whether ffmpeg would open it with another protocol than `file`. */
+/** Whether ffmpeg would open this name with another protocol than `file`. */
 export function isUrl(name: string): boolean {
   return PROTOCOL.test(name) && !name.startsWith('file:');
 }
 
-/** The extension, if ffmpeg can only read it as one. */
+/** Returns the extension if it consists of a few word characters, which ffmpeg cannot misread, and otherwise ''. */
 function safeExtension(path: string): string {
   const extension = extname(path);
   return /^\.\w{1,10}$/.test(extension) ? extension : '';
 }
 
-/** Whether it is a regular file, or a link to one. */
+/** Whether the path is a regular file, or a link to one. */
 export function isFile(path: string): boolean {
   return pathExists(path) && statSync(path).isFile();
 }

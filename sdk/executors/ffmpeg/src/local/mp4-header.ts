@@ -37,9 +37,9 @@ const CONTAINERS: ReadonlyMap<string, number> = new Map([
 /** User data such as a title or a location, a handler, an extended language tag, and bit rates. */
 const IGNORED: ReadonlySet<string> = new Set(['udta', 'hdlr', 'elng', 'btrt']);
 const BIT_RATE_BOX_BYTES = 20;
-/** The start of `esds` up to its bit rates: two descriptor headers, whose lengths ffmpeg pads to four bytes. */
+/** Matches the start of `esds` up to its bit rates: two descriptor headers, whose lengths ffmpeg pads to four bytes. */
 const BEFORE_DESCRIPTOR_RATES = /^.{5}\x80{3}.{5}\x80{3}.{3}/s;
-/** The buffer size, the maximum and the average. */
+/** The bytes of the buffer size and of the maximum and average bit rates in `esds`. */
 const DESCRIPTOR_RATES_BYTES = 11;
 /** These boxes begin with a version and flags, followed by the dates of creation and modification. */
 const DATED: ReadonlySet<string> = new Set(['moov/mvhd', 'moov/trak/tkhd']);
@@ -51,7 +51,10 @@ export function areHeadersInterchangeable(first: Buffer, second: Buffer): boolea
   return isDeepStrictEqual(fileContent(first), fileContent(second));
 }
 
-/** The offsets count, because a playlist addresses fragments in the header's own file by byte ranges. */
+/**
+ * Returns what is compared of a file. It includes the offsets of the top-level boxes, because a playlist addresses
+ * fragments in the header's own file by byte ranges.
+ */
 function fileContent(file: Buffer): Content {
   return splitBoxes(file)?.map((box) => [box.type, box.offset, boxContent(box, box.type)]) ?? file;
 }
@@ -93,7 +96,10 @@ function withoutDates(body: Buffer): Buffer {
   return without(body, VERSION_AND_FLAGS_BYTES, body[0] === 1 ? 16 : 8);
 }
 
-/** Each codec's entry has its own fields, so its children cannot be found from the front. ffmpeg writes `btrt` last. */
+/**
+ * Drops a final `btrt` box from a codec's entry. It searches from the end, where ffmpeg writes that box, because each
+ * codec has its own fields at the front.
+ */
 function withoutBitRateBox(entry: Buffer): Buffer {
   const [last] = splitBoxes(entry.subarray(-BIT_RATE_BOX_BYTES)) ?? [];
   const isBitRate = last?.type === 'btrt' && BOX_HEAD_BYTES + last.body.length === BIT_RATE_BOX_BYTES;

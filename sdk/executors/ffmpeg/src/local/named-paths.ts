@@ -56,13 +56,13 @@ export async function waitForNamedPaths(
   await disks.add(paths);
 }
 
-/** Not normalised, because `..` after a link leads to the parent of its target. */
+/** Makes a path absolute without normalising it, because `..` after a link leads to the parent of its target. */
 function absolute(typed: string, base: string): string {
   const name = typed.replace(/^file:/, '');
   return isAbsolute(name) ? name : `${base}/${name}`;
 }
 
-/** Empty for a file that the validator will refuse. */
+/** Returns a file's text, or '' if it is missing or too large, which the validator will refuse. */
 function textOf(path: string, maxBytes: number): string {
   return isFile(path) && statSync(path).size <= maxBytes ? readFileSync(path, 'utf8') : '';
 }

@@ -26,7 +26,7 @@ export interface RenamedArgv {
   readonly typed: Map<string, string>;
 }
 
-/** What gives each file its new name. */
+/** The functions that give each file its new name. */
 export type Namer = Pick<NewNames, 'input' | 'inFolder' | 'folder' | 'output'>;
 
 interface Renaming {
@@ -54,7 +54,7 @@ export function renameFiles(typedArgv: readonly string[], cwd: string, scratch: 
   return { argv, names: { cwd, given: names.given }, typed: names.typed };
 }
 
-/** Puts the user's names back into a message or log. Longer names first: one may begin with another. */
+/** Puts the user's names back into a message or log. Longer names go first, because one name may begin with another. */
 export function withTypedNames(text: string, { typed }: Pick<RenamedArgv, 'typed'>): string {
   const names = [...typed].sort(([a], [b]) => b.length - a.length);
   return names.reduce((shown, [name, word]) => shown.replaceAll(name, () => word), text);
@@ -74,7 +74,7 @@ export function renameValue(
   const kind = rule.arity === 1 ? rule.value : undefined;
   if (kind === 'graph') return renameInGraph(value, names, columns);
   if (kind === 'write-file' || kind === 'passlog') return names.output(value, kind === 'passlog');
-  // An attachment is stored under its base name.
+  // Keep the base name, because an attachment is stored under it.
   if (kind === 'read-file') return names.inFolder(value);
   if (kind === 'params-with-stats')
     return value.replace(STATS_PARAMETER, (_all, log: string) => `stats=${names.output(log, true)}`);

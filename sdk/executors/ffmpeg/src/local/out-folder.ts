@@ -1,18 +1,24 @@
 /**
- * An encode of a watch creates folders only below the watch's output folder. If that folder is missing, its share may
- * be unmounted, and a later mount would hide whatever the job wrote in its place.
+ * Checks that a watch's output folder exists, so that an encode creates folders only below it. If that folder is
+ * missing, its share may be unmounted, and a later mount would hide whatever the job wrote in its place.
  */
 import { statSync } from 'node:fs';
 import type { LocalRunOrder } from '@reelhost/daemon/local-run';
 import { TaskError } from '@reelhost/sdk';
 
-/** Call it right before anything that creates missing folders. @throws TaskError output_folder */
+/**
+ * Fails if the output folder is unusable. Call it right before creating missing folders.
+ * @throws TaskError output_folder
+ */
 export function requireOutFolder(order: LocalRunOrder): void {
   const error = outFolderError(order);
   if (error !== undefined) throw error;
 }
 
-/** An unmount makes any call of a running job fail, with an error for which the watch would blame the video. */
+/**
+ * Replaces an error with `output_folder` if that folder is missing. An unmount can make any call of a running job fail,
+ * with an error for which the watch would blame the video.
+ */
 export function explainedByOutFolder(error: unknown, order: LocalRunOrder): unknown {
   const own = outFolderError(order);
   return (own?.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT' ? own : error;

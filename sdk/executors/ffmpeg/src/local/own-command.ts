@@ -47,7 +47,7 @@ export interface PreparedCommand {
   readonly verdict: ArgvAllowance;
   readonly renamed: RenamedArgv;
   readonly shown: readonly ShownFile[];
-  /** Set on a disk without links; see linked-inputs.ts. */
+  /** The folder of the links to the inputs, if the work folder cannot hold links; see linked-inputs.ts. */
   readonly links: string | undefined;
   readonly run: OpRun<MediaServices>;
 }
@@ -62,10 +62,10 @@ interface Launch {
   start(sinks: Sinks): Promise<ProgramEnd>;
 }
 
-/** The broker's time limit counts: it waits while the work is held. */
+/** The program has no time limit of its own. The broker's limit applies, which pauses while the job is suspended. */
 const NO_LIMIT = 0;
 const PROGRESS = `pipe:${PROGRESS_FD}`;
-/** The streams are sockets, which cannot be opened by path. */
+/** Maps /dev/stdin and the like to descriptors, because the streams are sockets, which cannot be opened by path. */
 const DEVICES = new Map(['stdin', 'stdout', 'stderr'].map((name, fd) => [`/dev/${name}`, `pipe:${fd}`]));
 
 /** Runs the command in the sandbox. @throws TaskError stream_lost, ffmpeg_failed for a GPU problem of the host, and those of `executeChecked` */
@@ -76,7 +76,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   const devices = devicesFor(verdict.model, services.gpu, true);
   const target = global.findLast(({ name }) => name === 'progress')?.words[1];
   const isStreamed = target !== undefined && STREAM_OUTPUTS.has(target);
-  // Another program reads a progress file while ffmpeg runs, so it cannot wait for the delivery.
+  // Write a progress file directly to its final path, because another program reads it while ffmpeg runs.
   const progressFile = target === undefined || isStreamed ? undefined : new Spool(realPath(renamed.names, target));
   if (progressFile !== undefined) withUmask(order.umask, () => writeFileSync(progressFile.path, ''));
   const additions = {
@@ -84,7 +84,8 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
     vaapiDevice: devices?.vaapiDevice,
     qsvDevice: devices?.qsvDevice,
   };
-  // ffmpeg would ask before it overwrites the device. Nothing else exists in the work folder.
+  // Add -y for /dev/null, which ffmpeg would ask to overwrite. This is safe, because the work folder has no old
+  // outputs.
   const isForced = files.some(({ name }) => name === '/dev/null') && !global.some(({ name }) => name === 'n');
   const notices = verdict.notices.map((message) => ({ code: 'option_replaced', message }));
   if (devices === undefined && files.some(({ options }) => options.some(({ name }) => name === 'hwaccel')))
@@ -93,7 +94,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   const model = withLinkedInputs(verdict.model, links, version);
   const variables = variablesOf(job);
   const reads = await userReads(order.variables ?? {}, ffmpeg, verdict);
-  // A glob pattern lists its folder.
+  // Expose the folder of the links, because ffmpeg lists it for a glob pattern.
   if (links !== undefined) reads.push(links);
   const execute = executeChecked({
     files: model.files,
@@ -158,7 +159,7 @@ export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
   return attend(job, { meter: followFfmpeg(order.argv, undefined, run), start });
 }
 
-/** As in the user's shell, what a wrapper sets comes last. */
+/** Returns the variables to lay over the executor's. A wrapper's variables override the user's, as in a shell. */
 function variablesOf({ order, services: { programs } }: LocalJob): Readonly<Record<string, string | undefined>> {
   return { ...userVariables(order.variables, programs.ffmpeg), ...programs.wrappers?.ffmpeg?.variables };
 }
@@ -191,7 +192,7 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
     if (!hasProgress) await throwIfStoppedEarly(order.argv, context.signal);
     // To ffmpeg, a killed `reelhost run` looks like the end of the input.
     if (pipes?.stdin !== undefined && hasProcessEnded(pipes.pid, pipes.mark)) throw streamLost();
-    // The result points to these files, and a chunked encode judges a finished step by its log.
+    // Flush these files, because the result points to them, and a chunked encode checks a finished part by its log.
     await Promise.all([log.spool.flush(), unread.flush()]);
     const isLong = log.spool.bytes > STDERR_TAIL_BYTES;
     const pointer = isLong ? `[earlier lines are in ${log.spool.path}, unless "reelhost run" showed them]\n` : '';
@@ -216,10 +217,12 @@ function noticesOf({ damage, spool }: CommandLog, unread: Spool): JsonObject[] {
   return notices;
 }
 
-/** Each socket accepts one connection, so a job that starts again cannot repeat or skip bytes. */
+/**
+ * Connects to a socket of `reelhost run`. Each accepts one connection, so a restarted job cannot repeat or skip bytes.
+ */
 async function openPipe(path: string | undefined): Promise<Socket | undefined> {
   if (path === undefined) return undefined;
-  // Paused from the start: a byte that Node reads is lost to ffmpeg.
+  // Pause the socket at once, because a byte that Node reads is lost to ffmpeg.
   const socket = connect(path).pause();
   await once(socket, 'connect').catch((cause: unknown) => {
     throw streamLost(cause);

@@ -43,9 +43,12 @@ export function permissionsOfNew(path: string, { gid }: Creator): Permissions {
 /** Owner, group and mode. */
 export type Permissions = Pick<Stats, 'uid' | 'gid' | 'mode'>;
 
-/** Sets what this user may set. FAT and many network shares refuse all of it. @returns whether the file has them now */
+/**
+ * Sets the owner, group and mode as far as this user may. FAT and many network shares refuse all three.
+ * @returns whether the file has them afterwards
+ */
 export async function applyPermissions(path: string, { uid, gid, mode }: Permissions): Promise<boolean> {
-  // In a shared folder somebody could have put a link there.
+  // Follow no link, because in a shared folder another user could have replaced the file with one.
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   await file
     .chown(uid, gid)

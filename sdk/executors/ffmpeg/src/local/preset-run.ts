@@ -35,7 +35,7 @@ import { throwIfStoppedEarly } from './early-stop.js';
 import { withLinkedInputs } from './linked-inputs.js';
 import { type LocalNames, realPath } from './local-names.js';
 
-/** `input` and `output` are names in the work folder. */
+/** A preset's job in its work folder. `input` and `output` are names in that folder. */
 export interface PresetJob {
   readonly preset: PresetOrder;
   readonly names: LocalNames;
@@ -49,10 +49,10 @@ export interface PresetJob {
   readonly chunks: PresetChunks;
 }
 
-/** Encodes in chunks if they are wanted. Both get the real paths. */
+/** Encodes in chunks if the job asks for them. Both methods take the files' real paths. */
 export interface PresetChunks {
   encode(request: PlanRequest | { readonly argv: readonly string[] }, onePass: OnePass): Promise<PresetEnd>;
-  /** @returns fields for the report of a dry run */
+  /** Predicts the chunks of a dry run. @returns fields for its report */
   foretell(plan: Plan): Promise<JsonObject>;
 }
 
@@ -60,7 +60,10 @@ export interface PresetChunks {
 export interface OnePass {
   /** Encodes in the job's own slot. */
   run(): Promise<PresetEnd>;
-  /** Finishes what a step has encoded, because the job had given up its slot. The output is in the work folder. */
+  /**
+   * Completes the job after a part has encoded it in one piece, which happens if the job had given up its slot. The
+   * output is in the work folder.
+   */
   judge(encoded: Encoded): Promise<PresetEnd>;
 }
 
@@ -72,14 +75,16 @@ export interface PresetEnd {
   readonly report: JsonObject;
 }
 
-/** HLS and DASH name other files, which ffprobe may not follow here. */
+/**
+ * Matches HLS and DASH outputs. They are not probed, because they name other files, which ffprobe may not follow here.
+ */
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
 /** The broker's time limit applies instead. */
 const NO_LIMIT = 0;
 const PROBE_TIMEOUT_SEC = 300;
 /** How much of a program's output is read. */
 const MAX_CAPTURE_BYTES = 4 << 20;
-/** An error may have 16 KiB of details. */
+/** How much of the log an error carries. An error may have 16 KiB of details. */
 const LOG_CHARACTERS = 4_000;
 
 /** @throws TaskError with the code of a `MediaError` */
@@ -151,7 +156,7 @@ export function reportOf(notices: readonly Notice[]): { notices: JsonObject[] } 
   return { notices: notices.map(({ code, message }) => ({ code, message })) };
 }
 
-/** `log` is what verification reads. */
+/** The result of an encode before its verification, which reads `log`. */
 export type Encoded = Omit<PresetEnd, 'report'> & { readonly log: string };
 
 async function encodeAll({ before, argv, expected }: Plan, job: PresetJob): Promise<Encoded> {
@@ -170,7 +175,8 @@ function prepare(argv: readonly string[], job: PresetJob): Promise<Encoded> {
 }
 
 async function encode(argv: readonly string[], durationSec: number, job: PresetJob): Promise<Encoded> {
-  // The attached files are the plan's own. They are in the work folder, where the validator does not look.
+  // Validate the argv without -attach. The plan itself creates the attached files in the work folder, which the
+  // validator does not inspect.
   const attaches = (word: string, at: number): boolean => word === '-attach' || argv[at - 1] === '-attach';
   const allowed = await allow(
     'ffmpeg',
@@ -180,7 +186,7 @@ async function encode(argv: readonly string[], durationSec: number, job: PresetJ
   );
   const rebuilt = rebuildArgv(allowed, { progress: true }).toSpliced(-1, 0, ...argv.filter(attaches));
   const follower = followFfmpeg(argv, durationSec * 1e6 || undefined, job.run);
-  // A flood of warnings can push the one line that matters out of the tail.
+  // Keep the start of the log too, because a flood of warnings can push the relevant line out of the tail.
   const head = new HeadBuffer(MAX_CAPTURE_BYTES);
   const onStderr: typeof follower.onStderr = (chunk) => {
     head.feed(chunk);
@@ -215,7 +221,10 @@ function verifyLog(plan: Plan, log: string): Notice[] {
   ];
 }
 
-/** Probes under a plain name: some that are fine for an output, such as `50%[a].mp4`, are patterns for an input. */
+/**
+ * Probes the output under a plain name, because some names that are fine for an output, such as `50%[a].mp4`, are
+ * patterns for an input.
+ */
 async function probeWritten(job: PresetJob): Promise<Probe> {
   const name = `.reelhost-output${extname(job.output)}`;
   const [written, plain] = [join(job.run.sessionDir, job.output), join(job.run.sessionDir, name)];

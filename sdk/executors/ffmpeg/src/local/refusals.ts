@@ -21,7 +21,10 @@ const LOG_CHARACTERS = 4_000;
 const NOT_ON_WHITELIST = /\[([\w,]+) @ \w+\] (?:\[error\] )?Format not on whitelist|Protocol '(\w+)' not on whitelist/;
 const FOLDER_PATTERN = /[*?[{]|%\d{0,3}d/;
 
-/** The validator addresses engine clients, and a user knows no session. */
+/**
+ * Turns a denial into a local job's error. It rewords the message, because the validator's mentions sessions and new
+ * names.
+ */
 export function refusal(denial: Denial, renamed: RenamedArgv): TaskError {
   const { rule, argument, missing } = denial;
   if (rule === 'path.missing') {
@@ -41,7 +44,7 @@ export function refusal(denial: Denial, renamed: RenamedArgv): TaskError {
   return new TaskError('argv_not_allowed', withTypedNames(text, renamed), { details: { rule } });
 }
 
-/** ffmpeg ran and exited with an error. */
+/** Returns the error for an ffmpeg that ran and failed. */
 export function failure(exitCode: number, log: string, argv: readonly string[] = []): TaskError {
   const cause = failureReason(log) ?? 'it logged no reason';
   const fix = ownWhitelistFix(log, argv);
@@ -49,13 +52,15 @@ export function failure(exitCode: number, log: string, argv: readonly string[] =
   return new TaskError('ffmpeg_failed', `ffmpeg ended with exit code ${exitCode}: ${cause}${fix}`, { details });
 }
 
-/** The same, with what is wrong with the host's GPU encoder. */
+/** Returns the error of {@link failure}, with the problem of the host's GPU encoder appended. */
 export function gpuFailure(exitCode: number, log: string, problem: string): TaskError {
   const { code, message, details = {} } = failure(exitCode, log);
   return new TaskError(code, `${message}; ${problem}`, { details });
 }
 
-/** Empty unless a whitelist of the user's command lacks what ffmpeg refused. Then the sandbox is not the cause. */
+/**
+ * Returns a hint if the user's own whitelist, and not the sandbox, lacks what ffmpeg refused. Otherwise it returns ''.
+ */
 function ownWhitelistFix(log: string, argv: readonly string[]): string {
   const [, formats, protocol] = NOT_ON_WHITELIST.exec(log) ?? [];
   const names = (formats ?? protocol)?.split(',');
@@ -71,7 +76,7 @@ export function guardedOutputs(model: CommandModel, names: LocalNames): string[]
   return guardedNames(model).map((name) => realPath(names, name));
 }
 
-/** @throws TaskError output_exists, before any time is spent on encoding */
+/** Refuses, before the encode, an existing output that may not be replaced. @throws TaskError output_exists */
 export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void {
   const has = (flag: string): boolean => model.global.some(({ name }) => name === flag);
   for (const path of guardedOutputs(model, names).filter((path) => pathExists(path))) {
@@ -87,8 +92,8 @@ export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void
 }
 
 /**
- * The validator misses an input under another name: a spelling on some disks that ignore case, or, for an output with
- * a pattern, any other path. An image sequence may be rewritten in place.
+ * Refuses an output that is an input under another name. The validator misses that for another spelling on some disks
+ * that ignore case, and for any other path if the output is a pattern. An image sequence may be rewritten in place.
  * @param outputs absolute paths
  * @throws TaskError argv_not_allowed
  */

@@ -28,7 +28,10 @@ export async function findSegments(folder: string, made: readonly string[]): Pro
   return segments;
 }
 
-/** Only the end of an entry is compared, because `-hls_base_url` can put any text before the name. */
+/**
+ * Returns a test of whether the playlist names a file. It compares only the end of each entry, because `-hls_base_url`
+ * can put any text before the name.
+ */
 function namesIn(playlist: string): (name: string) => boolean {
   const entries = unquoted(playlist).split(/[\n/]/);
   const templates = new Set(entries.filter((entry) => entry.search(DASH_FIELD) >= 0).map(withoutNumbers));

@@ -1,7 +1,8 @@
 /**
- * sshfs answers a read that a lost connection interrupts with zeros or with the end of the file. It reports the error
- * only when the file is closed, which ffmpeg ignores. So a shell keeps one input of each such mount open while ffmpeg
- * runs, and closes it afterwards. A descriptor of this process would freeze all jobs if the share hung.
+ * Detects a lost sshfs connection while ffmpeg reads. sshfs answers a read that a lost connection interrupts with zeros
+ * or with the end of the file. It reports the error only when the file is closed, which ffmpeg ignores. So a shell
+ * keeps one input of each such mount open while ffmpeg runs, and closes it afterwards. A descriptor of this process
+ * would freeze all jobs if the share hung.
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -12,7 +13,10 @@ import { CODES, type CommandFile, type FileError } from './file-errors.js';
 
 const SSHFS = 'fuse.sshfs';
 
-/** Prints an empty line once the file is open, and dd's error at the end of stdin. A shutdown must not end it early. */
+/**
+ * A script that holds a file open. It prints an empty line once the file is open, and dd's error at the end of stdin. A
+ * shutdown must not end it early.
+ */
 const HOLD = `
 trap '' HUP INT TERM
 file=$1
@@ -22,7 +26,10 @@ echo
 read -r _
 exec dd count=0 <&3 2>&1`;
 
-/** ffmpeg reads a logo, subtitles, a font or a colour table as it starts, so a later reconnection does no harm. */
+/**
+ * Matches logos, subtitles, fonts and colour tables. ffmpeg reads them as it starts, so a later reconnection does no
+ * harm.
+ */
 const READ_AT_START = /\.(?:png|jpe?g|webp|bmp|tiff?|svg|srt|ass|ssa|vtt|txt|ttf|ttc|otf|cube)$/i;
 
 /** One file or folder for each mount of sshfs that the command reads from while it runs. */
@@ -50,7 +57,7 @@ export async function whileOpen<T>(
   if (input === undefined) return { end: await work() };
   const env = { PATH: systemPath(), LC_ALL: 'C' };
   const shell = spawn('/bin/sh', ['-c', HOLD, 'sh', input.path], { cwd: '/', env, stdio: ['pipe', 'pipe', 'ignore'] });
-  // ffmpeg reports an input that cannot be opened.
+  // Ignore the shell's errors, because ffmpeg itself reports an input that cannot be opened.
   shell.on('error', () => undefined).stdin.on('error', () => undefined);
   const lines = createInterface({ input: shell.stdout, signal })[Symbol.asyncIterator]();
   const nextLine = async (): Promise<string> => {
@@ -66,7 +73,7 @@ export async function whileOpen<T>(
     const code = CODES.get(reason);
     return code === undefined ? outcome : { ...outcome, lost: { name: input.name, reason, code } };
   } finally {
-    // A process that waits for a mount may survive SIGKILL.
+    // Do not wait for the shell, because a process that waits for a mount may survive SIGKILL.
     shell.kill('SIGKILL');
     shell.stdout.destroy();
     shell.unref();

@@ -1,4 +1,4 @@
-/** What a user's own command needs of the host to render as bare ffmpeg does: time zone, locale and fonts. */
+/** Provides what a user's own command needs to render as bare ffmpeg does: time zone, locale and fonts. */
 import { existsSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
@@ -20,7 +20,10 @@ export function userVariables(own: Variables | undefined, ffmpeg: string): Varia
   return { LANG: undefined, LC_ALL: undefined, ...(usesOwnFonts && { FONTCONFIG_FILE: undefined }), ...own };
 }
 
-/** Goes by the parsed command: a word such as `ass` is also the name of a format, a codec or a file. */
+/**
+ * Whether the command draws text. It checks the parsed command, because a word such as `ass` can also be a format, a
+ * codec or a file.
+ */
 export function drawsText({ filters, model }: ArgvAllowance): boolean {
   return (
     filters.some((name) => TEXT_FILTERS.has(name)) ||
@@ -28,7 +31,10 @@ export function drawsText({ filters, model }: ArgvAllowance): boolean {
   );
 }
 
-/** The paths that the sandbox must expose read-only for those variables. Fonts only if the command draws text. */
+/**
+ * Returns the paths that the sandbox must expose read-only for the user's time zone and, if the command draws text,
+ * fonts.
+ */
 export async function userReads(own: Variables, ffmpeg: string, verdict: ArgvAllowance): Promise<string[]> {
   const zones = ['/etc/localtime', '/usr/share/zoneinfo', own['TZDIR'], own['TZ']?.replace(/^:/, '')];
   const fonts = drawsText(verdict) ? await fontPaths(own, ffmpeg) : [];
@@ -43,8 +49,8 @@ async function fontPaths(own: Variables, ffmpeg: string): Promise<(string | unde
   const home = own['HOME'] ?? homedir();
   const system = ['etc/fonts', 'fonts', 'share/fonts', 'share/fontconfig', 'var/cache/fontconfig'];
   const [files, configuration] = await Promise.all([
-    ask('fc-list', ['--format', '%{file}\n'], own),
-    ask('fc-conflist', [], own),
+    runFontTool('fc-list', ['--format', '%{file}\n'], own),
+    runFontTool('fc-conflist', [], own),
   ]);
   return [
     ...prefixesOf(ffmpeg).flatMap((prefix) => system.map((name) => join(prefix, name))),
@@ -59,13 +65,16 @@ async function fontPaths(own: Variables, ffmpeg: string): Promise<(string | unde
   ];
 }
 
-/** A build from conda or Homebrew brings its own fontconfig. */
+/** Returns the installation prefixes that may hold fontconfig. A build from conda or Homebrew brings its own. */
 function prefixesOf(ffmpeg: string): string[] {
   return ['/', '/usr', '/usr/local', '/opt/homebrew', dirname(dirname(ffmpeg))];
 }
 
-/** The configuration may name any folder, so fontconfig's own tools are asked, where they are installed. */
-async function ask(program: string, argv: string[], own: Variables): Promise<string[]> {
+/**
+ * Returns the lines that a fontconfig tool prints, or none if it fails. Its configuration may name any folder, so only
+ * these tools know the paths.
+ */
+async function runFontTool(program: string, argv: string[], own: Variables): Promise<string[]> {
   const env = { ...own, PATH: process.env['PATH'] };
   const options = {
     env,

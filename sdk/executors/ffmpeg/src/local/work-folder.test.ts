@@ -9,7 +9,7 @@ import { prepareFolder } from './work-folder.js';
 const scope = new Scope();
 afterEach(() => scope.close());
 
-it("shows many inputs as their folder, unless that holds the host's keys and source cache", async () => {
+it("exposes many inputs through their folder, unless that holds the host's keys and source cache", async () => {
   const cwd = realpathSync(await scope.tempDir('shown'));
   makePrivateFolder(join(cwd, 'home'));
   const inputs = Array.from({ length: MANY_FILES }, (_, at) => `home/${at}.png`);

@@ -1,4 +1,4 @@
-/** The hidden folder in which a local job runs: what ffmpeg sees there, and what it has written. */
+/** Prepares the hidden folder in which a local job runs, and lists the files that ffmpeg has written there. */
 
 import { lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -15,12 +15,14 @@ import { copyContent } from './file-copy.js';
 import { holdsLinks } from './linked-inputs.js';
 import { type LocalNames, MANY_FILES, realPath } from './local-names.js';
 
-/** bubblewrap takes 9,000 arguments, three for each file. */
+/**
+ * The maximum number of files that the sandbox exposes. bubblewrap takes 9,000 arguments, and each file needs three.
+ */
 const MAX_SHOWN_FILES = 2_500;
 /** What ffmpeg and its encoders add to the prefix of a two-pass log. */
 const PASS_LOG = /^(?:-\d+)?\.log(?:\.mbtree|\.cutree)?$/;
 
-/** The folder itself, or the nearest one above it: the others are made when the output is complete. */
+/** Returns the folder or its nearest existing parent. The missing folders are created when the output is complete. */
 export function existing(folder: string): string {
   return pathExists(folder) ? folder : existing(dirname(folder));
 }
@@ -95,7 +97,7 @@ export function linkFiles(folder: string, files: readonly ShownFile[]): void {
 function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDir: string | undefined): string[] {
   const counts = new Map<string, number>();
   for (const name of inputs) counts.set(parentOf(name), (counts.get(parentOf(name)) ?? 0) + 1);
-  // A link or a renamed file would not be found in its folder.
+  // A link or a renamed file must be exposed separately, because ffmpeg would not find it in its exposed folder.
   const isApart = (name: string): boolean =>
     Object.hasOwn(names.given, name) || lstatSync(realPath(names, name)).isSymbolicLink();
   const apart = [...outputs, ...inputs.filter(isApart)].map(foldedPath);
@@ -109,7 +111,10 @@ function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDi
   return inputs.map((name) => whole.find((folder) => name.startsWith(`${folder}/`)) ?? name);
 }
 
-/** What an earlier pass has written, if the command runs this pass. The validator lists the prefixes as outputs. */
+/**
+ * Returns the logs of an earlier pass, if the command runs the pass `pass`. The validator lists their prefixes as
+ * outputs.
+ */
 function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalNames): string[] {
   const options = model.files.flatMap((file) => file.options);
   const parameters = options.filter(({ name }) => /params$|opts$/.test(name)).map(({ words }) => words[1] ?? '');
@@ -119,7 +124,7 @@ function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalN
   if (!isPass) return [];
   const named = parameters
     .flatMap((text) => [...text.matchAll(STATS_PARAMETER)])
-    .flatMap(([, log = '']) => ['', '.mbtree', '.cutree'].map((ending) => normalPath(log) + ending));
+    .flatMap(([, log = '']) => ['', '.mbtree', '.cutree'].map((suffix) => normalPath(log) + suffix));
   const derived = outputs.flatMap((prefix) => {
     const path = realPath(names, prefix);
     return (pathExists(dirname(path)) ? readdirSync(dirname(path)) : [])
@@ -129,7 +134,7 @@ function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalN
   return [...named.filter((name) => pathExists(realPath(names, name))), ...derived];
 }
 
-/** The regular files that ffmpeg has written. The sandbox leaves an empty file for each file that it shows. */
+/** The regular files that ffmpeg has written. The sandbox leaves an empty file for each file that it mounts. */
 export async function madeFiles(folder: string, shown: readonly ShownFile[]): Promise<string[]> {
   const inputs = new Set(shown.map(({ name }) => name));
   const isShown = (name: string): boolean => name !== '' && (inputs.has(name) || isShown(parentOf(name)));

@@ -12,20 +12,20 @@ import type { MediaServices } from './services.js';
 const PATH_ADVICE =
   'if its driver needs LD_LIBRARY_PATH or LIBVA_DRIVERS_PATH, only "reelhost run --unchecked" passes them on';
 
-/** The devices for one argv. The nodes for VAAPI and QSV must stand in its words. */
+/** The devices for one argv. The nodes for VAAPI and QSV must also be named in the argv. */
 export type GpuAccess = ShownDevices & Readonly<Record<'vaapiDevice' | 'qsvDevice', string | undefined>>;
 
 /**
- * Undefined for an argv whose encoders run on the processor. @throws TaskError argv_not_allowed when the owner has not
- * opened the graphics processor for it, or there is none
+ * Returns the devices that an argv needs, or undefined if it has no GPU encoder.
+ * @throws TaskError argv_not_allowed if the owner has not allowed this job to use the GPU, or if there is none
  */
 export function devicesFor(model: CommandModel, gpu: GpuSettings, isLocal: boolean): GpuAccess | undefined {
   const kinds = gpuKindsOf(model);
   if (kinds.length === 0) return undefined;
   const instead = `use ${softwareEncoderFor(gpuEncodersOf(model)[0] ?? '')}`;
   if (gpu.for === 'off' || (gpu.for === 'local' && !isLocal)) {
-    const cure = isLocal ? `set gpu = "local" in [[executor]], or ${instead}` : instead;
-    throw refusal('gpu.off', `this host does not encode on its GPU for this job; ${cure}`);
+    const hint = isLocal ? `set gpu = "local" in [[executor]], or ${instead}` : instead;
+    throw refusal('gpu.off', `this host does not encode on its GPU for this job; ${hint}`);
   }
   const shown = kinds.map((kind) => {
     const devices = gpuDevices(kind, gpu.device);
@@ -47,8 +47,8 @@ export function devicesFor(model: CommandModel, gpu: GpuSettings, isLocal: boole
 }
 
 /**
- * After a failed run: says if the host is why one of its GPU encoders fails, and how to go on. Undefined if the
- * encoders work, or if ffmpeg's log already says all that is known.
+ * Returns advice after a failed run if the host is why one of its GPU encoders fails. Returns undefined if the encoders
+ * work, or if ffmpeg's log already says all that is known.
  */
 export async function gpuProblem(
   model: CommandModel,
@@ -59,7 +59,7 @@ export async function gpuProblem(
   const { programs, capabilities, sandbox, environment, gpu } = services;
   const question = { ...services, ffmpeg: programs.ffmpeg, folder: environment['HOME'] ?? tmpdir(), userVariables };
   const named = gpuEncodersOf(model);
-  // The names come from ffmpeg's list, so no word of the job reaches a trial.
+  // Take the names from ffmpeg's own list, so that no text from the job reaches a trial outside the sandbox.
   for (const encoder of capabilities.encoders.filter((name) => named.includes(name))) {
     const state = await diagnoseEncoder(question, encoder);
     if (state.kind === 'blocked') {

@@ -1,6 +1,6 @@
 /**
- * `ffmpeg` and `ffprobe`: the argv is validated, rebuilt, and run in the session's folder behind the sandbox. The
- * validator looks at the files as they are now, not as they were staged.
+ * Implements the ops `ffmpeg` and `ffprobe`, which validate an argv, rebuild it, and run it in the sandbox in the
+ * session's folder. The validator checks the files as they are at the op, not as they were staged.
  */
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -29,16 +29,25 @@ import { withRebuiltArgv } from './rebuilt-argv.js';
 import type { MediaServices } from './services.js';
 import { removeUnfinished } from './unfinished-outputs.js';
 
-/** How much of the log's end the answer of `ffprobe` or of a local job carries, bytes. */
+/** How many bytes from the end of the log the result of `ffprobe` or of a local job carries. */
 export const STDERR_TAIL_BYTES = 64 * 1024;
-/** The same for the op `ffmpeg`. Engines read cuts and pauses from the log, and do not notice a lost beginning. */
+/**
+ * The size of the log tail for the op `ffmpeg`. It is larger, because engines read cuts and pauses from the log, and
+ * would not notice a lost beginning.
+ */
 const ANALYSIS_TAIL_BYTES = 1024 * 1024;
-/** That tail as JSON, where a control character takes six bytes. Half a message leaves room for other encoders. */
+/**
+ * The limit for the log tail as JSON, where a control character takes six bytes. Half a message leaves space for other
+ * JSON encoders.
+ */
 const TAIL_JSON_BYTES = MAX_INLINE_BYTES / 2;
-/** At most this many progress messages a second. */
+/** The minimum interval between progress reports. */
 const REPORT_MS = 250;
 
-/** How the programs around ffmpeg report that they could not start it. ffmpeg starts a line so for a file of that name. */
+/**
+ * Matches the error with which a sandbox tool says that it could not start ffmpeg. ffmpeg prints the same prefix for a
+ * file of that name.
+ */
 const WRAPPER_ERROR = /^(?:bwrap|setpriv|unshare|prlimit|sandbox-exec): /;
 const WRAPPER_ERROR_BYTES = 512;
 
@@ -61,7 +70,7 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const { argv, timeoutSec } = parseArgs(mediaArgs, args);
   const checked = await validate('ffmpeg', argv, run);
   refuseBrokenFilters(checked.filters, run.services);
-  // ffmpeg makes no folders; frames/%04d.png is meant to work in a fresh session all the same.
+  // Create the output folders, which ffmpeg does not, so that frames/%04d.png works in a fresh session.
   for (const folder of checked.missingFolders) await new Workspace(run.sessionDir).folder(folder);
   const log = followFfmpeg(argv, checked.expectedDurationUs, run, ANALYSIS_TAIL_BYTES);
   const devices = devicesFor(checked.model, run.services.gpu, false);
@@ -79,7 +88,7 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
     return { exitCode: 1, stderrTail: fitJson(refusal, TAIL_JSON_BYTES, 'end'), durationMs: outcome.durationMs };
   }
   const problem = outcome.exitCode === 0 ? undefined : await gpuProblem(checked.model, run.services, false);
-  // A line of the log and no error: an engine may fall back to a CPU encoder on the exit code.
+  // Report the problem in the log and not as an error, because an engine may react to the exit code with a CPU encoder.
   const note = problem === undefined ? '' : `reelhost: ${withoutFolders(problem)}\n`;
   const stderrTail = fitJson(log.end(outcome.exitCode) + note, TAIL_JSON_BYTES, 'end');
   // Before 6.1, ffmpeg can exit with 0 after it failed to write the end of a file. With `-v quiet` it names no cause.
@@ -100,7 +109,10 @@ async function takenOutput(model: CommandModel, sessionDir: string): Promise<str
   return undefined;
 }
 
-/** Such a filter would give a wrong result with exit code 0. Another host may run the op. */
+/**
+ * Refuses a filter that would give a wrong result with exit code 0. The error is retryable, because another host may
+ * run the op.
+ */
 function refuseBrokenFilters(filters: readonly string[], { capabilities, programs }: MediaServices): void {
   const broken = capabilities.brokenFilters.find((name) => filters.includes(name));
   if (broken === undefined) return;
@@ -169,7 +181,9 @@ export const ffprobe: Op<MediaServices> = async (args, run) => {
   };
 };
 
-/** Also unpins the sources that the program could not use as it would use a copy. */
+/**
+ * Validates an argv, and replaces pins with copies where the program may write them or the sandbox cannot protect them.
+ */
 async function validate(tool: 'ffmpeg' | 'ffprobe', argv: string[], run: OpRun<MediaServices>) {
   const { version } = run.services.programs;
   const pins = await listPins(run.sessionDir, run.services.sessionMaxFiles);
@@ -187,7 +201,7 @@ async function validate(tool: 'ffmpeg' | 'ffprobe', argv: string[], run: OpRun<M
 
 /** What a program may use besides its session. */
 export interface Shown extends Pick<SandboxCommand, 'files' | 'reads' | 'devices' | 'pinFolder'> {
-  /** Laid over the environment; `undefined` removes a variable. Local jobs only. */
+  /** Overrides of the environment, for local jobs only. `undefined` removes a variable. */
   variables?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
@@ -200,9 +214,10 @@ export async function execute(
   { onStdout, onStderr, onStarted, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'onStarted' | 'stdio'>,
   { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
-  // Only this sandbox cannot start without the fonts.
+  // Only bubblewrap cannot start without the font folder.
   if (op.services.sandbox.name === 'bubblewrap') await waitForFonts(op.signal);
-  // The temporary folder may have been cleaned since the job's last program. A fault shows below, if it matters.
+  // The temporary folder may have been cleaned since the job's last program. A fault is ignored here, because it is
+  // reported below if the program fails.
   await op.services.prepare?.();
   const { sandbox, programs, environment, programLost, findFault } = op.services;
   const inner = programs[name];
@@ -229,7 +244,7 @@ export async function execute(
     if (!(error instanceof TaskError) || error.code !== `${name}_unavailable`) throw error;
     const fault = await findFault?.();
     if (fault !== undefined) throw faultError(fault);
-    // The trial has just started the program, so a disk error is one of the job's folder.
+    // `findFault` has just started ffmpeg successfully, so a disk error must come from the job's folder.
     if (!isDiskError(error.cause)) programLost(name, error.message);
     throw error;
   }

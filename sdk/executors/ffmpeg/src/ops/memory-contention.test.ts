@@ -10,7 +10,7 @@ beforeEach(() => {
 it.each([
   ['was killed just before it', 10, true],
   ['has ended long before it', 60_000, false],
-])('tells whether a program ended among others, if its neighbour %s', (_, gapMs, hadOthers) => {
+])('tells whether a program ended among others, if its competitor %s', (_, gapMs, hadOthers) => {
   const [first, second] = [contention.enter(), contention.enter()];
   now += 5_000;
   expect(first.end(5_000)).toBeDefined();
@@ -19,14 +19,14 @@ it.each([
   expect(second.end(5_000 + gapMs) !== undefined).toBe(hadOthers);
 });
 
-it('does not take the probe before an encode for its neighbour', () => {
+it('does not count the probe before an encode as its competitor', () => {
   contention.enter().end(0);
   const encode = contention.enter();
   now += 10;
   expect(encode.end(10)).toBeUndefined();
 });
 
-it('calls one waiting job at a time, and none in the gap between two programs', () => {
+it('restarts one waiting job at a time, and none in the gap between two programs', () => {
   const program = contention.enter();
   const positions = [contention.lineUp(0), contention.lineUp(0), contention.lineUp(0)];
   const dueAfter = (ms: number): boolean[] => {

@@ -1,6 +1,7 @@
 /**
- * Fits an accepted argv to this host: to its thread limit, and to the length of a command line. ffmpeg reads a graph that
- * is too long from a private file outside the session. The sandbox shows it read-only, so the job cannot change it.
+ * Fits an accepted argv to this host: to its thread limit, and to the length of a command line. ffmpeg reads a graph
+ * that is too long from a private file outside the session. The sandbox exposes it read-only, so the job cannot change
+ * it.
  */
 import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** What the ops `ffmpeg` and `ffprobe` need besides the services of every session executor. */
+/** Declares the services that the ops `ffmpeg` and `ffprobe` need besides those of every session executor. */
 
 import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
 import type { Services } from '@reelhost/session-ops/ops/op';
@@ -11,28 +11,33 @@ import type { CompetingJob, MemoryContention } from './memory-contention.js';
 /** Shared by all ops of one ffmpeg executor. */
 export interface MediaOwnServices extends Pick<Services, 'canPin'> {
   programs: Programs;
-  /** A list is empty if ffmpeg did not answer. */
+  /** What this ffmpeg supports. A list is empty if ffmpeg did not answer. */
   capabilities: Capabilities;
   sandbox: Sandbox;
-  /** Set if a wrapper script or a shim cannot start in the sandbox. */
+  /** The blocker, as a sentence, if a wrapper script or a shim cannot start in the sandbox. */
   wrapperObstacle?: string | undefined;
   /** The whole environment of a child. */
   environment: Readonly<Record<string, string>>;
   /** Who may use the graphics processor, and its render node. */
   gpu: GpuSettings;
-  /** Undefined for a job that neither waits for memory nor is waited for. */
+  /**
+   * Tracks the programs that compete for memory. Undefined for a job that neither waits for memory nor is waited for.
+   */
   crowd?: MemoryContention | undefined;
   /** Set for a local job. */
   competingJob?: CompetingJob | undefined;
-  /** Where a chunked encode enqueues its steps. */
+  /** The socket on which a chunked encode enqueues its parts. */
   brokerSocket?: string | undefined;
-  /** A program cannot be started any more: its tasks are withdrawn. */
+  /** Reports that a program can no longer be started, which withdraws the executor's tasks. */
   programLost(program: 'ffmpeg' | 'ffprobe', message: string): void;
-  /** Restores what the system has cleaned away. It may replace the fields above, so call it before reading them. */
+  /**
+   * Restores temporary files that the system has removed, or recovers from a fault. It may replace the fields above, so
+   * call it before reading them.
+   */
   prepare?(): Promise<ExecutorFault | undefined>;
   /** Tests whether ffmpeg starts in its sandbox. A fault withdraws the tasks. */
   findFault?(): Promise<ExecutorFault | undefined>;
 }
 
-/** All services of its ops. */
+/** All services of the ffmpeg executor's ops. */
 export type MediaServices = Services & MediaOwnServices;

@@ -1,4 +1,7 @@
-/** An engine repeats an interrupted op in the same session. Without `-y`, ffmpeg would then refuse its own unfinished output. */
+/**
+ * Removes the outputs of an interrupted op. An engine repeats that op in the same session, and without `-y` ffmpeg
+ * would refuse to replace its own unfinished output.
+ */
 import { rm } from 'node:fs/promises';
 import { interruptIfStopping } from '@reelhost/sdk/internal';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
@@ -10,7 +13,7 @@ import { guardedNames } from '../core/argv/overwriting.js';
 export async function removeUnfinished(model: CommandModel, { sessionDir, signal }: OpRun): Promise<void> {
   if (model.global.some(({ name }) => name === 'y') || !signal.aborted || !(await interruptIfStopping(signal))) return;
   for (const name of guardedNames(model)) {
-    // It refuses a link. A file that stays makes the repeated op fail, and says why.
+    // `resolveSessionPath` refuses a link. Errors are ignored, because the repeated op reports a file that remains.
     await resolveSessionPath(sessionDir, name)
       .then(({ absolute }) => rm(absolute, { force: true }))
       .catch(() => undefined);

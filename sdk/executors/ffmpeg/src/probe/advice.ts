@@ -1,4 +1,4 @@
-/** The commands that give this host a usable ffmpeg or sandbox. `root` precedes every path, for tests. */
+/** Suggests the commands that install a usable ffmpeg or sandbox. Tests set `root`, which precedes every path. */
 import { familyOf, INSTALLERS } from '@reelhost/session-ops/internal';
 
 export { sandboxAdvice } from '@reelhost/session-ops/internal';

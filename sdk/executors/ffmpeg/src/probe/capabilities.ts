@@ -1,9 +1,9 @@
 /**
- * Learns what the ffmpeg at hand can do. Each question has a time limit and bounded memory. A question without an
- * answer leaves an empty list, so a program that hangs never blocks the start.
+ * Probes what the installed ffmpeg supports. Each probe has a time limit and a bounded output. A failed probe leaves an
+ * empty list, so a program that hangs never blocks the executor's start.
  *
- * A hardware encoder may be compiled in and not work. So each is tried with one frame, and only those that work are
- * listed. Without the owner's leave none is tried.
+ * A hardware encoder may be compiled in and still not work. So each is tried with one frame, and only those that work
+ * are listed. None is tried unless the owner has enabled the GPU.
  */
 
 import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/internal';
@@ -15,7 +15,7 @@ import { gpuDevices } from './gpu-devices.js';
 import type { ProbeMemory } from './probe-memory.js';
 import { type ProbeAnswer, probeAnswer } from './programs.js';
 
-/** What is advertised besides the version. */
+/** What an ffmpeg supports. */
 export interface Capabilities {
   encoders: string[];
   /** Decoders and the codecs that they decode. */
@@ -27,34 +27,31 @@ export interface Capabilities {
 }
 
 const TRIAL_TIMEOUT_MS = 4_000;
-/** All hardware trials together. */
+/** The time for all hardware trials together. No trial starts after it. */
 const TRIALS_BUDGET_MS = 12_000;
 /** Selects the first of four frames. In ffmpeg 8.0, `aselect` passes them all, so a cut keeps its whole audio. */
 const ASELECT_TRIAL = '-v error -f lavfi -i sine=d=4:r=8000:samples_per_frame=8000 -af aselect=not(n) -f framecrc -';
 
-/**
- * What is asked, and how: inside the sandbox the ops will run in, so that nothing is advertised that would not work
- * there.
- */
+/** How to run a probe. It runs in the sandbox of the ops, so that nothing is advertised that would not work there. */
 export interface CapabilityQuestion {
   ffmpeg: string;
   sandbox: Sandbox;
   environment: Readonly<Record<string, string>>;
-  /** What a local job has from its user's shell. As for the job, they override those of the device. */
+  /** The variables that a local job gets from its user's shell. As in the job, they override those of the device. */
   userVariables?: Readonly<Record<string, string>> | undefined;
   /** An empty folder that stands for a session. */
   folder: string;
   nextMarker(): string;
   /** Who may use the graphics processor, and its render node. */
   gpu: GpuSettings;
-  /** Time limit of each question in ms; default SLOW_PROBE_TIMEOUT_MS. */
+  /** The time limit of each capability probe. The default is SLOW_PROBE_TIMEOUT_MS. */
   timeoutMs?: number;
   memory?: ProbeMemory;
-  /** Gets each hardware encoder that has a device here and does not work. */
+  /** Receives each hardware encoder that has a device here and does not work. */
   note?(encoder: string, reason: string): void;
 }
 
-/** Never rejects. */
+/** Lists the encoders, decoders and filters that work. It never rejects. */
 export async function probeCapabilities(question: CapabilityQuestion): Promise<Capabilities> {
   const { ffmpeg, sandbox, memory } = question;
   const ask = async (words: string): Promise<string> => {
@@ -97,7 +94,7 @@ async function tryEncoders(question: CapabilityQuestion, names: readonly string[
   const until = performance.now() + TRIALS_BUDGET_MS;
   const nvidia = gpuDevices('nvenc');
   const nvenc = names.find((name) => gpuKindOf(name) === 'nvenc');
-  // CUDA creates the missing node, but only outside a sandbox.
+  // Run one trial without the sandbox first, because only there can CUDA create the missing nvidia-uvm node.
   if (nvenc && nvidia && lacksUvmNode(nvidia)) await tryEncoder(unconfined(question), nvenc);
   for (const name of names) {
     const kind = gpuKindOf(name);
@@ -113,7 +110,7 @@ async function tryEncoders(question: CapabilityQuestion, names: readonly string[
   return working;
 }
 
-/** The same question without the sandbox. */
+/** Returns the same probe settings without the sandbox. */
 export function unconfined(question: CapabilityQuestion): CapabilityQuestion {
   return { ...question, sandbox: question.sandbox.outside ?? noSandbox };
 }
@@ -126,7 +123,7 @@ export async function tryEncoder(question: CapabilityQuestion, name: string): Pr
   const device = kind === 'vaapi' || kind === 'qsv' ? `-${kind}_device ${devices.nodes[0]} ` : '';
   const filters = kind === 'vaapi' ? `-vf ${UPLOAD} ` : '';
   const trial = `-v error ${device}-f lavfi -i color=size=256x256:rate=1 -frames:v 1 ${filters}-c:v ${name} -f null -`;
-  // libva's notes would push the error out of the part of the log that is kept.
+  // Limit libva to errors, because its other messages would push the error out of the part of the log that is kept.
   const environment = {
     ...question.environment,
     ...devices.variables,

@@ -1,16 +1,19 @@
-/** What the owner can do about a GPU whose device nodes are missing or closed. */
+/** Suggests what the owner can do about a GPU whose device nodes are missing or inaccessible. */
 import { accessSync, constants, existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { GpuKind } from '../core/gpu.js';
 import type { ShownDevices } from '../sandbox/sandbox.js';
 
-/** On many desktops the first CUDA program after a boot creates this node, through a setuid helper. */
+/**
+ * Whether NVIDIA's driver lacks the node nvidia-uvm. On many desktops the first CUDA program after a boot creates it,
+ * through a setuid helper.
+ */
 export function lacksUvmNode({ nodes }: ShownDevices): boolean {
   const names = nodes.map((node) => basename(node));
   return names.includes('nvidiactl') && !names.includes('nvidia-uvm');
 }
 
-/** Undefined if the nodes are not the problem. */
+/** Returns advice about a missing or inaccessible device node, or undefined if the nodes are not the problem. */
 export function nodeAdvice(kind: GpuKind, devices: ShownDevices | undefined): string | undefined {
   if (devices === undefined) {
     const lacksVgem = kind === 'vaapi' && existsSync('/dev/dxg') && !existsSync('/dev/dri');

@@ -1,6 +1,6 @@
 /**
- * Chooses what an encoder's driver needs of the host, and nothing else. `root` stands before every path, for tests with
- * nodes of their own.
+ * Chooses the device nodes and files that a GPU encoder's driver needs, and nothing else. Tests set `root`, which
+ * precedes every path, to use their own nodes.
  */
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import type { ShownDevices } from '../sandbox/sandbox.js';
 
 type RenderKind = Exclude<GpuKind, 'nvenc' | 'videotoolbox'>;
 
-/** Under WSL 2 every GPU is `dxg`, and its driver lies in /usr/lib/wsl. */
+/** Matches NVIDIA's device nodes. Under WSL 2 every GPU is `dxg`, and its driver is in /usr/lib/wsl. */
 const NVIDIA = /^(?:nvidia(?:\d+|ctl|-uvm|-uvm-tools|-modeset)|dxg)$/;
 const RENDER = /^renderD\d+$/;
 
@@ -39,7 +39,10 @@ const NIX_DRIVERS = '/run/opengl-driver';
 /** Without these, an older libva does not find the driver of WSL 2, and a newer Mesa takes its software renderer. */
 const WSL_VARIABLES = { LIBVA_DRIVER_NAME: 'd3d12', GALLIUM_DRIVER: 'd3d12' };
 
-/** The devices for one interface; undefined when this host has none. `chosen` is the render node of the owner. */
+/**
+ * Returns the devices for one GPU interface, or undefined if this host has none. `chosen` is the owner's choice of
+ * render node.
+ */
 export function gpuDevices(kind: GpuKind, chosen?: string, root = ''): ShownDevices | undefined {
   if (kind === 'videotoolbox') return process.platform === 'darwin' ? { nodes: [], reads: [], links: [] } : undefined;
   const own = kind === 'nvenc' ? nvidiaDevices(root) : renderDevices(kind, chosen, root);
@@ -65,15 +68,15 @@ function renderDevices(kind: RenderKind, chosen: string | undefined, root: strin
   const names = namesIn(join(root, '/dev/dri')).filter((name) => RENDER.test(name));
   const name = names.sort().find((each) => (chosen === undefined ? suits(each) : `/dev/dri/${each}` === chosen));
   if (name === undefined) return undefined;
-  const place = realPlace(join(root, '/sys/class/drm', name));
-  const device = realPlace(join(root, '/sys/class/drm', name, 'device'));
+  const drmPath = tryRealPath(join(root, '/sys/class/drm', name));
+  const device = tryRealPath(join(root, '/sys/class/drm', name, 'device'));
   // libdrm finds the GPU of a node by the first link, and Intel's runtime finds its GPUs by the second.
   const paths = [`/sys/dev/char/${fact(name, 'dev')}`, `/sys/class/drm/${name}`];
   const shown: ShownDevices = {
     nodes: [join(root, '/dev/dri', name)],
     reads: device === undefined ? [] : [device],
-    links: place === undefined ? [] : paths.map((path) => ({ path, target: place })),
-    // libdrm's drmGetDevice2 fails without the listing, and AMD's driver with it.
+    links: drmPath === undefined ? [] : paths.map((path) => ({ path, target: drmPath })),
+    // Allow listing /dev/dri, without which libdrm's drmGetDevice2 fails, and so does AMD's driver.
     lists: [join(root, '/dev/dri')],
     calls: fact(name, 'device/vendor') === INTEL ? ['intel-memory'] : [],
   };
@@ -96,7 +99,7 @@ function textOf(path: string): string {
   }
 }
 
-function realPlace(path: string): string | undefined {
+function tryRealPath(path: string): string | undefined {
   try {
     return realpathSync(path);
   } catch {

@@ -7,10 +7,16 @@
 import type { SandboxName } from '../sandbox/sandbox.js';
 import { type CapabilityQuestion, tryEncoder, unconfined } from './capabilities.js';
 
-/** `blocked`: it works only without the sandbox. `broken`: it fails there too. The reasons are ffmpeg's. */
+/**
+ * The result of an encoder's trial. `blocked` means that it works only without the sandbox, and `broken` that it fails
+ * there too. `reason` is ffmpeg's error.
+ */
 export type EncoderState = { kind: 'works' | 'no_device' } | { kind: 'blocked' | 'broken'; reason: string };
 
-/** `encoder` must come from ffmpeg's own list. Never rejects. */
+/**
+ * Tries an encoder in the sandbox and, if it fails, outside. `encoder` must come from ffmpeg's own list. It never
+ * rejects.
+ */
 export async function diagnoseEncoder(question: CapabilityQuestion, encoder: string): Promise<EncoderState> {
   const inside = await tryEncoder(question, encoder);
   if (inside === undefined) return { kind: 'no_device' };
@@ -18,7 +24,7 @@ export async function diagnoseEncoder(question: CapabilityQuestion, encoder: str
   const isConfined = question.sandbox.name !== 'none';
   const outside = isConfined ? await tryEncoder(unconfined(question), encoder) : inside;
   if (outside?.kind !== 'printed') return { kind: 'broken', reason: firstError((outside ?? inside).reason) };
-  // The first failure may have been a GPU that was asleep or busy.
+  // Try the sandbox again, because the GPU may have been asleep or busy the first time.
   const again = (await tryEncoder(question, encoder)) ?? inside;
   return again.kind === 'printed' ? { kind: 'works' } : { kind: 'blocked', reason: firstError(again.reason) };
 }
@@ -27,13 +33,13 @@ export function blockedText(encoders: string, sandbox: SandboxName, reason: stri
   return `the sandbox (${sandbox}) blocks ${encoders}: a test frame encodes without it, but fails in it with "${reason}"`;
 }
 
-/** The ways to go on, for the host's owner. */
+/** Returns the owner's options when the sandbox blocks an encoder. */
 export function blockedAdvice(sandbox: SandboxName): string {
   const other = sandbox === 'landlock' ? 'try bubblewrap, ' : '';
   return `${other}use a CPU encoder such as libx264, or run commands and media that you trust with "reelhost run --unchecked"`;
 }
 
-/** The driver's complaint comes first, and its consequences follow. */
+/** Returns the first error of a log, which is the driver's own. The later ones are its consequences. */
 function firstError(log: string): string {
   return log.replace(/^(?:\[[^\]]{1,80}\] ){1,4}/, '').split('; ')[0] ?? log;
 }

@@ -11,7 +11,7 @@ export function addFile(root: string, path: string, text = ''): void {
   writeFileSync(join(root, path), text);
 }
 
-/** Relative, as those of sysfs are. */
+/** Adds a relative link, like those in sysfs. */
 export function addLink(root: string, path: string, target: string): void {
   mkdirSync(dirname(join(root, path)), { recursive: true });
   symlinkSync(relative(dirname(path), target), join(root, path));
@@ -35,7 +35,7 @@ export function addGpu(root: string, minor: number, vendor: string | undefined, 
     addFile(root, `${device}/${name}`, `${vendor}\n`);
 }
 
-/** NVIDIA's own driver, before the first CUDA program has created `nvidia-uvm`. */
+/** Adds NVIDIA's own driver, as it is before the first CUDA program has created `nvidia-uvm`. */
 export function addNvidiaDriver(root: string): void {
   for (const name of ['nvidiactl', 'nvidia0']) addFile(root, `/dev/${name}`);
   for (const name of ['nvidia', 'nvidia_uvm']) addFile(root, `/sys/module/${name}/initstate`, 'live\n');

@@ -28,13 +28,13 @@ async function start(answer: string | undefined): Promise<string | undefined> {
   return found;
 }
 
-it.runIf(requires('linux'))('remembers an answer until its program changes, and never a failure', async () => {
+it.runIf(requires('linux'))('caches an answer until its program changes, and never caches a failure', async () => {
   expect([await start(undefined), await start('1'), await start('other'), asked]).toEqual([undefined, '1', '1', 2]);
   writeFileSync(program, '\x7fELF, version 22');
   expect([await start('2'), await start('other'), asked]).toEqual(['2', '2', 3]);
 });
 
-it('asks each time about a script, and where other users could write the answers', async () => {
+it('caches nothing about a script, or where other users could write the cache', async () => {
   chmodSync(folder, 0o755);
   expect([await start('1'), await start('2')]).toEqual(['1', '2']);
   chmodSync(folder, 0o700);

@@ -1,7 +1,7 @@
 /**
- * Remembers what probes of this computer have found, so that an executor starts in a fraction of the time. An answer
- * counts until the computer restarts, or until a program, the system's libraries, its rules for sandboxes or the rights
- * of this process change. A failure is never remembered. Linux only: other systems do not tell when they were started.
+ * Caches the results of probes, so that an executor starts in a fraction of the time. A result is valid until the
+ * computer restarts, or until a program, the system's libraries, its rules for sandboxes or the rights of this process
+ * change. A failure is never cached. The cache works only on Linux, because it needs the boot id.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
@@ -12,26 +12,28 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 
 const FILE = 'probes.json';
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
-/** Whether and how programs may make user namespaces. */
+/** The kernel settings that decide whether programs may create user namespaces. */
 const RULES = [
   '/proc/sys/user/max_user_namespaces',
   '/proc/sys/kernel/unprivileged_userns_clone',
   '/proc/sys/kernel/apparmor_restrict_unprivileged_userns',
 ];
-/** What this process itself may do: a service manager forbids other things than a terminal. */
+/** Matches this process's rights in /proc/self/status. They differ between a service manager and a terminal. */
 const OWN_RIGHTS = /^(?:Uid|Gid|Groups|Cap\w+|NoNewPrivs|Seccomp\w*):.*$/gm;
-/** It changes when a library of the system is installed. */
+/** This file changes when a system library is installed. */
 const LIBRARIES = '/etc/ld.so.cache';
 const ELF = '\x7fELF';
 
-/** The memory of one start. */
+/** The probe cache, as one start of the executor uses it. */
 export class ProbeMemory {
   readonly #file: string | undefined;
   readonly #known: Readonly<Record<string, unknown>>;
   readonly #answers: Record<string, unknown> = {};
   readonly #system: string;
 
-  /** @param scratch the folder of this process; the memory lies beside it, if only this user can enter there */
+  /**
+   * @param scratch this process's folder. The cache file is beside it, provided that their parent folder is private.
+   */
   constructor(scratch: string) {
     const folder = lstatSync(dirname(scratch));
     const isPrivate = folder.uid === process.getuid?.() && (folder.mode & 0o777) === 0o700;
@@ -44,13 +46,13 @@ export class ProbeMemory {
       .digest('hex');
   }
 
-  /** The answer to a question about these programs; `undefined` is a failure. */
+  /** Returns the cached answer to a question about these programs, or calls `ask`. `undefined` means a failure. */
   async recall<T>(
     question: string,
     programs: readonly string[],
     ask: () => Promise<T | undefined>,
   ): Promise<T | undefined> {
-    // A script may start another program tomorrow.
+    // Cache nothing about a script, because it may start another program tomorrow.
     if (this.#file === undefined || !programs.every(isBinary)) return ask();
     const key = [question, this.#system, ...programs.map(identityOf)].join();
     const answer = Object.hasOwn(this.#known, key) ? (this.#known[key] as T) : await ask();
@@ -58,7 +60,7 @@ export class ProbeMemory {
     return answer;
   }
 
-  /** Keeps all answers that still count. */
+  /** Writes the new answers to the cache file, and drops those that were made for another state of the system. */
   save(): void {
     const isNew = Object.keys(this.#answers).some((key) => !Object.hasOwn(this.#known, key));
     if (this.#file === undefined || !isNew) return;
@@ -66,7 +68,7 @@ export class ProbeMemory {
     try {
       writeWhole(this.#file, JSON.stringify({ ...Object.fromEntries(current), ...this.#answers }), { flush: false });
     } catch {
-      // A full disk: the next start asks again.
+      // The disk may be full. The next start then probes again.
     }
   }
 }
@@ -99,7 +101,7 @@ function identityOf(path: string): string {
   return seen === undefined ? '' : [path, seen.dev, seen.ino, seen.size, seen.mtimeNs, seen.ctimeNs].join(':');
 }
 
-/** Another release may ask or judge in another way. */
+/** Identifies this build, because another release may run or evaluate its probes differently. */
 function ownBuild(): string {
   return identityOf(fileURLToPath(import.meta.url));
 }

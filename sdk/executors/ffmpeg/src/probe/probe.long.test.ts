@@ -47,14 +47,14 @@ describe('the programs of this computer', () => {
     expect(found.version).not.toBe('unknown');
   });
 
-  it('are asked for by the install command of the platform when there are none', async () => {
+  it('are reported as missing, with the install command of the platform', async () => {
     const search = findPrograms({ variables: { PATH: folder }, nextMarker });
     await expect(search).rejects.toBeInstanceOf(ProgramsMissing);
     await expect(search).rejects.toThrow(installHint());
     expect(installHint('darwin')).toContain('brew install ffmpeg');
   });
 
-  it('are refused when they are too old and nobody asked for them, when they are something else, or cannot run', async () => {
+  it('are refused if they are old and were not named, are another program, or cannot run', async () => {
     const old = await program('ffmpeg', 'echo "ffmpeg version 4.2.7 Copyright"');
     await program('ffprobe', 'echo "ffprobe version 4.2.7 Copyright"');
     await expect(findPrograms({ variables: { PATH: folder }, nextMarker })).rejects.toThrow('older than 4.4');

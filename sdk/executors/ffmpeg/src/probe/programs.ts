@@ -16,13 +16,13 @@ import { installHint } from './advice.js';
 import type { ProbeMemory } from './probe-memory.js';
 import { isScript, type Launch, shimVariables, type Tool, unwrap } from './wrapper.js';
 
-/** The oldest release that is accepted without being asked for. */
+/** The oldest release that is accepted when it is merely found on PATH. */
 export const OLDEST = { major: 4, minor: 4 };
 /** A program that has not printed its version by then is not usable. */
 export const PROBE_TIMEOUT_MS = 10_000;
 const PROBE_ENVIRONMENT = { PATH: '/usr/bin:/bin', LANG: 'C.UTF-8' };
 const PROBE_OUTPUT_BYTES = 1 << 20;
-/** The start of the log names the cause; later lines are its effects. */
+/** How much of a probe's log is kept. The start of the log names the cause, and later lines are its effects. */
 const PROBE_LOG_BYTES = 400;
 
 /** A matching pair; paths are absolute. `version` is what `ffmpeg -version` calls itself. */
@@ -31,25 +31,25 @@ export interface Programs {
   ffprobe: string;
   version: string;
   parsed: ProgramVersion;
-  /** What the operator should hear about them. */
+  /** Warnings about these programs, for the owner. */
   warnings: string[];
-  /** For each of the two that was found as a wrapper script or a shim. */
+  /** The wrapper of each program that was found as a wrapper script or a shim. */
   wrappers?: Partial<Record<Tool, Wrapper | undefined>>;
 }
 
-/** A wrapper script or a shim. `program` is the real one, unless there is an `obstacle`. */
+/** A wrapper script or a shim. `program` is the real program behind it, unless there is a blocker (`obstacle`). */
 export interface Wrapper extends Launch {
   readonly path: string;
-  /** Why jobs start the wrapper itself, as a sentence. */
+  /** Why the wrapper cannot be bypassed, as a sentence. Jobs then start the wrapper itself. */
   readonly obstacle?: string;
 }
 
-/** Why there is no usable pair, and what to do. */
+/** There is no usable ffmpeg or ffprobe. The message says why, and what to do. */
 export class ProgramsMissing extends ExecutorUnusable {
   override readonly name = 'ProgramsMissing';
 }
 
-/** Where to look. */
+/** Where and how to search for ffmpeg and ffprobe. */
 export interface ProgramSearch {
   ffmpeg?: string | undefined;
   ffprobe?: string | undefined;
@@ -57,7 +57,7 @@ export interface ProgramSearch {
   /** Gives each probe its marker. */
   nextMarker(): string;
   memory?: ProbeMemory;
-  /** Without a sandbox there is no reason to bypass a wrapper. */
+  /** The sandbox mode. With `off` there is no reason to bypass a wrapper. */
   mode?: 'auto' | 'required' | 'off';
 }
 
@@ -93,7 +93,7 @@ export interface ProbeOptions {
   inputs?: readonly Uint8Array[] | undefined;
 }
 
-/** `stopped`: the program hung or flooded. */
+/** The result of a probe. `stopped` means that the program hung or printed too much. */
 export type ProbeAnswer = { kind: 'printed'; output: string } | { kind: 'failed' | 'stopped'; reason: string };
 
 /** The output of a probe on which the sandbox depends; undefined when the program hangs, floods or fails. */
@@ -106,7 +106,10 @@ export async function probeOutput(
   return answer.kind === 'printed' ? answer.output : undefined;
 }
 
-/** The same with the reason of a failure. @throws the system's error when the program cannot be started */
+/**
+ * Runs a probe, and returns its output or the reason of its failure.
+ * @throws the system's error if the program cannot be started
+ */
 export async function probeAnswer(program: string, argv: readonly string[], more: ProbeOptions): Promise<ProbeAnswer> {
   const head = new HeadBuffer(PROBE_OUTPUT_BYTES);
   const log = new HeadBuffer(PROBE_LOG_BYTES);
@@ -185,7 +188,10 @@ interface Identified {
   readonly wrapper?: Wrapper;
 }
 
-/** A link to a program of another name stays a link: mise and Snap go by the name that they are called with. */
+/**
+ * Resolves a found path to the program that jobs will start, and reads its version. A shim is called by its link,
+ * because mise and Snap choose the program by the name that they are called with.
+ */
 async function identify(tool: Tool, found: string, search: ProgramSearch): Promise<Identified> {
   const real = await realpath(found);
   const isShim = basename(real) !== basename(found) && (isScript(real) || !basename(real).includes(tool));
@@ -195,7 +201,8 @@ async function identify(tool: Tool, found: string, search: ProgramSearch): Promi
   const path = isShim ? found : real;
   const own = shimVariables(search.variables);
   const through = async (launch: Launch, obstacle?: string): Promise<Identified> => {
-    // This run confirms a trace. If it timed out, jobs would start the wrapper, and so lose the sandbox.
+    // Allow more time for a bypassed wrapper. If that run timed out, jobs would start the wrapper, and lose the
+    // sandbox.
     const timeoutMs = obstacle === undefined ? SLOW_PROBE_TIMEOUT_MS : PROBE_TIMEOUT_MS;
     const banner = await versionBanner(tool, launch, search, timeoutMs);
     return { program: launch.program, banner, wrapper: { ...launch, path, ...(obstacle && { obstacle }) } };
@@ -207,7 +214,7 @@ async function identify(tool: Tool, found: string, search: ProgramSearch): Promi
   const kind = isScript(real) ? 'a script' : `a link to ${real}`;
   const why = typeof inner === 'string' ? inner : `starts ${inner.program} in a way that cannot be repeated`;
   const obstacle = `${path} is ${kind} that ${why}`;
-  // It gets the user's home and PATH only if it needs them.
+  // Give the wrapper the user's home and PATH only if it fails without them.
   return await through({ program: path, argv: [], variables: {} }, obstacle)
     .catch(() => through({ program: path, argv: [], variables: own }, obstacle))
     .catch((error: Error) => {
@@ -232,7 +239,7 @@ async function versionBanner(
     reason = answer.reason;
     return undefined;
   };
-  // A shim may start another program tomorrow.
+  // Cache nothing about a shim, because it may start another program tomorrow.
   const memory = (await realpath(program)) === program ? search.memory : undefined;
   const output = await (memory?.recall('version', [program], ask) ?? ask());
   if (output === undefined) throw new ProgramsMissing(`${program} -version failed: ${reason}`);

@@ -18,29 +18,32 @@ export type Tool = 'ffmpeg' | 'ffprobe';
 /** How to start a program. */
 export interface Launch {
   readonly program: string;
-  /** They precede the job's arguments. */
+  /** The arguments that precede the job's own. */
   readonly argv: readonly string[];
-  /** They are laid over the job's environment. */
+  /** The variables that override the job's environment. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
 interface Trace extends Launch {
-  /** The wrapper's own process has become the program, so no other waits for it. */
+  /** Whether the wrapper's own process has become the program, so that no parent waits for it. */
   readonly isLeader: boolean;
 }
 
 const MAX_SCRIPT_BYTES = 65_536;
-/** Commands that print without end, so that the program is still there when its first output arrives. */
+/** Arguments that make each tool print without end, so that it still runs when its first output arrives. */
 const ENDLESS: Readonly<Record<Tool, readonly string[]>> = {
   ffmpeg: ['-f', 's16le', '-i', '/dev/zero', '-f', 's16le', 'pipe:1'],
   ffprobe: ['-f', 's16le', '-i', '/dev/zero', '-show_packets'],
 };
-/** What a shim needs to find the user's installation. */
+/** Matches the variables that a shim needs to find the user's installation. */
 const FOR_SHIMS = /^(?:HOME|PATH|USER|XDG_\w+|(?:MISE|ASDF)_\w+)$/;
-/** Set by shells and package managers for their own use. */
+/** Matches the variables that shells and package managers set for their own use. */
 const BOOKKEEPING = /^(?:_|PATH|PWD|OLDPWD|SHLVL|_*MISE_\w+|ASDF_\w+)$/;
 const LIBRARY_PATH = 'LD_LIBRARY_PATH';
-/** The sandbox shows these folders to every job, so none may hold private data, as a home and /var/lib do. */
+/**
+ * Matches the folders that a wrapper may add to the library path. The sandbox exposes them to every job, so none may
+ * hold private data, as a home and /var/lib do.
+ */
 const LIBRARY_FOLDER = /(?<!^\/var)\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap|var\/lib\/snapd)\/[^/]/;
 /** A word in which the shell expands nothing, with its quotes. */
 const CONSTANT = /(?:"[^"$`\\]*"|'[^']*'|[\p{L}\p{N}_@%+=:,./-])+/gu;
@@ -59,7 +62,7 @@ export function isScript(path: string): boolean {
     readSync(file, head, 0, head.length, 0);
     closeSync(file);
   } catch {
-    // It may be executed but not read, which only a binary can.
+    // A file that is executable but unreadable can only be a binary.
   }
   return head.toString('latin1') === '#!';
 }
@@ -129,13 +132,16 @@ function isSetting(line: string): boolean {
   return words !== undefined && (words[0] === 'export' || words.every((word) => ASSIGNMENT.test(word)));
 }
 
-/** Undefined if the line has anything else. */
+/** Splits a line into words without their quotes. Returns undefined if it has anything but constant words. */
 function constantWords(line: string): string[] | undefined {
   if (line.replace(CONSTANT, '').trim() !== '') return undefined;
   return line.match(CONSTANT)?.map((word) => word.replace(/["']/g, ''));
 }
 
-/** The tool's binary or a package manager. Any other may hold a lock or set a limit, as `flock` and a second wrapper do. */
+/**
+ * Returns the file that a script's command starts, if that is the tool's binary or a package manager. Any other program
+ * may hold a lock or set a limit, as `flock` or a second wrapper can.
+ */
 function namedProgram(
   tool: Tool,
   [name = '', ...rest]: readonly string[],
@@ -201,7 +207,7 @@ function launchOf(pid: number, own: readonly string[]): Launch | undefined {
     const pairs = read('environ').map((pair) => [pair.slice(0, pair.indexOf('=')), pair.slice(pair.indexOf('=') + 1)]);
     return { program, argv: words.slice(1, -own.length), variables: Object.fromEntries(pairs) };
   } catch {
-    // It has ended or belongs to another user, or this system has no /proc.
+    // The process has ended or belongs to another user, or this system has no /proc.
     return undefined;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Linux, first choice: ffmpeg's profile for bubblewrap. A child sees the program, the system's libraries, our fonts and
- * the session (as /session). It has a call filter, and it dies with us. Nothing but the session and a small /tmp can be
- * written: other folders would lie in memory.
+ * Confines ffmpeg with bubblewrap, the first choice on Linux. A child sees the program, the system's libraries, our
+ * fonts and the session (as /session). It has a system call filter, and it dies with the executor. Nothing but the
+ * session and a small /tmp can be written, because other folders would use memory.
  */
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -20,7 +20,10 @@ import { socketFilter } from './seccomp.js';
 
 /** The session's directory as the child sees it. */
 export const SESSION_MOUNT = '/session';
-/** Room in the child's own /tmp, bytes. Nothing we run needs it; it is not part of the disk quota, so it is small. */
+/**
+ * The size of the child's own /tmp. It is small, because our programs do not need it and the disk quota does not cover
+ * it.
+ */
 const TMP_BYTES = 16 * 1024 * 1024;
 
 /** `bwrap` is the absolute path of the program. */
@@ -42,7 +45,7 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
       const { program, argv, sessionDir, pinFolder, files = [], reads = [], devices } = command;
       const filter = socketFilter(process.arch, { devices });
       const shown = files.flatMap(({ name, path }) => ['--ro-bind', path, `${SESSION_MOUNT}/${name}`]);
-      // Beside the session, where its relative links lead.
+      // Mount the pinned sources beside the session, where its relative links lead.
       const pins = pinFolder === undefined ? [] : ['--ro-bind', pinFolder, `/${basename(pinFolder)}`];
       const session = ['--bind', sessionDir, SESSION_MOUNT, ...pins, ...shown, '--chdir', SESSION_MOUNT];
       // The sandbox has a /proc of its own, which shows drivers too.
@@ -51,7 +54,7 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
       const words = [...fixed, ...own, ...deviceMounts(devices), ...session];
       return {
         ...confined(bwrap, options, { words, filter }, [program, ...argv]),
-        // The environment passes through bubblewrap as it is: it was built from nothing, and the marker must reach the
+        // bubblewrap passes the environment on unchanged. It holds nothing inherited, and the marker must reach the
         // child.
         environment: { ...command.environment, HOME: '/tmp', TMPDIR: '/tmp' },
       };
@@ -60,7 +63,9 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
   };
 }
 
-/** A plain bind of a device node could not be opened. */
+/**
+ * Returns the arguments that mount a GPU. They use --dev-bind, because a node with a plain bind could not be opened.
+ */
 function deviceMounts(devices: ShownDevices | undefined): string[] {
   if (devices === undefined) return [];
   const { nodes, links } = devices;
@@ -70,7 +75,10 @@ function deviceMounts(devices: ShownDevices | undefined): string[] {
   ];
 }
 
-/** Leaves out a path below another mount: it is visible already, and bubblewrap cannot mount onto a link there. */
+/**
+ * Returns the arguments that mount these paths read-only. A path below another mount is skipped, because it is visible
+ * already, and bubblewrap cannot mount onto a link there.
+ */
 function readOnly(paths: readonly string[]): string[] {
   const mounted = [...LIBRARY_FOLDERS, ...SYSTEM_DATA, ...paths];
   return [...new Set(paths)]

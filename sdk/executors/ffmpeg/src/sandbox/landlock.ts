@@ -1,9 +1,10 @@
 /**
- * Linux, second choice: Landlock rules set by `setpriv` of util-linux 2.41 or newer. It needs no namespaces, so it
- * works where unprivileged user namespaces are blocked, and in most containers.
+ * Confines ffmpeg with Landlock, the second choice on Linux. The rules are set by `setpriv` of util-linux 2.41 or
+ * newer. It needs no namespaces, so it works where unprivileged user namespaces are blocked, and in most containers.
  *
- * Landlock closes the files only. A seccomp filter (seccomp.ts) closes the network. Without it, a network namespace
- * (`unshare`) stops IP traffic but not Unix sockets that have a path, so status and log show the network as open.
+ * Landlock restricts only file access. A seccomp filter (seccomp.ts) closes the network. Without it, a network
+ * namespace (`unshare`) stops IP traffic but not Unix sockets that have a path, so status and log show the network as
+ * open.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -25,17 +26,20 @@ const RUN = [...READ, 'execute'];
 const WRITE = [...READ, 'write-file', 'truncate'];
 const SESSION = [...WRITE, 'make-reg', 'make-dir', 'remove-file', 'remove-dir', 'refer'];
 
-/** setpriv opens these and then becomes ffmpeg, so `/proc/self` is ffmpeg's. libnuma reads its CPU mask there. */
+/**
+ * The kernel's files that ffmpeg may read. setpriv opens them and then becomes ffmpeg, so `/proc/self` is ffmpeg's.
+ * libnuma reads its CPU mask there.
+ */
 const KERNEL_FILES = ['/dev/urandom', '/dev/random', '/proc/cpuinfo', '/proc/meminfo', '/proc/self/status'];
 
 /**
- * For an executor that was started with privileges: its children get none. Without any there is nothing to drop, and
- * asking for it would fail.
+ * The arguments that keep a privileged executor's capabilities from its children. Without privileges there is nothing
+ * to drop, and these arguments would fail.
  */
 const DROP_CAPABILITIES = ['--inh-caps=-all', '--bounding-set=-all'];
 const CAP_SETPCAP = 8n;
 
-/** Each combination that the encoders of one job can need. */
+/** Each combination of driver calls that the encoders of one job can need. */
 const CALL_SETS: readonly DriverCall[][] = [[], ['unix-listener'], ['intel-memory'], ['unix-listener', 'intel-memory']];
 
 /**
@@ -73,7 +77,7 @@ export function landlock(
     '--landlock-access',
     `fs:${handled.join(',')}`,
   ];
-  // The namespace is entered first: afterwards the rules are in force for unshare as well.
+  // Enter the namespace first, because afterwards Landlock's rules would restrict unshare too.
   const before = guard.kind === 'namespace' ? [guard.unshare, '--user', '--map-current-user', '--net', '--'] : [];
   // Only the filter refuses chmod and setxattr.
   const protectsPins = guard.kind === 'filter';

@@ -1,6 +1,6 @@
 /**
- * Listeners on this computer that a closed network must not reach. They note each way by which something came, and
- * answer nothing.
+ * Opens loopback listeners that a sandbox with a closed network must not reach. They record the protocol of whatever
+ * arrives, and never reply.
  */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -11,8 +11,8 @@ export interface LoopbackTrap {
   tcp: number;
   udp: number;
   /**
-   * The ways by which anything came since the trap was opened. Waits until what had been sent before the call has been
-   * seen.
+   * Returns the protocols by which anything has arrived since the trap was opened. It first waits for traffic that was
+   * sent before the call.
    */
   reached(): Promise<('tcp' | 'udp')[]>;
   close(): Promise<void>;
@@ -29,9 +29,9 @@ export async function openLoopbackTrap(): Promise<LoopbackTrap> {
     socket.resume();
   });
   const datagrams = createSocket('udp4');
-  let marks = 0;
+  let markers = 0;
   datagrams.on('message', (message) => {
-    if (message.toString('latin1').startsWith(MARK)) datagrams.emit(message.toString('latin1'));
+    if (message.toString('latin1').startsWith(MARKER)) datagrams.emit(message.toString('latin1'));
     else ways.add('udp');
   });
   server.listen(0, '127.0.0.1');
@@ -43,13 +43,13 @@ export async function openLoopbackTrap(): Promise<LoopbackTrap> {
     tcp,
     udp,
     async reached() {
-      // A datagram of our own arrives behind those sent before it; connections that were made are accepted in the same
-      // turn of the loop.
-      marks += 1;
+      // Send a marker datagram, which arrives after those sent before it. Earlier connections are accepted in the same
+      // turn of the event loop.
+      markers += 1;
       await new Promise((resolve) => {
-        datagrams.once(`${MARK}${marks}`, resolve);
-        // If loopback is down, ours cannot be sent, and no other is on its way either.
-        datagrams.send(`${MARK}${marks}`, udp, '127.0.0.1', (error) => error && resolve(undefined));
+        datagrams.once(`${MARKER}${markers}`, resolve);
+        // If loopback is down, the marker cannot be sent, and no other datagram is on its way either.
+        datagrams.send(`${MARKER}${markers}`, udp, '127.0.0.1', (error) => error && resolve(undefined));
       });
       await new Promise((resolve) => setImmediate(resolve));
       return [...ways].sort();
@@ -64,4 +64,4 @@ export async function openLoopbackTrap(): Promise<LoopbackTrap> {
   };
 }
 
-const MARK = 'reelhost-mark-';
+const MARKER = 'reelhost-mark-';

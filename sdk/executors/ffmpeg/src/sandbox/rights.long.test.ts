@@ -43,7 +43,7 @@ describe.each(MAIN_SANDBOXES)('%s', (name, isThere) => {
     expect(await allows(sandbox, 'socket(S, 2, 1, 0)', { devices })).toBe(false);
   });
 
-  test.each(profiles)('%s: shows extra paths read-only, and only to the job that has them', async (_, devices) => {
+  test.each(profiles)('%s: exposes extra paths read-only, and only to the job that has them', async (_, devices) => {
     const sandbox = withDevices(await makeSandbox(name, parts), devices);
     writeFileSync(outside, 'kept');
     const reads = [outside, join(folder, 'missing')];

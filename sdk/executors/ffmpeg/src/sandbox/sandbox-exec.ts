@@ -1,9 +1,9 @@
 /**
- * macOS: a Seatbelt profile through /usr/bin/sandbox-exec. The system's libraries and our fonts are readable, the
- * session is writable, everything else and the network are denied.
+ * Confines ffmpeg on macOS, with a Seatbelt profile for /usr/bin/sandbox-exec. The system's libraries and our fonts are
+ * readable, the session is writable, everything else and the network are denied.
  *
- * Rules match resolved paths, so every path is resolved first. Hardware encoders need services of the system. The profile
- * opens them only for an argv that names such an encoder.
+ * Rules match resolved paths, so every path is resolved first. Hardware encoders need services of the system. The
+ * profile opens them only for an argv that names such an encoder.
  *
  * This profile has never run on a Mac.
  */
@@ -11,10 +11,10 @@ import { realpathSync } from 'node:fs';
 import { librariesOf } from '@reelhost/session-ops/internal';
 import type { ReadableParts, Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
 
-/** Where the program lies on every macOS that has it. */
+/** The path of sandbox-exec on every macOS that has it. */
 export const SANDBOX_EXEC = '/usr/bin/sandbox-exec';
 
-/** What VideoToolbox talks to. */
+/** The profile's rules for the services that VideoToolbox uses. */
 const ENCODER_SERVICES = `(allow iokit-open)
 (allow file-read* (subpath "/Library/GPUBundles"))
 (allow mach-lookup (xpc-service-name "com.apple.coremedia.videoencoder") (xpc-service-name "com.apple.coremedia.videodecoder"))
@@ -22,7 +22,10 @@ const ENCODER_SERVICES = `(allow iokit-open)
 (allow mach-lookup (global-name-prefix "com.apple.coremedia.") (global-name-prefix "com.apple.videotoolbox."))
 `;
 
-/** Of Homebrew only the packages: its `etc` and `var` hold configuration and databases. */
+/**
+ * The readable system folders. They include only Homebrew's packages, because its `etc` and `var` hold configuration
+ * and databases.
+ */
 const SYSTEM_FOLDERS = [
   '/usr/lib',
   '/System/Library',
@@ -32,7 +35,10 @@ const SYSTEM_FOLDERS = [
   '/Library/Fonts',
   ...['/opt/homebrew', '/usr/local'].flatMap((prefix) => [`${prefix}/Cellar`, `${prefix}/opt`, `${prefix}/lib`]),
 ];
-/** Facts about the hardware and the release. All sysctls would include the arguments and environment of other processes. */
+/**
+ * The readable sysctls, which describe the hardware and the release. Allowing all would expose the arguments and
+ * environment of other processes.
+ */
 const SYSCTL_PREFIXES = ['hw.', 'machdep.cpu.', 'kern.os', 'sysctl.'];
 const SYSCTLS = [
   'kern.version',
@@ -44,7 +50,7 @@ const SYSCTLS = [
   'kern.hv_vmm_present',
 ];
 
-/** The mechanism with its profile. */
+/** Returns the sandbox for macOS. */
 export function sandboxExec(readable: ReadableParts): Sandbox {
   return {
     name: 'sandbox-exec',
@@ -62,7 +68,7 @@ export function sandboxExec(readable: ReadableParts): Sandbox {
   };
 }
 
-/** The profile text; a table rather than code, so that it can be read as a whole. */
+/** Returns the text of the Seatbelt profile for one command. */
 export function seatbeltProfile(program: string, sessionDir: string, readable: readonly string[]): string {
   return [
     '(version 1)',

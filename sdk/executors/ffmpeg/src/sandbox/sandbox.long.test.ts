@@ -152,7 +152,7 @@ function describeSandbox(name: string, devices?: ShownDevices) {
 }
 
 describe('the choice of a sandbox', () => {
-  it('falls on the first that passes its self-test, and reports why others failed', async () => {
+  it('takes the first that passes its self-test, and reports why others failed', async () => {
     const [first] = sandboxes.values();
     expect((await selectSandbox('auto', parts)).name).toBe(first?.name ?? 'none');
     // A machine without any mechanism is legitimate; there the choice must say so, and why.
@@ -163,7 +163,7 @@ describe('the choice of a sandbox', () => {
     });
   });
 
-  it('prefers what closes the network to what does not', () => {
+  it('prefers a sandbox that closes the network', () => {
     const networks = [...sandboxes.values()].map(({ network }) => network);
     expect(networks).toEqual([...networks].sort());
   });

@@ -32,7 +32,7 @@ export async function selectionParts(scratch: string): Promise<SelectionParts> {
   };
 }
 
-/** Without its self-test. @throws the reason why it cannot be made */
+/** Builds a sandbox without running its self-test. @throws the reason why it cannot be built */
 export async function makeSandbox(name: string, parts: SelectionParts): Promise<Sandbox> {
   const made = await candidates(parts)
     .find((each) => each.name === name)

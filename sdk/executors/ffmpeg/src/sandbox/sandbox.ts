@@ -1,5 +1,5 @@
 /**
- * The layer behind the validator: it decides which parts of the host a program can see at all.
+ * Defines the sandbox, the layer of defence after the validator, which decides what a program can see of the host.
  *
  * The executor chooses one sandbox at its start, by a self-test (select.ts). `none` runs the program directly.
  */
@@ -11,16 +11,16 @@ export type SandboxName = 'bubblewrap' | 'landlock' | 'sandbox-exec' | 'none';
 export interface SandboxCommand {
   program: string;
   argv: readonly string[];
-  /** Readable and writable, and the working directory. */
+  /** The working directory, which the program may read and write. */
   sessionDir: string;
   environment: Readonly<Record<string, string>>;
   /** The folder of the session's pinned sources, to be read through the session's links. */
   pinFolder?: string | undefined;
-  /** Only a local run has some. */
+  /** The user's files that the program may read. Only local jobs have any. */
   files?: readonly ShownFile[];
   /** Files and folders to read at their own path, such as a long filtergraph or the user's fonts. Missing ones are skipped. */
   reads?: readonly string[] | undefined;
-  /** Only an argv with an encoder that needs them has some. */
+  /** The GPU's devices, if the argv has an encoder that needs them. */
   devices?: ShownDevices | undefined;
 }
 
@@ -30,9 +30,9 @@ export interface ShownDevices {
   readonly nodes: readonly string[];
   /** Files and folders that the driver reads. */
   readonly reads: readonly string[];
-  /** Links of the system by which the driver finds them. */
+  /** The system's links by which the driver finds its devices. */
   readonly links: readonly { readonly path: string; readonly target: string }[];
-  /** Folders that the driver lists. Their other entries stay closed. */
+  /** Folders that the driver lists. Their other entries stay inaccessible. */
   readonly lists?: readonly string[];
   readonly calls?: readonly DriverCall[];
   /** The caller adds these to the command's environment. */
@@ -53,7 +53,7 @@ export interface ShownFile {
   readonly path: string;
 }
 
-/** The same, as it must be spawned (with `sessionDir` as the working directory). */
+/** A command in its sandbox, ready to be spawned with `sessionDir` as the working directory. */
 export interface WrappedCommand {
   program: string;
   argv: readonly string[];
@@ -65,19 +65,19 @@ export interface WrappedCommand {
 /** One mechanism, ready to use. */
 export interface Sandbox {
   readonly name: SandboxName;
-  /**
-   * Whether a child is kept from every network, this computer's own included; reported as it is, and proven by the
-   * self-test.
-   */
+  /** Whether a child is cut off from every network, including loopback. The self-test verifies `closed`. */
   readonly network: 'closed' | 'open';
-  /** `files` appear in the session by themselves. Otherwise the session needs a link to each. */
+  /** Whether the sandbox mounts a command's `files` into the session. Otherwise the caller must link each one there. */
   readonly showsFiles: boolean;
-  /** A program can change neither the content nor the mode of a file in `pinFolder`. Otherwise it is not shown. */
+  /**
+   * Whether the sandbox keeps a program from changing the content and mode of files in `pinFolder`. Otherwise it does
+   * not expose that folder.
+   */
   readonly protectsPins?: boolean;
   /** Starts the same commands unconfined, for a comparison. Default: {@link noSandbox}. */
   readonly outside?: Sandbox;
   wrap(command: SandboxCommand): WrappedCommand;
-  /** How the session directory may be called in the child's output: all of these become relative paths. */
+  /** Returns the paths that the session directory may have in the child's output, so that they can be made relative. */
   roots(sessionDir: string): string[];
 }
 

@@ -63,7 +63,7 @@ describe('the system call filter', () => {
     expect(shmget(socketFilter('x64', { devices: {} }) as Uint8Array, key, 0, 64, 0)).toBe(REFUSE_EACCES);
   });
 
-  it('refuses the second set of numbers, and ends programs of another architecture', () => {
+  it('refuses the numbers of the x32 ABI, and kills programs of another architecture', () => {
     for (const number of [0x4000_0000, 0x4000_0029, 0xffff_ffff])
       expect(verdict(filter, { number, architecture: X64 })).toBe(REFUSE_EACCES);
     expect(verdict(filter, { number: 359, architecture: 0x4000_0003 })).toBe(KILL);

@@ -1,8 +1,9 @@
 /**
- * The kernel's system call filter (seccomp) for ffmpeg in bubblewrap and Landlock. It refuses every socket that
- * could reach a peer, also those that io_uring would make, access to other processes of the user, and changes of modes,
- * owners and attributes, which Landlock does not cover. An ACL is an extended attribute, and setting one changes the mode.
- * It also refuses memory that belongs to no process, because no bound of an op counts it, and the keys of the user.
+ * Builds the system call filter (seccomp) for ffmpeg in bubblewrap and Landlock. It refuses every socket that could
+ * reach a peer, also those that io_uring would make, access to other processes of the user, and changes of modes,
+ * owners and attributes, which Landlock does not cover. An ACL is an extended attribute, and setting one changes the
+ * mode. It also refuses memory that belongs to no process, because no limit of an op counts it, and access to the
+ * user's keyrings.
  */
 import {
   type Architecture,
@@ -16,7 +17,7 @@ import type { DriverCall, ShownDevices } from './sandbox.js';
 
 const { ALLOW, AND, ARGUMENTS_AT, ERRNO, JUMP_IF_AT_LEAST, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;
 
-/** The same on all known architectures. */
+/** These constants are the same on all known architectures. */
 const O_ACCMODE = 3;
 const O_TRUNC = 0o1000;
 const OPENAT2 = 437;
@@ -30,18 +31,18 @@ const INTEL_KEY = 0x4400_5658;
 const MAX_INTEL_SEGMENT_BYTES = 1024 * 1024;
 
 const ENOENT = 2;
-/** CUDA looks for its optional MPS daemon, and carries on after this answer. */
+/** The answer to `connect`. CUDA looks for its optional MPS daemon, and carries on after this error. */
 const NO_SUCH_PEER = ERRNO | ENOENT;
 
 /** How a filter differs from the default. */
 export interface FilterOptions {
-  /** Those of a GPU job. Each such job also gets `memfd_create`, without which CUDA is reported not to start. */
+  /** The devices of a GPU job. Each such job also gets `memfd_create`, without which CUDA is reported not to start. */
   readonly devices?: Pick<ShownDevices, 'calls'> | undefined;
   /** Refuses to truncate a file that is not open for writing. Landlock does that itself only from Linux 6.2. */
   readonly guardsTruncation?: boolean;
 }
 
-/** What each need of a driver takes off the list. `socket` and `shmget` are then limited by their arguments. */
+/** The calls that are allowed for each need of a driver. `socket` and `shmget` are then limited by their arguments. */
 const DRIVER_CALLS: Readonly<Record<DriverCall, readonly RefusedCall[]>> = {
   'unix-listener': ['socket', 'bind'],
   'intel-memory': ['shmget', 'shmat'],
@@ -71,8 +72,8 @@ function rulesOf(known: Architecture, options: FilterOptions): Instruction[] {
 }
 
 /**
- * Allows only the Unix sockets that need `connect` or `accept` to reach a stranger. A datagram socket, even one of a
- * pair, can send to any address, and neither Landlock nor a read-only mount stops that.
+ * Allows only the Unix sockets that need `connect` or `accept` to reach another process. A datagram socket, even one of
+ * a pair, can send to any address, and neither Landlock nor a read-only mount stops that.
  */
 function connectedUnixOnly(number: number): Instruction[] {
   return [
@@ -88,7 +89,10 @@ function connectedUnixOnly(number: number): Instruction[] {
   ];
 }
 
-/** Under Landlock a segment outlives the job, so its size is bounded. The size has two words, the low one first. */
+/**
+ * Allows `shmget` only with Intel's key and a small size, because under Landlock a segment outlives the job. The size
+ * has two words, the low one first.
+ */
 function intelSegmentOnly(shmget: number): Instruction[] {
   return [
     [JUMP_IF_EQUAL, 0, 8, shmget],
@@ -103,7 +107,10 @@ function intelSegmentOnly(shmget: number): Instruction[] {
   ];
 }
 
-/** Linux honours O_TRUNC in access modes 0 (read) and 3 (neither), for which Landlock asks for no right to write. */
+/**
+ * Refuses O_TRUNC in the access modes 0 (read) and 3 (neither). Linux honours it there, but Landlock requires no right
+ * to write.
+ */
 function truncatingOpen([number, flagsArgument]: Architecture['opens'][number]): Instruction[] {
   return [
     [JUMP_IF_EQUAL, 0, 6, number],

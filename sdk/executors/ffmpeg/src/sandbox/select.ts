@@ -22,13 +22,13 @@ export class SandboxMissing extends ExecutorUnusable {
   override readonly name = 'SandboxMissing';
 }
 
-/** What the choice needs; `note` gets a line per mechanism that was not taken, or not proven in full. */
+/** The dependencies of `selectSandbox`. `note` receives each mechanism that failed, or whose self-test timed out. */
 export interface SelectionParts extends SelfTestParts {
   readable: ReadableParts;
-  /** Most processes and threads of one program, where the kernel can count them. */
+  /** The maximum number of processes and threads of one program, where the kernel can count them. */
   processes?: number;
   note(mechanism: string, reason: string): void;
-  /** Without it every mechanism is proven anew. */
+  /** The probe cache. Without it, every self-test runs anew. */
   memory?: ProbeMemory;
 }
 
@@ -52,15 +52,15 @@ export async function selectSandbox(mode: 'auto' | 'required' | 'off', parts: Se
 }
 
 /**
- * One mechanism after the other: the sandbox as it was proven, or why it is none. Nothing is tried before it is asked
- * for.
+ * Tests the mechanisms in order of preference, and yields each sandbox or why it is unusable. A test runs only when the
+ * caller asks for the next result.
  */
 export async function* trials(parts: SelectionParts): AsyncGenerator<{ name: string; tried: Sandbox | string }> {
   let reported = '';
   for (const { name, make } of candidates(parts)) {
     const made = await make();
     if (typeof made === 'string') {
-      // Several mechanisms may lack the same thing. It is reported once.
+      // Several mechanisms may fail for the same reason, so report it only once.
       if (made !== reported) yield { name, tried: made };
       reported = made;
       continue;
@@ -71,7 +71,10 @@ export async function* trials(parts: SelectionParts): AsyncGenerator<{ name: str
   }
 }
 
-/** The programs that confine ffmpeg belong to the question too, in the form in which they are started. */
+/**
+ * Runs a sandbox's self-test, or returns its cached result. The cache key covers ffmpeg and the program that confines
+ * it.
+ */
 async function proofOf(name: string, sandbox: Sandbox, parts: SelectionParts): Promise<SelfTestResult> {
   const { ffmpeg, processes, memory } = parts;
   let failed: SelfTestResult = { holds: false, reason: 'it was not tried' };
@@ -87,7 +90,7 @@ async function proofOf(name: string, sandbox: Sandbox, parts: SelectionParts): P
 
 interface Candidate {
   name: string;
-  /** The mechanism, or why it is not there. */
+  /** Returns the sandbox, or why it is unavailable. */
   make(): Promise<Sandbox | string>;
 }
 
@@ -128,7 +131,9 @@ async function makeLandlock(parts: SelectionParts, kind: NetworkGuard['kind']): 
   return typeof guard === 'string' ? guard : landlock(setpriv, parts.readable, guard, rights);
 }
 
-/** Tries each right. The kernel's version would not tell: distributions backport them. */
+/**
+ * Returns those of `LATER_RIGHTS` that work here. It tries each, because distributions backport them to older kernels.
+ */
 async function laterRights(setpriv: string, parts: SelectionParts): Promise<string[]> {
   const answers = await Promise.all(
     LATER_RIGHTS.map((right) => {

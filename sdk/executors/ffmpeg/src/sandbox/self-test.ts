@@ -14,7 +14,10 @@ import { runChild } from '@reelhost/session-ops/process/child';
 import { type LoopbackTrap, openLoopbackTrap } from './loopback-trap.js';
 import { noSandbox, type Sandbox } from './sandbox.js';
 
-/** The reason of a test that says nothing about the mechanism, because the host may only have been busy. */
+/**
+ * The reason given for a self-test that timed out. It says nothing about the mechanism, because the host may only have
+ * been busy.
+ */
 export const TIMED_OUT = `its self-test timed out after ${SLOW_PROBE_TIMEOUT_MS / 1_000} s`;
 const QUIETLY = ['-nostdin', '-v', 'error', '-y'];
 
@@ -27,8 +30,9 @@ export interface SelfTestParts {
 }
 
 /**
- * `holds: false` is no sandbox at all. `network` is what was shown, never more than the mechanism itself says: a
- * network not proven closed counts as open. `timedOut`: it counts as open only because its test ran out of time.
+ * The result of a self-test. `holds: false` means that the sandbox is unusable. `network` is `closed` only if the
+ * mechanism claims that and the test has proven it. `timedOut` means that the network counts as open only because its
+ * test ran out of time.
  */
 export type SelfTestResult =
   | { holds: true; network: Sandbox['network']; timedOut?: true }
@@ -86,7 +90,7 @@ export async function selfTest(sandbox: Sandbox, parts: SelfTestParts): Promise<
     await rm(folder, { recursive: true, force: true });
   }
 
-  /** Undefined when the program ended with 0, else the end of its log. */
+  /** Runs ffmpeg. Returns undefined if it exited with 0, and otherwise why it failed. */
   async function attempt(by: Sandbox, argv: string[]): Promise<string | undefined> {
     const command = by.wrap({ program: parts.ffmpeg, argv, sessionDir, environment: parts.environment });
     const tail = new TailBuffer(512);

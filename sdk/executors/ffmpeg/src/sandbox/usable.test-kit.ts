@@ -1,3 +1,4 @@
+/** Finds the sandboxes that work on this host, for tests. */
 import type { Sandbox } from './sandbox.js';
 import { type SelectionParts, trials } from './select.js';
 

@@ -1,7 +1,7 @@
 /**
- * Options of coders, formats, scaler and resampler ("AVOptions"). Each takes one word. An option is allowed when an
- * allowed coder, format or general class has it, when it is not refused by name, and when its value fits its type. An
- * option that takes text also needs an entry in TEXT_OPTIONS.
+ * Checks the options of coders, formats, scaler and resampler ("AVOptions"). Each takes one word. An option is allowed
+ * when an allowed coder, format or general class has it, when it is not refused by name, and when its value fits its
+ * type. An option that takes text also needs an entry in TEXT_OPTIONS.
  */
 import { encoderParamsProblem } from './encoder-params.js';
 import { OPTION_GROUPS } from './tables/options.js';
@@ -9,8 +9,8 @@ import { typedValueProblem, VALUE_TYPES, type ValueType } from './value-types.js
 import type { Problem } from './verdict.js';
 
 /**
- * Owners whose options are refused: devices, networks, playlists, muxers with several outputs, and coders that load
- * code.
+ * The ffmpeg components whose options are refused: devices, networks, playlists, muxers with several outputs, and
+ * coders that load code.
  */
 const REFUSED_OWNERS: ReadonlySet<string> = new Set(
   (
@@ -174,7 +174,7 @@ export type NamedValue = {
   value: string;
 };
 
-/** Result of judging one AVOption. */
+/** The result of checking one AVOption. */
 export type AvOptionVerdict = { ok: true; named?: NamedValue } | { ok: false; problem: Problem };
 
 let types: ReadonlyMap<string, ReadonlySet<string>> | undefined;
@@ -215,7 +215,9 @@ export function refusedAvOption(name: string): string | undefined {
   return Object.hasOwn(REFUSED, name) ? REFUSED[name] : undefined;
 }
 
-/** Judges option `name` (without specifier) with its value; undefined when no allowed class has such an option. */
+/**
+ * Checks the option `name` (without specifier) and its value. Returns undefined if no allowed class has that option.
+ */
 export function checkAvOption(name: string, value: string): AvOptionVerdict | undefined {
   const reason = refusedAvOption(name);
   if (reason !== undefined)

@@ -39,7 +39,7 @@ function rule(
 const short = (argv: string[]): string[] =>
   argv.map((word, at) => (argv[at - 1] === '-format_whitelist' ? word.split(',').slice(0, 2).join(',') : word));
 
-describe('what is run', () => {
+describe('the rebuilt argv', () => {
   it('has both whitelists before every input, behind the input’s own options', () => {
     const argv = allowed(
       [
@@ -110,7 +110,7 @@ describe('what is run', () => {
     ).toContain('concat,mov');
   });
 
-  it('reports progress where the worker wants it, and not onto an output that is in use', () => {
+  it('reports progress where the executor requests it, but not on a standard output that is in use', () => {
     const plain = allowed(['-i', 'in.mp4', '-progress', 'pipe:1', 'o.mkv']);
     expect(plain.wantsProgress).toBe(true);
     expect(plain.rebuild({ progress: true }).filter((word) => word === '-progress')).toHaveLength(1);
@@ -181,7 +181,7 @@ describe('what is run', () => {
   });
 });
 
-describe('what is told about an accepted argv', () => {
+describe('the verdict on an accepted argv', () => {
   it('names everything that is read and written, folders to make, and the length', () => {
     const verdict = allowed(
       [
@@ -235,7 +235,7 @@ describe('how argv is read', () => {
     expect(rule(argv)).toBe(expected);
   });
 
-  it('takes a word for what the running version takes it', () => {
+  it('reads a word as the running version of ffmpeg does', () => {
     const graph = [
       '-i',
       'in.mp4',
@@ -413,7 +413,7 @@ describe('any argv', () => {
     expect(seen).toBeGreaterThan(300);
   });
 
-  it('means the same again when it is sent as it was rebuilt', () => {
+  it('keeps its meaning when its rebuilt form is validated again', () => {
     const legal = fc
       .subarray(['-ss', '-t', '-r'], { minLength: 0 })
       .chain((options) => fc.tuple(fc.constant(options), fc.array(fc.nat(9), { minLength: 3, maxLength: 3 })));

@@ -1,7 +1,7 @@
 /**
- * The argv validator: may this argv run in this session, and which words would run? It is a pure function apart from
- * its questions about session files. It checks the words, splits them into files and options, checks each option and
- * each file, and last the argv as a whole (an output may not be an input). It stops at the first problem.
+ * Validates an argv: decides whether it may run in a session, and with which words. The validator is pure, except that
+ * it inspects session files. It checks the words, splits them into files and options, checks each option and each file,
+ * and last the argv as a whole (an output may not be an input). It stops at the first problem.
  */
 
 import { gpuKindOf, vaapiProblem } from '../gpu.js';
@@ -33,7 +33,7 @@ export type ArgvQuestion = {
   version: string;
   /** Set for a local job only; see local-policy.ts. */
   local?: LocalMode | undefined;
-  /** Session paths that are shown read-only. */
+  /** The session paths of pinned sources, which the sandbox exposes read-only. */
   pinned?: readonly string[] | undefined;
 };
 
@@ -47,7 +47,7 @@ export type ArgvAllowance = {
   inputs: string[];
   /** Files that are written. Some may be templates (`frames/%04d.png`). */
   outputs: string[];
-  /** Those of `pinned` that ffmpeg may write. */
+  /** The pinned sources that ffmpeg may write. */
   pinnedOutputs: string[];
   /** Names of the filters in all graphs. */
   filters: string[];
@@ -57,14 +57,16 @@ export type ArgvAllowance = {
   expectedDurationUs: number | undefined;
   /** Whether the argv has a -progress of its own. */
   wantsProgress: boolean;
-  /** Options that were replaced for this release of ffmpeg. */
+  /** A sentence for each option that was replaced for this release of ffmpeg. */
   notices: string[];
 };
 
 /** Allowed, or refused with a reason. */
 export type ArgvVerdict = ArgvAllowance | Denial;
 
-/** Judges an argv (remote specification, "Media session ops and argv validation"; refusals are `argv_not_allowed`). */
+/**
+ * Validates an argv (remote specification, "Media session ops and argv validation"; refusals are `argv_not_allowed`).
+ */
 export function checkArgv(question: ArgvQuestion): ArgvVerdict {
   const bad = checkWords(question.argv);
   if (bad !== undefined) return bad;
@@ -147,7 +149,7 @@ function checkLine(tool: 'ffmpeg' | 'ffprobe', line: CommandLine, context: Optio
   return { tool, global, files, trailing, stdout: context.stdout ? 'used' : 'free', scalers: context.scalers };
 }
 
-/** An option of a file; ffmpeg uses the last one of that name. */
+/** Returns the last option of this name, which is the one that ffmpeg uses. */
 function last(options: readonly GivenOption[], name: string): GivenOption | undefined {
   return options.findLast((option) => option.name === name);
 }

@@ -32,7 +32,7 @@ export type GivenFile = { kind: 'input' | 'output'; name: string; index: number;
 /** A split argv. */
 export type CommandLine = { global: GivenOption[]; files: GivenFile[]; trailing?: GivenOption[] };
 
-/** The split argv, or the word that does not fit. */
+/** The split argv, or the refusal of its first bad word. */
 export type SplitResult = { ok: true; line: CommandLine } | { ok: false; denial: Denial };
 
 const refuse = (rule: string, message: string, index: number, argument: string): SplitResult => ({

@@ -10,7 +10,7 @@ import type { Problem } from './verdict.js';
 /** Largest list in bytes. */
 export const MAX_LIST_BYTES = 1_048_576;
 
-/** The files of a list, as written there: relative to the list's folder. */
+/** A parsed list. Its file names are as written there, so they are relative to the list's folder. */
 export type ConcatList = { ok: true; files: { name: string; line: number }[] } | { ok: false; problem: Problem };
 
 const BLANKS = ' \t\r\n';
@@ -100,8 +100,8 @@ export function decodeUtf8(bytes: string): string {
       good = next >= 0x80 && next <= 0xbf;
       point = (point << 6) | (next & 0x3f);
     }
-    const least = [0, 0x80, 0x800, 0x10000][Math.max(extra, 0)] ?? 0;
-    good &&= point >= least && point <= 0x10ffff && !(point >= 0xd800 && point <= 0xdfff);
+    const minimum = [0, 0x80, 0x800, 0x10000][Math.max(extra, 0)] ?? 0;
+    good &&= point >= minimum && point <= 0x10ffff && !(point >= 0xd800 && point <= 0xdfff);
     out += good ? String.fromCodePoint(point) : '\ufffd';
     at += good ? extra + 1 : 1;
   }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkArgv } from './check.js';
-import { MOST } from './demand.js';
+import { LIMITS } from './demand.js';
 import { memorySession } from './memory-session.test-kit.js';
 
 const INPUT = ['-i', 'in.mp4'];
@@ -13,7 +13,7 @@ function ruleFor(argv: readonly string[]): string {
   return verdict.verdict === 'deny' ? verdict.rule : 'allowed';
 }
 
-describe('what an argv may ask of the computer', () => {
+describe('the resource limits of an argv', () => {
   it.each([
     ['threads of a decoder', 'demand.threads', ['-threads', '100000', ...INPUT, 'out.mp4']],
     ['threads of all filters', 'demand.threads', ['-filter_threads', '100000', ...INPUT, 'out.mp4']],
@@ -48,11 +48,11 @@ describe('what an argv may ask of the computer', () => {
     expect(ruleFor(argv)).toBe(rule);
   });
 
-  it('leaves room for large honest work', () => {
+  it('allow large legitimate jobs', () => {
     const argv = [
       '-threads',
       '16',
-      ...times(MOST['demand.inputs'], () => INPUT),
+      ...times(LIMITS['demand.inputs'], () => INPUT),
       '-filter_complex',
       'concat=n=128:v=1:a=1,split=8,boxblur=lp=2',
     ];

@@ -1,13 +1,13 @@
 /**
- * Adds up what one argv asks of the computer, over all its words, encoder parameters and filtergraphs. Each word may be
- * modest while the sum is not. This file bounds only numbers that the argv names; the sandbox bounds processes, memory
- * and disk.
+ * Adds up the resources that one argv requests, over all its words, encoder parameters and filtergraphs. Each word may
+ * be modest while the sum is not. This file bounds only numbers that the argv names; the sandbox bounds processes,
+ * memory and disk.
  */
 import { parameterKey } from '@reelhost/media/internal';
 import type { Problem } from './verdict.js';
 
-/** The most that one argv may ask for, by rule. */
-export const MOST = {
+/** The limits of one argv, by the rule that refuses an excess. */
+export const LIMITS = {
   /** Threads that options and encoder parameters name; ffmpeg itself advises against more than 16 for one coder. */
   'demand.threads': 256,
   /**
@@ -16,13 +16,13 @@ export const MOST = {
    */
   'demand.inputs': 768,
   'demand.outputs': 64,
-  /** Inputs and outputs that options of filters ask for. */
+  /** The inputs and outputs of filters (pads) that filter options request. */
   'demand.pads': 8_192,
   /** Characters of all filtergraphs, those of scripts included. */
   'demand.graphs': 2_097_152,
 } as const;
 
-type Rule = keyof typeof MOST;
+type Rule = keyof typeof LIMITS;
 
 const NAMES: Readonly<Record<Rule, string>> = {
   'demand.threads': 'threads',
@@ -33,8 +33,7 @@ const NAMES: Readonly<Record<Rule, string>> = {
 };
 
 /**
- * All options for threads have such a name, whether they belong to the program, a coder, a filter or an encoder
- * library.
+ * Matches the options that set a number of threads, whether of the program, a coder, a filter or an encoder library.
  */
 const THREADS = /threads$|^cpucount$/;
 /** Parameters of x265 and SVT-AV1 that set threads under another name. */
@@ -44,27 +43,27 @@ const PADS: ReadonlySet<string> = new Set(
   'inputs outputs nb_inputs concat.n concat.v concat.a interleave.n ainterleave.n select.n aselect.n'.split(' '),
 );
 
-/** The sums for one argv. */
+/** The running totals of one argv. Each method returns a problem if a total exceeds its limit. */
 export class Demand {
-  readonly #asked = new Map<Rule, number>();
+  readonly #totals = new Map<Rule, number>();
   #filterThreads = 0;
 
-  /** An input, or a filter that opens media. */
+  /** Counts an input, or a filter that opens media. */
   input(): Problem | undefined {
     return this.#add('demand.inputs', 1);
   }
 
-  /** An output; each has filter threads of its own. */
+  /** Counts an output, and the filter threads that each output has. */
   output(): Problem | undefined {
     return this.#add('demand.outputs', 1) ?? this.#add('demand.threads', this.#filterThreads);
   }
 
-  /** The text of a filtergraph. */
+  /** Counts the characters of a filtergraph. */
   graph(text: string): Problem | undefined {
     return this.#add('demand.graphs', text.length);
   }
 
-  /** An option of the command line. */
+  /** Counts the threads that a command-line option requests. */
   option(name: string, value: string): Problem | undefined {
     if (THREADS.test(name)) return this.#threads(name, value);
     if (!/(params|opts)$/.test(name)) return undefined;
@@ -77,7 +76,7 @@ export class Demand {
     return undefined;
   }
 
-  /** An option of a filter. */
+  /** Counts the threads or pads that a filter option requests. */
   filterOption(filter: string, name: string, value: string): Problem | undefined {
     if (THREADS.test(name)) return this.#threads(name, value);
     if (!PADS.has(name) && !PADS.has(`${filter}.${name}`)) return undefined;
@@ -98,14 +97,16 @@ export class Demand {
   }
 
   #add(rule: Rule, count: number): Problem | undefined {
-    const sum = (this.#asked.get(rule) ?? 0) + count;
-    this.#asked.set(rule, sum);
-    if (sum <= MOST[rule]) return undefined;
-    return { rule, message: `an argv may ask for ${MOST[rule]} ${NAMES[rule]} in all; use fewer, or split the work` };
+    const sum = (this.#totals.get(rule) ?? 0) + count;
+    this.#totals.set(rule, sum);
+    if (sum <= LIMITS[rule]) return undefined;
+    return { rule, message: `an argv may ask for ${LIMITS[rule]} ${NAMES[rule]} in all; use fewer, or split the work` };
   }
 }
 
-/** ffmpeg also accepts expressions (`9*9999`, `max`), but only digits can be compared with a bound. */
+/**
+ * Parses plain digits. ffmpeg also accepts expressions (`9*9999`, `max`), but those cannot be compared with a limit.
+ */
 function plainNumber(text: string): number | undefined {
   return /^\s*\d{1,9}\s*$/.test(text) ? Number(text) : undefined;
 }

@@ -10,8 +10,9 @@ import type { Problem } from './verdict.js';
 const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 
 /**
- * The libraries' own keys, then those that keep a string but open no file or are guarded below, then names that only
- * their command-line programs or other releases know. ffmpeg skips an unknown key with a warning.
+ * The allowed keys of x264, and below of x265. Each list has the library's own keys, then those that take a string but
+ * open no file or are guarded below, then names that only its command-line program or other releases know. ffmpeg skips
+ * an unknown key with a warning.
  */
 const X264 = words(`
   ${X264_KEYS}
@@ -77,7 +78,7 @@ const GUARDS: ReadonlyMap<string, { readonly allowed: RegExp; readonly advice: s
       allowed: /^(?:--)?scaling[-_]list=(?:off|default)$/,
       advice: 'takes off or default; matrix files are not allowed',
     },
-    // The check of the output finds this form, and accounts for the log.
+    // output-check.ts recognises this form, and counts the log among the outputs.
     pass: { allowed: /^pass\s*=/, advice: 'writes a log, and must be given as pass=N' },
     'multi-pass-opt-analysis': WRITES_ANALYSIS,
     'multi-pass-opt-distortion': WRITES_ANALYSIS,
@@ -124,7 +125,7 @@ export function encoderParamsProblem(option: string, value: string): Problem | u
   return undefined;
 }
 
-/** `piece` is `key=value` as it was typed. */
+/** Checks a parameter of x264 or x265 that could open a file. `piece` is `key=value` as it was typed. */
 function guardProblem(option: string, name: string, piece: string): Problem | undefined {
   if (!option.startsWith('x26')) return undefined;
   if (name === 'zones' && !isZones(option, piece.slice(piece.indexOf('=') + 1))) {
@@ -136,7 +137,7 @@ function guardProblem(option: string, name: string, piece: string): Problem | un
   return { rule: 'params.value', message: `${name} ${guard.advice}` };
 }
 
-/** x264 parses what follows the frames of a zone as parameters again. */
+/** Whether a value of `zones` is safe. x264 parses the text after a zone's frame numbers as parameters again. */
 function isZones(option: string, value: string): boolean {
   return value.split('/').every((zone) => {
     const [first = '', last = '', ...pieces] = zone.split(',');
@@ -145,13 +146,13 @@ function isZones(option: string, value: string): boolean {
 }
 
 function isZoneParameter(option: string, piece: string): boolean {
-  // Whatever follows this number is a parameter too, even without a comma.
+  // Require a bare number, because x264 parses any text after it as another parameter, even without a comma.
   if (/^[qb]=/.test(piece)) return /^.=[-+]?[\d.]+$/.test(piece);
   const name = listedName(KEYS[option], piece.split('=')[0] ?? '');
   return name !== undefined && name !== 'zones' && !GUARDS.has(name);
 }
 
-/** The libraries also accept `no-KEY` and `noKEY`. */
+/** Returns the name under which `keys` lists a parameter. The libraries also accept `no-KEY` and `noKEY`. */
 function listedName(keys: ReadonlySet<string> | undefined, key: string): string | undefined {
   const plain = parameterKey(key);
   return [key, plain, plain.replace(/^no-?/, '')].find((one) => keys?.has(one));

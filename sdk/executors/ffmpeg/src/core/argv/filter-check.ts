@@ -23,7 +23,7 @@ import { SCALERS } from './thread-share.js';
 import { typedValueProblem } from './value-types.js';
 import type { Problem } from './verdict.js';
 
-/** What a graph may use. `filters` collects those of the argv, so that each table is read once. */
+/** The state that the graphs of one argv share. `filters` caches the table of each filter that they use. */
 export type GraphContext = {
   paths: SessionPaths;
   demand: Demand;
@@ -41,7 +41,7 @@ export type CheckedGraph = { ok: true; text: string; stdout: boolean } | { ok: f
 const MOVIE_WHITELIST =
   'mov,matroska,mpegts,mp3,wav,aac,flac,ogg,avi,gif,image2,png_pipe,jpeg_pipe,webp_pipe,bmp_pipe,tiff_pipe,apng,flv,asf,mpeg,mxf,h264,hevc,m4v,ivf,w64,aiff,caf';
 
-/** Filters that open media. They get that list as one more argument. */
+/** The filters that open media. They get `MOVIE_WHITELIST` as an additional argument. */
 const WHITELISTED: ReadonlySet<string> = new Set(['movie', 'amovie']);
 
 /** Checks a filtergraph and returns the text to run, in which movie= and amovie= have a format whitelist. */
@@ -84,14 +84,14 @@ function checkFilter(
   if (SCALERS.has(name)) context.scalers++;
   const opened = WHITELISTED.has(name) ? context.demand.input() : undefined;
   if (opened !== undefined) return opened;
-  let place = 0;
+  let position = 0;
   let namedSeen = false;
   let stdout = false;
   const given = new Set<string>();
   for (const pair of filter.args) {
-    const names = namesOf(pair, table, name, place, namedSeen);
+    const names = namesOf(pair, table, name, position, namedSeen);
     if ('rule' in names) return names;
-    if (pair.key === undefined) place++;
+    if (pair.key === undefined) position++;
     else namedSeen = true;
     for (const option of names) {
       given.add(option);
@@ -117,7 +117,7 @@ function namesOf(
   pair: Pair,
   table: FilterTable,
   filter: string,
-  place: number,
+  position: number,
   namedSeen: boolean,
 ): Problem | readonly string[] {
   if (pair.key !== undefined) {
@@ -133,11 +133,11 @@ function namesOf(
       rule: 'graph.syntax',
       message: `"${filter}" has a value without a name after a named one; write name=value`,
     };
-  const names = table.byPlace[place];
+  const names = table.byPlace[position];
   if (names === undefined || names.length === 0)
     return {
       rule: 'filter.positional',
-      message: `value ${place + 1} of "${filter}" needs its name; write name=value`,
+      message: `value ${position + 1} of "${filter}" needs its name; write name=value`,
     };
   return names;
 }
@@ -226,7 +226,8 @@ function fileUseProblem(use: FileUse, value: string, paths: SessionPaths): Probl
 }
 
 /**
- * The format whitelist for movie= and amovie=, as text after their arguments, if all versions in question accept it.
+ * Returns the format whitelist to append to the arguments of movie= or amovie=, if every version that may run accepts
+ * it.
  */
 function whitelistFor(filter: GraphFilter, context: GraphContext): string | undefined {
   const { name } = filter;

@@ -1,7 +1,7 @@
 /**
- * The reviewed part of the filter tables: refused filters, options that name files, refused options, and harmless text
- * options. A text option on none of these lists is refused until somebody reviews it, so a new release of ffmpeg cannot
- * open a hole.
+ * Lists the results of the manual review of ffmpeg's filters: refused filters, options that name files, refused
+ * options, and harmless text options. A text option on none of these lists is refused until somebody reviews it, so a
+ * new release of ffmpeg cannot open a hole.
  */
 
 export { FILE_OPTIONS, type FileUse } from '@reelhost/media/filtergraph';

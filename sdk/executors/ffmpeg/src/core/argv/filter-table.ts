@@ -1,11 +1,11 @@
 /**
  * Reads the generated filter tables: the options of a filter, their types, and the option that a value without a name
- * sets in the versions in question.
+ * sets in each version that may run.
  */
 import { FILTERS } from './tables/filters.js';
 
 type Option = { name: string; type: string; alias: boolean; place: number | undefined };
-/** The options of a filter: types by name over all versions, and the possible names for each value without a name. */
+/** The options of a filter: their types by name over all versions, and the names that each position may stand for. */
 export type FilterTable = { named: ReadonlyMap<string, string>; byPlace: readonly (readonly string[])[] };
 
 /** Filters that no build in the tables has: VideoToolbox on macOS. The notation is that of the tables. */
@@ -29,7 +29,7 @@ export const GENERIC_OPTIONS: ReadonlyMap<string, string> = new Map([
 
 function optionsOf(list: string): Option[] {
   const options: Option[] = [];
-  let place = -1;
+  let position = -1;
   let positional = true;
   for (const word of list.split(' ')) {
     if (word === '|') positional = false;
@@ -37,20 +37,20 @@ function optionsOf(list: string): Option[] {
     if (at < 0) continue;
     const raw = word.slice(0, at);
     const alias = raw.endsWith('=');
-    if (positional && !alias) place++;
+    if (positional && !alias) position++;
     options.push({
       name: alias ? raw.slice(0, -1) : raw,
       type: word.slice(at + 1),
       alias,
-      place: positional ? place : undefined,
+      place: positional ? position : undefined,
     });
   }
   return options;
 }
 
 /**
- * The options of a filter: names over all versions, places for the versions in `columns`. Undefined for an unknown
- * filter.
+ * Returns the options of a filter, with the names of all versions and the positions of the versions in `columns`.
+ * Returns undefined for an unknown filter.
  */
 export function filterTable(name: string, columns: readonly number[]): FilterTable | undefined {
   const rows = rowsOf(name);
@@ -65,7 +65,7 @@ export function filterTable(name: string, columns: readonly number[]): FilterTab
   }
   const byPlace: Set<string>[] = [];
   const lists = columns.flatMap((column) => listIn(rows, column) ?? []);
-  // ffmpeg fails when its version lacks the filter. Other versions decide here.
+  // If the selected versions lack the filter, ffmpeg fails anyway, so take the positions from the other versions.
   for (const list of lists.length > 0 ? lists : rows.flatMap(([, any]) => any ?? [])) {
     for (const option of optionsOf(list)) {
       if (option.place === undefined || option.alias) continue;

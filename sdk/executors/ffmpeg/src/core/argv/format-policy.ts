@@ -6,7 +6,7 @@
 import { MUXER_EXTENSIONS } from './tables/names.js';
 import type { Problem } from './verdict.js';
 
-/** Demuxers for session media. -format_whitelist needs one name of each, also where ffmpeg lists several. */
+/** The demuxers for session media. Where ffmpeg gives a demuxer several names, -format_whitelist needs only one. */
 export const MEDIA_DEMUXERS: readonly string[] = (
   'mov matroska mpegts mp3 wav aac flac ogg avi gif image2 png_pipe jpeg_pipe jpegls_pipe webp_pipe srt ass webvtt ffmetadata ' +
   'flv asf mpeg mpegvideo m4v h263 h264 hevc vvc av1 obu ivf vc1 mjpeg dv mxf gxf nut rm w64 aiff au caf ac3 eac3 dts truehd mlp amr amrnb amrwb ape tta wv tak ' +
@@ -48,7 +48,7 @@ const REFUSED_DEMUXERS: Readonly<Record<string, string>> = {
 /** How an input is opened. */
 export type InputKind = 'media' | 'raw' | 'concat' | 'lavfi';
 
-/** The kind of input a forced demuxer means, and the demuxer's own name. */
+/** Returns the kind of input that the value of -f selects, and the demuxer's canonical name. */
 export function inputKind(
   format: string | undefined,
 ): { ok: true; kind: InputKind; demuxer: string | undefined } | { ok: false; problem: Problem } {
@@ -60,7 +60,7 @@ export function inputKind(
   return { ok: true, kind: RAW_DEMUXERS.includes(format) ? 'raw' : 'media', demuxer: canonicalDemuxer(format) };
 }
 
-/** The name under which the lists here have a demuxer. */
+/** Resolves an alias to the name by which this file lists the demuxer. */
 export function canonicalDemuxer(name: string): string {
   return (Object.hasOwn(DEMUXER_ALIASES, name) ? DEMUXER_ALIASES[name] : undefined) ?? name;
 }
@@ -119,8 +119,8 @@ const SPECIAL_MUXERS: Readonly<Record<string, OutputKind>> = {
 };
 
 /**
- * Extensions whose muxer ffmpeg chooses without looking at MUXER_EXTENSIONS first, or that several muxers share: the
- * one it takes.
+ * The muxer that ffmpeg takes for an extension that several muxers share, or that it treats specially. These entries
+ * take precedence over MUXER_EXTENSIONS.
  */
 const EXTENSION_MUXER: Readonly<Record<string, string>> = {
   mp4: 'mp4',
@@ -153,7 +153,7 @@ const EXTENSION_MUXER: Readonly<Record<string, string>> = {
 /** The muxer an output gets and how its name is used, or why there is none. */
 export type OutputChoice = { ok: true; kind: OutputKind; muxer: string } | { ok: false; problem: Problem };
 
-/** What an output is, from -f or from its extension. */
+/** Returns the muxer and the kind of an output, from -f or else from its extension. */
 export function outputKind(format: string | undefined, extension: string): OutputChoice {
   const muxer = format ?? muxerOf(extension);
   if (muxer === undefined) {

@@ -1,11 +1,11 @@
-/** The options that take a filtergraph, and their counterparts that read it from a file. */
+/** Lists the options that take a filtergraph, and their counterparts that read it from a file. */
 import { FFMPEG_CLI } from './tables/cli.js';
 import { columnsFor } from './version.js';
 
 /** Longest argument that Linux passes to a program, in bytes. */
 export const MAX_ARGUMENT_BYTES = 131_071;
 
-/** The counterpart of each in releases before 7.0. */
+/** For each graph option, the option that reads its graph from a file in releases before 7.0. */
 const SCRIPT_OPTIONS: ReadonlyMap<string, string> = new Map([
   ['-filter_complex', '-filter_complex_script'],
   ['-lavfi', '-filter_complex_script'],

@@ -1,6 +1,4 @@
-/**
- * Judges what stands behind -i: a file, a picture sequence, a concat list with everything it names, or a filtergraph.
- */
+/** Checks the value of -i: a file, a picture sequence, a concat list with everything it names, or a filtergraph. */
 import { utf8Bytes } from '@reelhost/sdk/unicode';
 import { decodeUtf8, MAX_LIST_BYTES, parseConcatList } from './concat-list.js';
 import { checkGraph } from './filter-check.js';
@@ -11,7 +9,7 @@ import { extensionOf, normalPath, parentOf, pathProblem } from './path-rules.js'
 import { playlistProblem, SCRIPT_EXTENSIONS } from './sniff.js';
 import type { Problem } from './verdict.js';
 
-/** How the input is opened. `glob`: argv set -pattern_type glob. */
+/** How an input is opened. `glob` is true if the argv sets `-pattern_type glob`. */
 export type InputUse = { kind: InputKind; demuxer: string | undefined; glob: boolean };
 
 /** The name to run with (for a filtergraph: the checked text), or what is wrong. */
@@ -19,7 +17,6 @@ export type InputVerdict = { ok: true; name: string } | { ok: false; problem: Pr
 
 const no = (rule: string, message: string): InputVerdict => ({ ok: false, problem: { rule, message } });
 
-/** Judges an input. */
 export function inputProblem(name: string, use: InputUse, context: OptionContext): InputVerdict {
   if (use.kind === 'lavfi') {
     const graph = checkGraph(name, context);

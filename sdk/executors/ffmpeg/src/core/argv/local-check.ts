@@ -1,4 +1,6 @@
-/** Inputs and outputs of local jobs that stand for several files: `concat:`, HLS playlists and the tee muxer. */
+/**
+ * Checks the inputs and outputs of local jobs that stand for several files: `concat:`, HLS playlists and the tee muxer.
+ */
 import { checkAvOption } from './av-options.js';
 import type { GivenFile } from './command-line.js';
 import { decodeUtf8, MAX_LIST_BYTES } from './concat-list.js';

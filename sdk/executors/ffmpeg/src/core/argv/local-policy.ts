@@ -1,6 +1,7 @@
 /**
- * What a local job may use beyond a gateway's: the user wrote the command, so only the media is untrusted. Every file
- * must still be known before the start, because the sandbox exposes no other. Nothing here opens the network.
+ * Lists what a local job may use beyond a gateway's job. The user wrote the command, so only the media is untrusted.
+ * Every file must still be known before the start, because the sandbox exposes no other. Nothing here opens the
+ * network.
  */
 import { FILE_OPTIONS, type FileUse } from './filter-review.js';
 import { type OptionRule, tableFrom } from './option-policy.js';
@@ -8,7 +9,7 @@ import { type OptionRule, tableFrom } from './option-policy.js';
 /** `typed`: the user named the inputs. `found`: they came from a watched folder, so playlists are not followed. */
 export type LocalMode = 'typed' | 'found';
 
-/** These take precedence over the gateway's lists of allowed and refused options. */
+/** The additional options of local jobs. They take precedence over the lists of allowed and refused options. */
 export const LOCAL_OPTIONS: ReadonlyMap<string, OptionRule> = tableFrom(
   [
     { values: { 'write-file': 'vstats_file progress', number: 'vstats_version' }, global: true, specifier: false },
@@ -32,7 +33,7 @@ export const LOCAL_OPTIONS: ReadonlyMap<string, OptionRule> = tableFrom(
 /** The two-pass log in the parameters of x264 and x265. */
 export const STATS_PARAMETER = /(?<=^|:)stats=([^:'\\]+)/g;
 
-/** Outputs that are no file. */
+/** The output names that are streams or devices instead of files. */
 export const STREAM_OUTPUTS: ReadonlySet<string> = new Set(['-', 'pipe:1', 'pipe:2', '/dev/null']);
 
 /** Demuxers that ffmpeg picks by extension or for rarer media. None opens another file. */

@@ -1,9 +1,9 @@
-/** A session directory in memory. */
+/** Simulates a session directory in memory. */
 import type { FileFacts, SessionFiles } from './session-files.js';
 
 /**
- * What stands at a path: `link:` and `special:` are a symbolic link and a FIFO, `linked:` a file with two hard links;
- * all else is content.
+ * The entry at each path. The prefixes `link:` and `special:` are a symbolic link and a FIFO, `linked:` a file with two
+ * hard links; all else is content.
  */
 export type MemoryEntries = Readonly<Record<string, string>>;
 

@@ -1,4 +1,4 @@
-/** The meaning of an accepted argv. The words to run are built from this model alone. */
+/** Defines the model of an accepted argv, and rebuilds the words to run from that model alone. */
 import { utf8Bytes } from '@reelhost/sdk/unicode';
 import { withUpload } from '../gpu.js';
 import type { InputKind, OutputKind } from './format-policy.js';
@@ -40,9 +40,9 @@ export type CommandModel = {
 };
 
 /**
- * Additions of the worker. `progress`: where ffmpeg reports progress. `true` is `pipe:1`, unless standard output is in
- * use. `vaapiDevice`, `qsvDevice`: the device node for encoders of that kind. `inFile` returns the words that replace
- * a graph option when the command line has no room for the graph.
+ * What the executor adds to an argv. `progress` is where ffmpeg reports progress, and `true` means `pipe:1`, unless
+ * standard output is in use. `vaapiDevice` and `qsvDevice` are the device nodes for those encoders. `inFile` returns
+ * the words that replace a graph option when the command line has no space for the graph.
  */
 export type RebuildOptions = {
   progress?: boolean | string;
@@ -56,23 +56,24 @@ export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): 
   const words = model.tool === 'ffmpeg' ? ['-nostdin', '-hide_banner'] : ['-hide_banner'];
   const skipped = new Set(['nostdin', 'hide_banner']);
   const target = options.progress === true ? 'pipe:1' : options.progress;
-  const tells =
+  const reportsProgress =
     model.tool === 'ffmpeg' && typeof target === 'string' && !(target === 'pipe:1' && model.stdout === 'used');
-  if (tells) {
+  if (reportsProgress) {
     words.push('-progress', target);
     skipped.add('progress');
   }
   const { vaapiDevice, qsvDevice } = options;
-  // ffmpeg's own search ends at the first node that the sandbox hides. The upload uses the last device, VAAPI's.
+  // Name the devices, because ffmpeg's own search stops at the first node that the sandbox hides. VAAPI's device comes
+  // last, because the upload filter uses the last one.
   if (qsvDevice !== undefined) words.push('-qsv_device', qsvDevice);
   if (vaapiDevice !== undefined) words.push('-vaapi_device', vaapiDevice);
-  let graphRoom = MAX_ARGUMENT_BYTES;
+  let graphBytesLeft = MAX_ARGUMENT_BYTES;
   const add = ({ name, words: own }: ModelOption): void => {
     if (skipped.has(name)) return;
     const [option = '', value = ''] = own;
     const bytes = isGraphOption(option) ? utf8Bytes(value) : 0;
-    const fits = bytes <= graphRoom;
-    if (fits) graphRoom -= bytes;
+    const fits = bytes <= graphBytesLeft;
+    if (fits) graphBytesLeft -= bytes;
     words.push(...(fits ? own : (options.inFile?.(option, value) ?? own)));
   };
   for (const option of model.global) add(option);

@@ -16,17 +16,17 @@ const ANYTHING: NamePiece = { run: /[^/]/, least: 0 };
 const SOMETHING: NamePiece = { run: /[^/]/, least: 1 };
 const ONE_CHARACTER: NamePiece = { run: /[^/]/, least: 1, most: 1 };
 
-/** One of these texts. */
+/** Matches any one of these texts. */
 export function oneOf(...texts: readonly string[]): NamePiece {
   return { ways: texts.map((text) => [text]) };
 }
 
-/** The piece, or nothing. */
+/** Matches the pieces, or nothing. */
 export function maybe(...pieces: readonly NamePiece[]): NamePiece {
   return { ways: [pieces, []] };
 }
 
-/** Names made of these pieces. */
+/** A pattern that matches the names made of its pieces. */
 export class NamePattern {
   readonly #pieces: readonly NamePiece[];
 
@@ -40,7 +40,10 @@ export class NamePattern {
   }
 }
 
-/** All places in the name where the pieces can end when they begin at one of `starts`. Both are in ascending order. */
+/**
+ * Returns all positions in the name where the pieces can end when they begin at one of `starts`. Both sets are in
+ * ascending order.
+ */
 function ends(name: string, starts: ReadonlySet<number>, pieces: readonly NamePiece[]): ReadonlySet<number> {
   let at = starts;
   for (const piece of pieces) {
@@ -54,18 +57,18 @@ function ends(name: string, starts: ReadonlySet<number>, pieces: readonly NamePi
   return at;
 }
 
-function runEnds(name: string, starts: ReadonlySet<number>, run: RegExp, least: number, most: number): Set<number> {
+function runEnds(name: string, starts: ReadonlySet<number>, run: RegExp, min: number, max: number): Set<number> {
   const found = new Set<number>();
   let to = -1;
   for (const start of starts) {
-    if (least === 0) found.add(start);
+    if (min === 0) found.add(start);
     // Continue where an earlier start ended, so that no character is read twice.
-    for (let at = Math.max(start, to), count = 0; at < name.length && count < most; count++) {
+    for (let at = Math.max(start, to), count = 0; at < name.length && count < max; count++) {
       const character = String.fromCodePoint(name.codePointAt(at) ?? 0);
       if (!run.test(character)) break;
       at += character.length;
       found.add(at);
-      if (most > 1) to = at;
+      if (max > 1) to = at;
     }
   }
   return found;
@@ -85,8 +88,8 @@ export function globPattern(name: string): NamePattern {
 }
 
 /**
- * Pattern over folded session paths for an output template, or why the template is not one. `letters` are the
- * conversions allowed besides the number (`%v` for variants).
+ * Returns the pattern of the folded session paths that an output template stands for, or why the template is invalid.
+ * `letters` are the conversions allowed besides the number (`%v` for variants).
  */
 export function outputPattern(
   path: string,

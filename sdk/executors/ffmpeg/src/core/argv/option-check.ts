@@ -20,11 +20,11 @@ import { DECODERS, ENCODERS } from './tables/names.js';
 import { VALUE_TYPES, type ValueType, valueProblem } from './value-types.js';
 import { type Denial, denial, type Problem } from './verdict.js';
 
-/** What the parts of one check share. `stdout` becomes true when a filter prints there. */
+/** The state of one argv's validation. `stdout` becomes true when a filter prints to standard output. */
 export type OptionContext = GraphContext & { tool: 'ffmpeg' | 'ffprobe'; stdout: boolean };
 
-/** Where an option stands. */
-export type OptionPlace = 'global' | 'input' | 'output';
+/** Whether an option is global, or belongs to an input or an output. */
+export type OptionPosition = 'global' | 'input' | 'output';
 
 /** Coders that no build in the tables has: hardware of other platforms, and libraries of other builds. */
 const MORE_CODERS = new Set(
@@ -41,12 +41,16 @@ const CODEC_NAMES = new Set(
     ' ',
   ),
 );
-/** These open a device of their own, as on a Raspberry Pi. */
+/** Matches the coders that open a device themselves, as on a Raspberry Pi. */
 const DEVICE_CODERS = /_(omx|v4l2m2m)$/;
 const REFUSED_CODERS = /^(libgme|vapoursynth|librsvg)$/;
 
 /** Returns the words to run for an option, or a denial. */
-export function checkOption(option: GivenOption, place: OptionPlace, context: OptionContext): ModelOption | Denial {
+export function checkOption(
+  option: GivenOption,
+  position: OptionPosition,
+  context: OptionContext,
+): ModelOption | Denial {
   const { name, value, index, rule } = option;
   const word = `-${name}${option.specifier === '' ? '' : `:${option.specifier}`}`;
   if (value === undefined) return { name, words: [word] };
@@ -59,7 +63,7 @@ export function checkOption(option: GivenOption, place: OptionPlace, context: Op
     if (verdict === undefined)
       return refused({ rule: 'option.unknown', message: 'the option is not allowed; leave it out' });
     if (!verdict.ok) return refused(verdict.problem);
-    if (verdict.named !== undefined && place !== 'output')
+    if (verdict.named !== undefined && position !== 'output')
       return refused({
         rule: 'option.place',
         message: 'the option belongs to an output; put it before the name of the output',
@@ -68,12 +72,12 @@ export function checkOption(option: GivenOption, place: OptionPlace, context: Op
   }
   if (rule.arity === 0) return { name, words: [word] };
   if (rule.value in VALUE_TYPES) {
-    // Only a device index could name a file. ffmpeg's own verdict on the user's other values stands.
+    // In a local job, check only a device index, which could name a file. ffmpeg itself rejects other bad values.
     if (context.paths.local !== undefined && rule.value !== 'index') return { name, words: [word, value] };
     const problem = valueProblem(rule.value as ValueType, value);
     return problem === undefined ? { name, words: [word, value] } : refused(problem);
   }
-  return checkSpecial(rule.value as SpecialValue, option, word, value, place, context, refused);
+  return checkSpecial(rule.value as SpecialValue, option, word, value, position, context, refused);
 }
 
 function checkSpecial(
@@ -81,7 +85,7 @@ function checkSpecial(
   option: GivenOption,
   word: string,
   value: string,
-  place: OptionPlace,
+  position: OptionPosition,
   context: OptionContext,
   refused: (problem: Problem) => Denial,
 ): ModelOption | Denial {
@@ -101,9 +105,9 @@ function checkSpecial(
       return problem === undefined ? { name, words: [word, value] } : refused(problem);
     }
     case 'format': {
-      if (context.paths.local !== undefined && value === (place === 'output' ? 'tee' : 'hls'))
+      if (context.paths.local !== undefined && value === (position === 'output' ? 'tee' : 'hls'))
         return { name, words: [word, value] };
-      if (place === 'output') {
+      if (position === 'output') {
         const kindOf = outputKind(value, '');
         return kindOf.ok ? { name, words: [word, value] } : refused(kindOf.problem);
       }
@@ -112,19 +116,19 @@ function checkSpecial(
     }
     case 'codec': {
       if (DEVICE_CODERS.test(value)) {
-        const cure = place === 'output' ? `use ${softwareEncoderFor(value)}` : 'leave the option out';
-        return refused({ rule: 'codec.unknown', message: `"${value}" needs a device that the sandbox lacks; ${cure}` });
+        const hint = position === 'output' ? `use ${softwareEncoderFor(value)}` : 'leave the option out';
+        return refused({ rule: 'codec.unknown', message: `"${value}" needs a device that the sandbox lacks; ${hint}` });
       }
-      const known = place === 'output' ? KNOWN_ENCODERS : KNOWN_DECODERS;
+      const known = position === 'output' ? KNOWN_ENCODERS : KNOWN_DECODERS;
       const good =
-        (value === 'copy' && place === 'output') ||
+        (value === 'copy' && position === 'output') ||
         ((context.paths.local !== undefined || known.has(value) || MORE_CODERS.has(value) || CODEC_NAMES.has(value)) &&
           !REFUSED_CODERS.test(value));
       return good
         ? { name, words: [word, value] }
         : refused({
             rule: 'codec.unknown',
-            message: `"${value}" is no known ${place === 'output' ? 'encoder; use one such as libx264 or aac, or "copy"' : 'decoder; leave the option out'}`,
+            message: `"${value}" is no known ${position === 'output' ? 'encoder; use one such as libx264 or aac, or "copy"' : 'decoder; leave the option out'}`,
           });
     }
     case 'graph': {
@@ -154,7 +158,7 @@ function checkSpecial(
     }
     case 'whitelist':
       // An input gets its lists from whitelists.ts. Before an output, the user's list can only restrict ffmpeg.
-      if (place === 'input') return { name, words: [] };
+      if (position === 'input') return { name, words: [] };
       return context.paths.local === undefined
         ? refused({ rule: 'option.place', message: 'the option belongs to an input; put it before -i' })
         : { name, words: [word, value] };

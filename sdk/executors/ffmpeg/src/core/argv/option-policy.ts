@@ -1,11 +1,11 @@
 /**
- * The allowed command line options of ffmpeg and ffprobe, and the values they take. An option is refused unless it is
- * on a list here or in av-options.ts. A test compares the number of words each option takes with real builds
+ * Lists the allowed command line options of ffmpeg and ffprobe, and the values they take. An option is refused unless
+ * it is on a list here or in av-options.ts. A test compares the number of words each option takes with real builds
  * (tables/cli.ts). Options whose number differs between versions are on no list.
  */
 import type { ValueType } from './value-types.js';
 
-/** Values that have code of their own instead of a pattern. */
+/** The kinds of value that option-check.ts checks with code instead of a pattern. */
 export type SpecialValue =
   | 'format'
   | 'codec'
@@ -149,7 +149,9 @@ export function isWhitelist(name: string): boolean {
   return name === 'protocol_whitelist' || name === 'format_whitelist';
 }
 
-/** The rule of both options. They are options of libavformat, so the tables of the command line lack them. */
+/**
+ * The rule of the two whitelist options. They are options of libavformat, so the tables of the command line lack them.
+ */
 export const WHITELIST_RULE: OptionRule = { arity: 1, value: 'whitelist', global: false, specifier: false };
 
 /** Builds a table from lists of names. */

@@ -12,7 +12,7 @@ import { extensionOf, foldedPath, normalPath, parentOf, pathProblem } from './pa
 import type { SessionPaths } from './session-paths.js';
 import type { Problem } from './verdict.js';
 
-/** A problem and the word that causes it. */
+/** A problem and the word of the argv that causes it. */
 export type OutputProblem = Problem & { index: number; argument: string };
 
 /** A muxer option that names a file, and the position of its value in argv. */
@@ -102,8 +102,8 @@ function segmentFormatProblem(name: string, named: readonly NamedAt[]): Problem 
 }
 
 /**
- * Names that the HLS muxer always writes: `STEM0.vtt` and `STEM_vtt.m3u8` for subtitles, `init.mp4` or `init_0.mp4` for
- * fragments.
+ * Records the names that the HLS muxer always writes: `STEM0.vtt` and `STEM_vtt.m3u8` for subtitles, `init.mp4` or
+ * `init_0.mp4` for fragments.
  */
 function madeByHls(file: GivenFile, named: readonly NamedAt[], paths: SessionPaths): void {
   const stem = templatePieces(withoutExtension(foldedPath(file.name)));
@@ -118,7 +118,7 @@ function madeByHls(file: GivenFile, named: readonly NamedAt[], paths: SessionPat
   paths.made(new NamePattern(...folder, ...own, maybe('_', NUMBER), ...extension));
 }
 
-/** Names of the HLS playlists that the DASH muxer can write: `master.m3u8` and `media_0.m3u8`. */
+/** Records the names of the HLS playlists that the DASH muxer can write: `master.m3u8` and `media_0.m3u8`. */
 function madeByDash(file: GivenFile, paths: SessionPaths): void {
   const folder = folderOf(foldedPath(file.name));
   paths.made(new NamePattern(folder, { ways: [['master'], ['media_', NUMBER]] }, '.m3u8'));
@@ -135,7 +135,7 @@ function folderOf(path: string): string {
   return folder === '' ? '' : `${folder}/`;
 }
 
-/** Default names of HLS segments: `STEM0.ts`, `STEM.ts` for a single file, `STEM0.vtt` for subtitles. */
+/** Checks the default names of HLS segments: `STEM0.ts`, `STEM.ts` for a single file, `STEM0.vtt` for subtitles. */
 function hlsSegmentsProblem(file: GivenFile, named: readonly NamedAt[], paths: SessionPaths): Problem | undefined {
   if (named.some((one) => one.value.option === 'hls_segment_filename')) return undefined;
   const stem = withoutExtension(normalPath(file.name));
@@ -149,7 +149,8 @@ function hasOption(file: GivenFile, name: string, value: RegExp): boolean {
 }
 
 /**
- * Default names of DASH segments: `init-stream0.m4s`, `chunk-stream0-00001.m4s`, `STEM-stream0.mp4` for a single file.
+ * Checks the default names of DASH segments: `init-stream0.m4s`, `chunk-stream0-00001.m4s`, `STEM-stream0.mp4` for a
+ * single file.
  */
 function dashSegmentsProblem(file: GivenFile, paths: SessionPaths): Problem | undefined {
   const path = normalPath(file.name);
@@ -210,7 +211,7 @@ function namedProblem(named: NamedValue, output: string, paths: SessionPaths): P
   }
 }
 
-/** A name for a file beside the playlist. The muxer fills in `$Number$` and `%v`. */
+/** Checks the name of a file beside the playlist. The muxer fills in `$Number$` and `%v`. */
 function derivedNameProblem(value: string, output: string, paths: SessionPaths): Problem | undefined {
   const problem = pathProblem(value.replace(/^\$/, 'x'));
   if (problem !== undefined) return problem;
@@ -233,7 +234,10 @@ function prefixProblem(value: string): Problem | undefined {
     : undefined;
 }
 
-/** Two-pass encoding writes PREFIX-0.log and .mbtree files, so no link may have such a name. */
+/**
+ * Checks the default logs of an output. Two-pass encoding writes PREFIX-0.log and .mbtree files, so no link may have
+ * such a name.
+ */
 function passProblem(file: GivenFile, paths: SessionPaths): Problem | undefined {
   for (const prefix of passLogs(file)) {
     const problem = passLogProblem(prefix, paths);
@@ -242,7 +246,7 @@ function passProblem(file: GivenFile, paths: SessionPaths): Problem | undefined 
   return undefined;
 }
 
-/** Xvid writes a file to /tmp in its second pass. */
+/** Refuses Xvid's second pass, because it writes a file to /tmp. */
 function temporaryProblem(file: GivenFile): Problem | undefined {
   const coder = /^(c|codec|vcodec)$/;
   if (!file.options.some(({ name, value }) => coder.test(name) && value === 'libxvid')) return undefined;
@@ -253,7 +257,7 @@ function temporaryProblem(file: GivenFile): Problem | undefined {
   };
 }
 
-/** Default prefixes of two-pass logs. */
+/** Returns the default prefixes of the two-pass logs that this output may write. */
 function passLogs(file: GivenFile): string[] {
   const flagged = hasOption(file, 'flags', FIRST_OR_SECOND_PASS);
   const inParams = (option: string): boolean => hasOption(file, option, /(^|:)\s*pass\s*=/i);
@@ -269,6 +273,6 @@ function passLogs(file: GivenFile): string[] {
 export function passLogProblem(prefix: string, paths: SessionPaths): Problem | undefined {
   const problem = pathProblem(prefix);
   if (problem !== undefined) return problem;
-  const ending = ['.log', oneOf('', '.mbtree', '.cutree'), oneOf('', '.temp')];
-  return paths.output(prefix, new NamePattern(foldedPath(prefix), maybe('-', NUMBER), ...ending), true);
+  const suffix = ['.log', oneOf('', '.mbtree', '.cutree'), oneOf('', '.temp')];
+  return paths.output(prefix, new NamePattern(foldedPath(prefix), maybe('-', NUMBER), ...suffix), true);
 }

@@ -1,4 +1,6 @@
-/** Which existing files ffmpeg refuses to replace. It then writes nothing, and ffmpeg 9 exits with 0 all the same. */
+/**
+ * Finds the outputs that ffmpeg refuses to replace without -y. It then writes nothing, but ffmpeg 9 still exits with 0.
+ */
 import { STREAM_OUTPUTS } from './local-policy.js';
 import type { CommandModel } from './model.js';
 

@@ -1,6 +1,6 @@
 /**
  * Decides from the text alone whether a word may name a session file: the rule for all session paths, and words that
- * ffmpeg would not read as names. session-paths.ts looks at the disk.
+ * ffmpeg would not read as names. session-paths.ts checks the disk.
  */
 import { workspacePathProblem } from '@reelhost/sdk/workspace-path';
 import type { Problem } from './verdict.js';
@@ -25,7 +25,7 @@ export function pathProblem(path: string): Problem | undefined {
   return undefined;
 }
 
-/** The path without `.` and empty parts. Only for paths without a problem. */
+/** Returns the path without `.` and empty parts. The path must have passed `pathProblem`. */
 export function normalPath(path: string): string {
   return path
     .split('/')
@@ -33,7 +33,10 @@ export function normalPath(path: string): string {
     .join('/');
 }
 
-/** Two paths with the same folded form are one file on a disk that ignores case, composition and joiners. */
+/**
+ * Returns the folded form of a path. Two paths with the same folded form are one file on a disk that ignores case,
+ * composition and joiners.
+ */
 export function foldedPath(path: string): string {
   return normalPath(path)
     .replace(/[\u200c\u200d]/g, '')

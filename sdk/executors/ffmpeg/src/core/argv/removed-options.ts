@@ -2,7 +2,7 @@
 import type { CommandModel, ModelOption } from './model.js';
 import { FFMPEG_CLI } from './tables/cli.js';
 
-/** Each removed option and what runs in its place. option-check.ts inlines the scripts. */
+/** Each removed option and its replacement. option-check.ts inlines the scripts. */
 const SUCCESSORS: ReadonlyMap<string, string> = new Map([
   ['vsync', '-fps_mode'],
   ['absf', '-bsf:a'],
@@ -12,7 +12,7 @@ const SUCCESSORS: ReadonlyMap<string, string> = new Map([
 ]);
 const NUMBERED_MODES = ['auto', 'passthrough', 'cfr', 'vfr'];
 
-/** The model for the releases in `columns`, and one sentence for each replacement. */
+/** Returns the model for the releases in `columns`, and one sentence for each replacement. */
 export function replaceRemoved(
   model: CommandModel,
   columns: readonly number[],

@@ -1,6 +1,6 @@
 /**
- * The port through which the validator looks at the session directory, its only source besides the arguments. An
- * adapter answers synchronously and never follows a symbolic link.
+ * Defines the port through which the validator inspects the session directory, its only source besides the arguments.
+ * An adapter answers synchronously and never follows a symbolic link.
  */
 
 /**

@@ -43,13 +43,13 @@ function missing(path: string): Problem {
 export class SessionPaths {
   readonly #files: SessionFiles;
   readonly #read = new Map<string, string | undefined>();
-  /** Files whose content has been checked: they are no playlists. */
+  /** The files that were checked and found not to be playlists. */
   readonly #media = new Set<string>();
   readonly #written: Written[] = [];
   readonly #made: NamePattern[] = [];
   #temporaries = false;
   readonly #folders = new Set<string>();
-  /** Folders that filters read, once checked. */
+  /** The folders that filters read and that have passed their check. */
   readonly #readFolders = new Set<string>();
 
   /** @param local undefined for a gateway's job */
@@ -80,7 +80,7 @@ export class SessionPaths {
     return this.#files.names(folder);
   }
 
-  /** An existing regular file. `media`: its content may not be a playlist either. */
+  /** Checks and records an input, which must be an existing regular file. For `media`, it must not be a playlist. */
   input(path: string, use: 'data' | 'media'): Problem | undefined {
     const problem = pathProblem(path);
     if (problem !== undefined) return problem;
@@ -107,7 +107,7 @@ export class SessionPaths {
     return kind === undefined ? undefined : playlistProblem(normal, kind);
   }
 
-  /** An existing regular file, read whole as text of at most `maxBytes` (one character per byte). */
+  /** Checks and records an input, and returns its whole content of at most `maxBytes`, one character per byte. */
   content(path: string, maxBytes: number): { ok: true; bytes: string } | { ok: false; problem: Problem } {
     const problem = this.input(path, 'data');
     if (problem !== undefined) return { ok: false, problem };
@@ -121,7 +121,7 @@ export class SessionPaths {
     return { ok: true, bytes: head.bytes };
   }
 
-  /** An existing folder without symbolic links or special files in it. */
+  /** Checks a folder that a filter reads. It must exist, and contain no links or special files. */
   folder(path: string): Problem | undefined {
     const problem = pathProblem(path);
     if (problem !== undefined) return problem;
@@ -131,7 +131,7 @@ export class SessionPaths {
     if (facts.kind === 'absent') return missing(path);
     if (facts.kind === 'symlink' || facts.kind === 'other') return SPECIAL[facts.kind];
     if (facts.kind === 'file') return { rule: 'path.kind', message: 'it is a file; name a folder' };
-    // A local job sees only the files that it is known to read, and the folders that filters read hold fonts.
+    // Record the fonts as inputs, because a local job sees only its known inputs, and filters read folders for fonts.
     if (this.local !== undefined)
       for (const name of this.#files.names(normal))
         if (FONT.test(name)) this.#read.set(normalPath(`${normal}/${name}`), undefined);
@@ -141,9 +141,9 @@ export class SessionPaths {
   }
 
   /**
-   * A picture sequence (`frame%04d.png`) or, with `glob`, a pattern of `*` and `?` in the last part. At least one file
-   * must match, and all that match must be regular files. ffmpeg never probes these pictures for another format, so
-   * their content is not checked.
+   * Checks and records a picture sequence (`frame%04d.png`) or, with `glob`, a pattern of `*` and `?` in the last part.
+   * At least one file must match, and all that match must be regular files. ffmpeg never probes these pictures for
+   * another format, so their content is not checked.
    */
   sequence(path: string, glob: boolean): Problem | undefined {
     const problem = pathProblem(path);
@@ -179,8 +179,8 @@ export class SessionPaths {
   }
 
   /**
-   * A file that ffmpeg writes. `pattern`: it writes all names that match instead. `numbered`: it gives each stream a
-   * number of its own, so two outputs may share a prefix.
+   * Checks and records an output. With `pattern`, ffmpeg writes any names that match it instead. With `numbered`,
+   * ffmpeg gives each stream its own number, so two outputs may share a prefix.
    */
   output(path: string, pattern?: NamePattern, numbered = false): Problem | undefined {
     const problem = pathProblem(path);
@@ -196,7 +196,7 @@ export class SessionPaths {
     if (parent.kind === 'absent') {
       const blocked = this.#blockedFolder(folder);
       if (blocked !== undefined) return blocked;
-      // The muxer makes folders with a template in their name itself.
+      // Record only the folders above a template, because the muxer itself creates those with a template in their name.
       const given = folder.split('/');
       const template = pattern === undefined ? -1 : given.findIndex(isTemplate);
       const known = (template < 0 ? given : given.slice(0, template)).join('/');
@@ -213,28 +213,28 @@ export class SessionPaths {
     return undefined;
   }
 
-  /** Some muxers write NAME.tmp first and rename it. */
+  /** Checks NAME.tmp, which some muxers write first and then rename. */
   #temporaryProblem(normal: string): Problem | undefined {
     const problem = linkProblem(this.#files.facts(`${normal}.tmp`));
     return problem && { rule: problem.rule, message: `"${normal}.tmp" is in the way: ${problem.message}` };
   }
 
-  /** The muxer writes more files beside this output, so the folder may contain regular files only. */
+  /** Checks that an output's folder has no links or special files, because the muxer writes more files there. */
   beside(path: string): Problem | undefined {
     return this.#plainFolder(parentOf(normalPath(path)));
   }
 
-  /** Names (folded session paths) that a muxer writes by itself. No input may have such a name. */
+  /** Records names (folded session paths) that a muxer writes by itself. No input may have such a name. */
   made(pattern: NamePattern): void {
     this.#made.push(pattern);
   }
 
-  /** A muxer of this argv writes NAME.tmp before NAME. No input may have such a name either. */
+  /** Records that a muxer of this argv writes NAME.tmp before NAME. No input may have such a name either. */
   withTemporaries(): void {
     this.#temporaries = true;
   }
 
-  /** No parent of a missing folder may be a file or a link. */
+  /** Checks that no parent of a missing folder is a file or a link. */
   #blockedFolder(folder: string): Problem | undefined {
     const parts = folder.split('/');
     for (let count = 1; count < parts.length; count++) {
@@ -280,7 +280,7 @@ export class SessionPaths {
     return undefined;
   }
 
-  /** Whether the argv may write a file of this name. It errs towards yes. */
+  /** Whether the argv may write a file of this name. In doubt, the answer is true. */
   mayWrite(path: string): boolean {
     const folded = foldedPath(path);
     const patterns = [...this.#made, ...this.#written.flatMap(({ pattern }) => pattern ?? [])];
@@ -289,7 +289,7 @@ export class SessionPaths {
     );
   }
 
-  /** A file that the argv both reads and writes, or writes twice. */
+  /** Finds a file that the argv both reads and writes, or writes twice. */
   overlap(): (Problem & { path: string }) | undefined {
     const readNames = new Set([...this.#read.keys()].map(foldedPath));
     if (this.#temporaries) for (const name of [...readNames]) readNames.add(name.replace(/\.tmp$/, ''));
@@ -298,7 +298,7 @@ export class SessionPaths {
     for (const { path, pattern, numbered } of this.#written) {
       const folded = foldedPath(path);
       const facts = pattern === undefined ? this.#files.facts(path) : undefined;
-      // On the user's own disk the inode tells whether clip.MP4 is clip.mp4.
+      // For a local job's plain output, rely on the inode, which tells whether clip.MP4 is clip.mp4 on the user's disk.
       const same =
         (readNames.has(folded) && (this.local === undefined || pattern !== undefined)) ||
         (facts?.kind === 'file' && readIds.has(facts.id)) ||

@@ -53,7 +53,7 @@ export function isTagged(bytes: string): boolean {
 function withoutTags(bytes: string): string {
   let at = 0;
   while (bytes.startsWith('ID3', at) && at + 10 < bytes.length) {
-    const size = [6, 7, 8, 9].reduce((sum, place) => sum * 128 + (bytes.charCodeAt(at + place) & 0x7f), 0);
+    const size = [6, 7, 8, 9].reduce((sum, offset) => sum * 128 + (bytes.charCodeAt(at + offset) & 0x7f), 0);
     const footer = (bytes.charCodeAt(at + 5) & 0x10) === 0 ? 0 : 10;
     at += 10 + size + footer;
   }
@@ -61,7 +61,7 @@ function withoutTags(bytes: string): string {
 }
 
 /**
- * Extensions of scripts and of drawings that may name other files. ffmpeg opens these by name, without a look at the
+ * Extensions of scripts and of drawings that may name other files. ffmpeg opens these by name, without probing their
  * content.
  */
 export const SCRIPT_EXTENSIONS: ReadonlySet<string> = new Set(['avs', 'avsi', 'vpy', 'svg', 'svgz']);

@@ -21,19 +21,19 @@ const allowed = Object.keys(FILTERS).filter(
 );
 
 describe('the reviewed filters', () => {
-  it('have every text option judged: a file, refused, or looked at and harmless', () => {
-    const unjudged: string[] = [];
+  it('have every text option classified as a file, refused or harmless', () => {
+    const unreviewed: string[] = [];
     for (const filter of allowed) {
       for (const [option, type] of filterTable(filter, all)?.named ?? []) {
         if (!isTextType(type) || option === 'enable') continue;
-        const judged =
+        const isReviewed =
           Object.hasOwn(FILE_OPTIONS[filter] ?? {}, option) ||
           Object.hasOwn(REFUSED_FILTER_OPTIONS[filter] ?? {}, option) ||
           (REVIEWED_TEXT[filter] ?? '').split(' ').includes(option);
-        if (!judged) unjudged.push(`${filter} ${option}`);
+        if (!isReviewed) unreviewed.push(`${filter} ${option}`);
       }
     }
-    expect(unjudged).toEqual([]);
+    expect(unreviewed).toEqual([]);
   });
 
   it('are filters that exist, with options that exist', () => {

@@ -1,19 +1,22 @@
 /**
- * The part of the validator that needs only the words of a local command, so that a mistake is refused at submission.
- * It must never refuse what `checkArgv` could allow: with some files, and for some release of ffmpeg.
+ * Validates a local command from its words alone, so that a mistake is refused at submission. It must never refuse an
+ * argv that `checkArgv` could allow for some files and some release of ffmpeg.
  */
 import { type CommandLine, EXIT_OPTIONS, type GivenFile, splitFfmpeg } from './command-line.js';
 import { Demand } from './demand.js';
 import { checkGraph } from './filter-check.js';
 import { outputKind } from './format-policy.js';
-import { checkOption, type OptionContext, type OptionPlace } from './option-check.js';
+import { checkOption, type OptionContext, type OptionPosition } from './option-check.js';
 import { extensionOf } from './path-rules.js';
 import type { SessionFiles } from './session-files.js';
 import { SessionPaths } from './session-paths.js';
 import { FILTER_VERSIONS } from './tables/filters.js';
 import { type Denial, denial } from './verdict.js';
 
-/** The executor renames files before it validates them, and a script may not exist yet. */
+/**
+ * The rules about files, which are ignored here, because the executor renames files before it validates them, and a
+ * script may not exist yet.
+ */
 const ABOUT_FILES = /^(?:path|pattern|content)\./;
 const NO_FILES: SessionFiles = { facts: () => ({ kind: 'absent' }), head: () => undefined, names: () => [] };
 
@@ -48,8 +51,8 @@ export function checkText(argv: readonly string[]): Denial | undefined {
 }
 
 function denialsOf(line: CommandLine, context: OptionContext): Denial[] {
-  const ofOptions = (options: CommandLine['global'], place: OptionPlace): Denial[] =>
-    options.map((option) => checkOption(option, place, context)).filter((checked) => 'verdict' in checked);
+  const ofOptions = (options: CommandLine['global'], position: OptionPosition): Denial[] =>
+    options.map((option) => checkOption(option, position, context)).filter((checked) => 'verdict' in checked);
   return [
     ...ofOptions(line.global, 'global'),
     ...line.files.flatMap((file) => [...ofOptions(file.options, file.kind), ...ofName(file, context)]),
@@ -57,7 +60,9 @@ function denialsOf(line: CommandLine, context: OptionContext): Denial[] {
   ];
 }
 
-/** The name of a lavfi input is a filtergraph, and that of an output chooses its format. */
+/**
+ * Checks the name of a lavfi input, which is a filtergraph, or the extension of an output, which selects its format.
+ */
 function ofName({ kind, name, index, options }: GivenFile, context: OptionContext): Denial[] {
   const format = options.findLast((option) => option.name === 'f')?.value;
   if (kind === 'input' && format === 'lavfi') {

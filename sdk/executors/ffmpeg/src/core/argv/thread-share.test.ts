@@ -21,11 +21,11 @@ it('leaves an ordinary job, and a large one on few CPUs, to ffmpeg', () => {
   expect(threadsOf(100, 200, 2)).toEqual([]);
 });
 
-it('shares the limit among many scalers, and the argv has the last word', () => {
+it('shares the thread limit among many scalers, unless the argv sets their threads', () => {
   expect(threadsOf(1, 200, 32)).toEqual(['-filter_complex_threads 5']);
   expect(threadsOf(1, 200, 32, '-filter_complex_threads 9 ').at(-1)).toBe('-filter_complex_threads 9');
 });
 
-it('shares it among many decoders, except the first eight', () => {
+it('shares the thread limit among many decoders, except the first eight', () => {
   expect(threadsOf(128, 0, 32)).toEqual(Array(120).fill('-threads 4'));
 });

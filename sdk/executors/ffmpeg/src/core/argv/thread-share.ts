@@ -4,13 +4,13 @@
  */
 import type { CommandModel, ModelOption } from './model.js';
 
-/** The CPUs of the host, and the most threads of an op. */
+/** The CPUs of the host, and the thread limit of an op. */
 export type ThreadLimit = { cpus: number; threads: number };
 
 /** Filters that scale, or before which ffmpeg often inserts a scaler to convert the pixel format. */
 export const SCALERS: ReadonlySet<string> = new Set(['scale', 'format', 'overlay', 'alphamerge', 'blend', 'xfade']);
 
-/** The first inputs are the main videos, and keep their threads. */
+/** This many of the first inputs count as the main videos, and keep their default threads. */
 const MAIN_INPUTS = 8;
 const MAX_DECODER_THREADS = 16;
 

@@ -1,4 +1,4 @@
-/** ffmpeg's time syntax as a number. */
+/** Parses ffmpeg's time syntax. */
 
 /** Microseconds of `12.5`, `00:01:30.25`, `500ms`, `20us`; undefined when it is none of these. */
 export function timeUs(text: string): number | undefined {

@@ -1,6 +1,6 @@
 /**
- * Shapes of option values. They do not predict whether ffmpeg will accept a value. They make sure that a value which is
- * not text cannot be a file name, a URL or a piece of another language.
+ * Checks the shapes of option values. The patterns do not predict whether ffmpeg will accept a value. They make sure
+ * that a value which is not text cannot be a file name, a URL or a piece of another language.
  */
 import type { Problem } from './verdict.js';
 
@@ -97,7 +97,8 @@ export function valueProblem(type: ValueType, value: string): Problem | undefine
 }
 
 /**
- * A stream or metadata specifier behind an option name (`v`, `a:0`, `s:a:1`, `p:1:v`, `m:language:eng`, `g`, `c:0`).
+ * Whether the text is a stream or metadata specifier, as after an option name (`v`, `a:0`, `s:a:1`, `p:1:v`,
+ * `m:language:eng`, `g`, `c:0`).
  */
 export function isSpecifier(text: string): boolean {
   return (

@@ -1,6 +1,6 @@
 /**
- * The answer of the validator, and how its parts report problems to each other. A part never throws for bad input. It
- * returns a `Problem`, and the caller, which knows the word of argv, turns that into a denial.
+ * Defines the validator's refusals, and builds their messages. A check never throws for bad input. It returns a
+ * `Problem`, and its caller, which knows the word of the argv, turns that into a denial.
  */
 
 /**
@@ -26,12 +26,15 @@ export type Denial = {
   /** The word that is refused, shortened to 200 characters. */
   argument: string;
   message: string;
-  /** As in {@link Problem}, made safe to show. */
+  /** The `missing` of {@link Problem}, escaped and shortened for display. */
   missing?: string;
 };
 
 const SHOWN_CHARACTERS = 200;
-/** A message may quote a value, and a value may be as long as a filtergraph. Its end has the fix. */
+/**
+ * How much is kept of each end of a long message. A message may quote a value as long as a filtergraph, and its end has
+ * the fix.
+ */
 const MESSAGE_END_CHARACTERS = 600;
 
 /** Escapes the characters that a terminal obeys instead of showing. */

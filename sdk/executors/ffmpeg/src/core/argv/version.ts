@@ -5,13 +5,16 @@
  */
 import { FILTER_VERSIONS } from './tables/filters.js';
 
-/** Major and minor number of a release, or undefined for a build that does not say (`N-47683-g0e8eb07980-static`). */
+/**
+ * Returns the major and minor number of a release, or undefined for a build without them
+ * (`N-47683-g0e8eb07980-static`).
+ */
 export function releaseOf(version: string): readonly [number, number] | undefined {
   const match = /^\s*n?(\d+)\.(\d+)/.exec(version);
   return match === null ? undefined : [Number(match[1]), Number(match[2])];
 }
 
-/** Indexes into FILTER_VERSIONS of the versions whose meaning an argv must be safe under. */
+/** Returns the indexes in FILTER_VERSIONS of the versions for which an argv must be safe. */
 export function columnsFor(version: string): readonly number[] {
   const all = FILTER_VERSIONS.map((_, index) => index);
   const release = releaseOf(version);
@@ -27,8 +30,8 @@ export function columnsFor(version: string): readonly number[] {
 }
 
 /**
- * Snapshots name their revision (`N-121234-g…`; revision 110000 is of March 2023, after 6.0) or their day
- * (`2024-09-01-git-…`).
+ * Whether a snapshot dates from 2023 or later. Snapshots name their revision (`N-121234-g…`; revision 110000 is of
+ * March 2023, after 6.0) or their day (`2024-09-01-git-…`).
  */
 function isRecentSnapshot(version: string): boolean {
   const revision = /^N-(\d+)-g/.exec(version)?.[1];

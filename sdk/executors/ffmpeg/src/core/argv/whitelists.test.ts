@@ -36,7 +36,7 @@ it.each([
   expect(check(line)).toMatchObject({ rule });
 });
 
-it('no list gives an input a name that it would not have without one', () => {
+it('a whitelist in the argv never adds a protocol or format to an input', () => {
   const names = fc.array(fc.constantFrom(...'file pipe fd concat crypto http ALL -file mov hls nut lavfi '.split(' ')));
   const narrows = fc.property(names, names, fc.constantFrom(undefined, 'typed'), (protocols, formats, local) => {
     const verdict = check(`-protocol_whitelist ${protocols} -format_whitelist ${formats} -i a.mp4 o.mp4`, local);

@@ -13,13 +13,16 @@ export type Whitelists = { protocolWhitelist: string; formatWhitelist: string };
 /** Protocols an input may use (remote specification, "Media session ops and argv validation"). */
 export const PROTOCOL_WHITELIST = 'file,pipe';
 
-/** Engines list `concat` for the concat demuxer, which does not use the protocol of that name. It is dropped. */
+/**
+ * The protocols that an argv's whitelist may name. Engines list `concat` for the concat demuxer, which does not use the
+ * protocol of that name, so it is accepted and then dropped.
+ */
 const NAMEABLE_PROTOCOLS: ReadonlySet<string> = new Set(['file', 'pipe', 'concat']);
 
 /** Matches no protocol or format. ffmpeg then fails as it would with the argv's own list. */
 const NOTHING = 'none';
 
-/** Refuses a list that asks for the network, or for a format that opens other files. For a gateway's job. */
+/** Refuses a whitelist of a gateway's job that asks for the network, or for a format that opens other files. */
 export function wideningDenial(options: readonly GivenOption[], kind: InputKind): Denial | undefined {
   for (const { name, value = '', index } of options) {
     if (!isWhitelist(name)) continue;
@@ -49,7 +52,7 @@ export function narrowed(own: Whitelists, options: readonly GivenOption[]): Whit
   };
 }
 
-/** Keeps the order and spelling of `given`, because ffmpeg quotes the list in its log. */
+/** Returns the names on both lists, in the order and spelling of `given`, because ffmpeg quotes the list in its log. */
 function intersection(own: string, given: string | undefined, canonical: (name: string) => string): string {
   if (given === undefined) return own;
   const allowed = new Set(own.split(','));

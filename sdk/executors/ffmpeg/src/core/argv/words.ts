@@ -1,25 +1,25 @@
 /**
- * Rules for every word of an argv: number and length of words, no NUL (C strings end there), and no half of a surrogate
- * pair (ffmpeg would get another character).
+ * Checks the number and the length of an argv's words. A word may contain no NUL (C strings end there), and no half of
+ * a surrogate pair (ffmpeg would get another character).
  */
 import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
 import { isWellFormed, utf8Bytes } from '@reelhost/sdk/unicode';
 import { isGraphOption } from './graph-options.js';
 import { type Denial, denial } from './verdict.js';
 
-/** Most words in an argv. */
+/** The maximum number of words in an argv. */
 export const MAX_WORDS = 512;
-/** An argv with many inputs may have this many for each instead. */
+/** The words allowed per input, if that gives a higher limit than MAX_WORDS. */
 export const WORDS_PER_INPUT = 16;
 /** Longest word in UTF-8 bytes, except for a filtergraph. */
 export const MAX_WORD_BYTES = 65_536;
 /**
- * These words together in UTF-8 bytes. With the whitelists that are added, they fit into the 2 MiB of a command line
- * on Linux. demand.ts bounds the filtergraphs.
+ * The maximum UTF-8 bytes of all words except filtergraphs. With the added whitelists, the words fit into the 2 MiB of
+ * a command line on Linux. demand.ts bounds the filtergraphs.
  */
 export const MAX_ARGV_BYTES = 524_288;
 
-/** The first word that breaks a rule of words, if one does. */
+/** Returns a denial if the argv or one of its words breaks these limits. */
 export function checkWords(argv: readonly string[]): Denial | undefined {
   if (argv.length === 0)
     return denial({ rule: 'argv.empty', message: 'the argv is empty; add inputs and outputs' }, -1, '');
