@@ -227,7 +227,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
     { argv: job.order.argv },
     {
       run: () => runOwnCommand(job, command),
-      async judge({ log, ...end }) {
+      async validate({ log, ...end }) {
         coordinator.log.write(Buffer.from(log));
         return { ...end, report: { notices: otherProgram(job.order, job.services.programs) } };
       },
@@ -256,9 +256,9 @@ function runIn(
     return fault;
   };
   // A job with a pipe never restarts for memory, because a pipe cannot be replayed and may carry an endless recording.
-  const crowd = order.pipes === undefined ? services.crowd : undefined;
+  const contention = order.pipes === undefined ? services.contention : undefined;
   const competingJob = { jobId: context.jobId, restart: memoryWait };
-  const own = { ...services, ...endless, prepare, crowd, competingJob };
+  const own = { ...services, ...endless, prepare, contention, competingJob };
   return {
     files: folderFiles(folder, { ...own, hostReserveBytes }),
     sessionDir: folder,

@@ -85,7 +85,7 @@ async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwn
   const services: MediaOwnServices = {
     ...first,
     gpu,
-    crowd: new MemoryContention(() => performance.now()),
+    contention: new MemoryContention(() => performance.now()),
     brokerSocket: options.socket,
     canPin: () => services.sandbox.protectsPins === true,
     programLost: (program, message) => watch.report(programFault(program, message)),

@@ -173,7 +173,7 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     }
     const output = join(this.#workplace.folder, `whole${extname(this.#output)}`);
     const end = await this.#inOneStep(fallback.recipe, output);
-    return await onePass.judge({ ...(await this.#handOver(end, output)), log: end.stderrTail });
+    return await onePass.validate({ ...(await this.#handOver(end, output)), log: end.stderrTail });
   }
 
   async #inOneStep(recipe: Recipe, output: string): Promise<StepEnd> {

@@ -51,7 +51,7 @@ export class MemoryWait {
       } finally {
         this.#position?.leave();
       }
-      this.#position = services.crowd?.lineUp(othersBytes);
+      this.#position = services.contention?.lineUp(othersBytes);
     }
   }
 

@@ -64,7 +64,7 @@ export interface OnePass {
    * Completes the job after a part has encoded it in one piece, which happens if the job had given up its slot. The
    * output is in the work folder.
    */
-  judge(encoded: Encoded): Promise<PresetEnd>;
+  validate(encoded: Encoded): Promise<PresetEnd>;
 }
 
 /** How the encode ended. `report` goes into the job's result. */
@@ -107,11 +107,11 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
     const real = { ...request, input: realPath(names, input), output: realPath(names, output) };
     if (preset.dryRun === true) return await dryRun(real, job);
     const plan = planPreset(request);
-    const judge: OnePass['judge'] = (encoded) => {
+    const validate: OnePass['validate'] = (encoded) => {
       stderrTail = encoded.stderrTail;
       return verified(plan, encoded, job);
     };
-    return await job.chunks.encode(real, { run: async () => judge(await encodeAll(plan, job)), judge });
+    return await job.chunks.encode(real, { run: async () => validate(await encodeAll(plan, job)), validate });
   } catch (error) {
     if (!(error instanceof MediaError)) throw error;
     throw presetFailure(error, stderrTail);

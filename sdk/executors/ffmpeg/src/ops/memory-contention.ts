@@ -56,18 +56,18 @@ interface KilledJob {
 }
 
 /**
- * Runs a program, and registers it with `crowd`, the executor's tracker of memory contention, if there is one.
+ * Runs a program, and registers it with the executor's tracker of memory contention, if there is one.
  * @throws MemoryContentionError, and the errors of `runProgram`
  */
 export function runUnderContention(
   {
-    crowd,
+    contention,
     competingJob,
-  }: { readonly crowd?: MemoryContention | undefined; readonly competingJob?: CompetingJob | undefined },
+  }: { readonly contention?: MemoryContention | undefined; readonly competingJob?: CompetingJob | undefined },
   run: OpRun,
   request: ProgramRequest,
 ): Promise<ProgramEnd> {
-  if (crowd === undefined) return runProgram(run, request);
+  if (contention === undefined) return runProgram(run, request);
   let program: RunningProgram | undefined;
   let othersBytes: number | undefined;
   return runProgram(run, {
@@ -75,7 +75,7 @@ export function runUnderContention(
     competitor: { ...competingJob, onMeasured: (own, others) => program?.onMeasured(own, others) },
     onStarted(tree) {
       request.onStarted?.(tree);
-      program = crowd.enter();
+      program = contention.enter();
     },
     onEnded({ durationMs }) {
       othersBytes = program?.end(durationMs);

@@ -23,7 +23,7 @@ export interface MediaOwnServices extends Pick<Services, 'canPin'> {
   /**
    * Tracks the programs that compete for memory. Undefined for a job that neither waits for memory nor is waited for.
    */
-  crowd?: MemoryContention | undefined;
+  contention?: MemoryContention | undefined;
   /** Set for a local job. */
   competingJob?: CompetingJob | undefined;
   /** The socket on which a chunked encode enqueues its parts. */

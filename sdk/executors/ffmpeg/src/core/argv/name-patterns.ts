@@ -7,14 +7,14 @@ import { foldedPath } from './path-rules.js';
 import type { Problem } from './verdict.js';
 
 /** A literal text, a run of characters of one kind, or alternatives. */
-export type NamePiece = string | { run: RegExp; least: 0 | 1; most?: 1 } | { ways: readonly (readonly NamePiece[])[] };
+export type NamePiece = string | { run: RegExp; min: 0 | 1; max?: 1 } | { ways: readonly (readonly NamePiece[])[] };
 
-const DIGITS: NamePiece = { run: /\d/, least: 1 };
+const DIGITS: NamePiece = { run: /\d/, min: 1 };
 /** A number as `%d` writes it. */
 export const NUMBER: NamePiece = { ways: [[DIGITS], ['-', DIGITS]] };
-const ANYTHING: NamePiece = { run: /[^/]/, least: 0 };
-const SOMETHING: NamePiece = { run: /[^/]/, least: 1 };
-const ONE_CHARACTER: NamePiece = { run: /[^/]/, least: 1, most: 1 };
+const ANYTHING: NamePiece = { run: /[^/]/, min: 0 };
+const SOMETHING: NamePiece = { run: /[^/]/, min: 1 };
+const ONE_CHARACTER: NamePiece = { run: /[^/]/, min: 1, max: 1 };
 
 /** Matches any one of these texts. */
 export function oneOf(...texts: readonly string[]): NamePiece {
@@ -52,7 +52,7 @@ function ends(name: string, starts: ReadonlySet<number>, pieces: readonly NamePi
       at = new Set([...at].filter((from) => name.startsWith(piece, from)).map((from) => from + piece.length));
     else if ('ways' in piece)
       at = new Set(piece.ways.flatMap((way) => [...ends(name, at, way)]).sort((one, other) => one - other));
-    else at = runEnds(name, at, piece.run, piece.least, piece.most ?? Number.POSITIVE_INFINITY);
+    else at = runEnds(name, at, piece.run, piece.min, piece.max ?? Number.POSITIVE_INFINITY);
   }
   return at;
 }

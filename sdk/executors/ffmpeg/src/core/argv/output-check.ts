@@ -165,7 +165,7 @@ function dashSegmentsProblem(file: GivenFile, paths: SessionPaths): Problem | un
 }
 
 function derivedFrom(stem: string): NamePattern {
-  return new NamePattern(foldedPath(stem), NUMBER, maybe('-', NUMBER), '.', { run: /[a-z0-9]/, least: 1 });
+  return new NamePattern(foldedPath(stem), NUMBER, maybe('-', NUMBER), '.', { run: /[a-z0-9]/, min: 1 });
 }
 
 function templateProblem(name: string, letters: string, paths: SessionPaths): Problem | undefined {
