@@ -97,7 +97,7 @@ export function presetCommand(name: string, files: readonly string[]): string[] 
   if (isFolder(input)) {
     throw new CommandError(
       ExitCode.usage,
-      `${input} is a folder; use: reelhost watch ${shellWord(input)} --once --out FOLDER --preset ${name}`,
+      `${input} is a folder; use: reelhost watch ${shellWord(input.replace(/^-/, './-'))} --once --out FOLDER --preset ${name}`,
     );
   }
   const extension = extname(argv.at(-1) ?? '');

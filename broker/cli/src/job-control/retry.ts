@@ -164,7 +164,7 @@ export async function retryAll(
 function renewOrder(client: BrokerClient, { id, task }: JobEntry): string | undefined {
   if (task !== LOCAL_RUN_TASK) return undefined;
   const order = readLocalOrder(requireStateDir(client), id);
-  if (order === null) return 'its ffmpeg command is no longer kept; run it again';
+  if (order === null) return 'its ffmpeg command is no longer kept, or belongs to another user; run it again';
   if (order.pipes !== undefined) return 'it used standard input or output; run the command again';
   renewLocalOrder(requireStateDir(client), id);
   return undefined;

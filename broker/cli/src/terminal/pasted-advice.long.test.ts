@@ -35,6 +35,12 @@ it.each([ODD, 'Vidéos/2024_a-b'])('the advice to watch the folder %s names that
   expect(advice.includes("'")).toBe(folder === ODD);
 });
 
+it('the advice to watch a folder that begins with a dash does not make it a flag', async () => {
+  user.write('-new/film.mov');
+  const advice = await adviceOf(/reelhost watch .*/, 'run', '--preset', 'web-1080p', '--', '-new');
+  expect((await wordsOf(advice)).slice(0, 2)).toEqual(['watch', './-new']);
+});
+
 it('the advice to protect a configuration repairs it', async () => {
   const file = join(user.dir, ODD, 'config.toml');
   user.write(`${ODD}/config.toml`, '[commands]\n');
