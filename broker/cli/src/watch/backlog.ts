@@ -1,4 +1,8 @@
-/** Tracks which files of a watched folder need a job, and records how their jobs have ended. */
+/**
+ * Tracks which files of a watched folder need a job, and records how their jobs have ended.
+ *
+ * A task that edits in place runs again on a file whose job has outlived the watch.
+ */
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { runningHost } from '../config/paths.js';

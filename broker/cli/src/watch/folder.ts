@@ -260,7 +260,8 @@ function writtenOnLinux(files: readonly WatchedFile[]): Set<string> {
         // The lowest two bits of the flags are the access mode: 0 is read-only, 1 write-only and 2 read-write.
         if (Number(/^flags:\s+\d*(\d)$/m.exec(info)?.[1]) % 4 === 0) continue;
         // Filter by inode first, because `stat` accesses the file's disk, which may hang. Linux before 5.14 shows no
-        // inode in fdinfo.
+        // inode in fdinfo. A program that writes to a hung share can still block this check if its file has the inode
+        // number of a due file.
         const inode = /^ino:\t(\d+)$/m.exec(info)?.[1];
         if (inode !== undefined && !inodes.has(inode) && !paths.has(name)) continue;
         const { dev, ino } = statSync(file, { bigint: true });

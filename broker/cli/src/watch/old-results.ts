@@ -6,6 +6,8 @@
  * The watch records the name as gone, backs up the results when another file has the name, and then clears the record.
  * The ffmpeg executor makes an encode's backups, because it knows which files it replaces. A task's backups are made
  * here, before its job.
+ *
+ * A queued task reads its file when it starts. If another file has taken the name by then, that run makes no backup.
  */
 import { dirname, join } from 'node:path';
 import { keptResultsText } from '@reelhost/daemon/internal';

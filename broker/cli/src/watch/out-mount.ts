@@ -2,6 +2,9 @@
  * Remembers the mount point of an output folder, so that a watch notices when that disk is unmounted. Results would
  * otherwise go to the underlying disk, and the next mount would hide them. The mount point is stored in a file, because
  * an unmounted one looks like any other empty folder.
+ *
+ * A container's bind mount of an empty mount point counts as mounted. A queued job still writes there if it belongs to
+ * a task, or if its output folder is the mount point itself.
  */
 import { opendirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

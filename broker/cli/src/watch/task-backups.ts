@@ -8,6 +8,8 @@
  *
  * Order of events: all copies are made and flushed → they get their backup names → the folder is flushed. A named
  * backup is never rolled back, because another watch may rely on it.
+ *
+ * On exFAT, a new file with the bytes and mtime of its last backup is left out, even in a folder that was built anew.
  */
 import type { BigIntStats } from 'node:fs';
 import * as fs from 'node:fs/promises';
