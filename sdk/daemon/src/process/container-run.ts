@@ -1,6 +1,10 @@
 /**
  * Stops the container of a user's `docker run` or `podman run`. The container belongs to the engine, so it survives
  * when its client is killed. The command gets a label, by which the same client later finds the container and stops it.
+ *
+ * The label changes if the machine is renamed or the state directory moves. A container that the engine is slow to
+ * create may stay until `docker rm`, and Podman may still list a killed one as "Up" or "Stopping". On macOS, a program
+ * that keeps printing can miss the SIGTERM that follows the death of its executor.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
