@@ -22,7 +22,10 @@ let rest = '';
 process.stdin.on('error', () => {}).on('data', (chunk) => {
   const lines = (rest + chunk).split('\\n');
   rest = lines.pop();
-  for (const [id, marker] of lines.map((line) => line.split(' '))) id > 1 ? groups.set(+id, marker) : groups.delete(-id);
+  for (const [id, marker] of lines.map((line) => line.split(' '))) {
+    id > 1 ? groups.set(+id, marker) : groups.delete(-id);
+    if (sweeper) sweeper.then((module) => module?.onGroupChange?.(Math.abs(id), marker)).catch(() => {});
+  }
 }).on('close', async () => {
   const sweep = (await sweeper)?.sweep;
   if (sweep) return sweep(groups, ...args);
@@ -40,7 +43,10 @@ export interface ProgramGuard {
   readonly alive: boolean;
 }
 
-/** @param sweeper URL and arguments of a module whose `sweep(markersByGroup, ...args)` does the killing instead */
+/**
+ * @param sweeper URL and arguments of a module whose `sweep(markersByGroup, ...args)` does the killing instead. Its
+ * optional `onGroupChange(leader, marker)` is called for each `watch`, and without a marker for each `release`.
+ */
 export function createProgramGuard(...sweeper: readonly string[]): ProgramGuard {
   const watched = new Map<number, string>();
   let child: ChildProcess | undefined;

@@ -1,6 +1,6 @@
 /** The containers of jobs and executors through timeouts, long saves, stops, crashes and a lost engine. */
 import { once } from 'node:events';
-import { readFileSync, symlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -35,6 +35,16 @@ async function clientOf(owner: ContainerOwner): Promise<number> {
   const isClient = (pid: number, parent: number): boolean =>
     parts.includes(parent) && readProcess(pid)?.name === 'docker';
   return [...processTable()].find(([pid, { parent }]) => isClient(pid, parent))[0];
+}
+
+function guardianOf(executor: number): number {
+  const isGuardian = (pid: number): boolean => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('guardian-main');
+  return [...processTable()].find(([pid, { parent }]) => parent === executor && isGuardian(pid))[0];
+}
+
+/** Writes 4,096 bytes to the standard output of the container's program. */
+async function printIn(owner: ContainerOwner, id: string): Promise<void> {
+  await owner.spawn('docker', 'exec', id, 'python3', '-c', "open('/proc/1/fd/1', 'w').write('x' * 4096)").ended;
 }
 
 describe.runIf(hasDocker).concurrent("a job's container", () => {
@@ -183,22 +193,41 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
       await owner.pids(),
       await owner.containers(),
     ];
-    const read = (pid: number, file: string): string => readFileSync(`/proc/${pid}/${file}`, 'utf8');
-    const written = (): number => Number(/wchar: (\d+)/.exec(read(client, 'io'))[1]);
-    const [guardian] = [...processTable()].find(
-      ([pid, { parent }]) => parent === executor && read(pid, 'cmdline').includes('guardian-main'),
-    );
+    const written = (): number => Number(/wchar: (\d+)/.exec(readFileSync(`/proc/${client}/io`, 'utf8'))[1]);
+    const guardian = guardianOf(executor);
+    await eventually(() => {
+      const open = readdirSync(`/proc/${guardian}/fd`).map((fd) => readlinkSync(`/proc/${guardian}/fd/${fd}`));
+      expect(open).toContain(readlinkSync(`/proc/${client}/fd/1`));
+    });
     // Suspending the guardian lets the output arrive before its SIGTERM.
     process.kill(guardian, 'SIGSTOP');
     onTestFinished(() => void (readProcess(guardian) && process.kill(guardian, 'SIGCONT')));
     await owner.killExecutor();
     await eventually(() => expect(readProcess(executor)).toBeNull());
     const before = written();
-    await owner.spawn('docker', 'exec', id, 'python3', '-c', "open('/proc/1/fd/1', 'w').write('x' * 4096)").ended;
+    await printIn(owner, id);
     await eventually(() => expect(readProcess(client) === null || written() >= before + 4_096).toBe(true));
     expect(readProcess(client)).not.toBeNull();
     process.kill(guardian, 'SIGCONT');
     await owner.sees('TERM');
+  });
+
+  // Docker cannot stop a container whose client is stuck in a write, so the next attempt would wait for good.
+  test('loses its client if it prints after the guardian has died with the executor', async ({ owner }) => {
+    await owner.up('');
+    await owner.ok('submit', '--', ...owner.command('job', ENDLESS));
+    await owner.sees('started');
+    const [client, { commands: executor }, [id]] = [
+      await clientOf(owner),
+      await owner.pids(),
+      await owner.containers(),
+    ];
+    const pids = [executor, guardianOf(executor)];
+    for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of pids) process.kill(pid, signal);
+    await eventually(async () => {
+      await printIn(owner, id);
+      expect(readProcess(client)).toBeNull();
+    });
   });
 
   test.for(['a cancel', 'its stop_signal'])(

@@ -30,46 +30,42 @@ type Reader = (chunk: Buffer) => void;
 /** While it returns true, no more is read, so the program blocks once its pipe is full. */
 type MustWait = (() => boolean) | undefined;
 
-interface PipeOptions {
-  readonly warn: (problem: string) => void;
-  readonly mustWait?: MustWait;
-  /** If this process dies, a FIFO fills up and does not break, so the program's next write does not end it. */
-  readonly neverBreaks?: boolean;
-}
-
 export class PipePool {
   /** FIFOs that no process has open. */
   readonly #free: number[] = [];
 
   /** One pipe for each reader. A single reader is for both streams. None where Node's two sockets have to do. */
-  async open(readers: readonly Reader[], options: PipeOptions): Promise<OutputPipe[]> {
-    const fifos = process.platform === 'linux' ? await this.#openFifos(readers, options) : [];
+  async open(readers: readonly Reader[], warn: (problem: string) => void, mustWait?: MustWait): Promise<OutputPipe[]> {
+    const fifos = process.platform === 'linux' ? await this.#openFifos(readers, warn, mustWait) : [];
     const [reader] = readers;
     if (fifos.length > 0 || reader === undefined || readers.length > 1) return fifos;
     try {
-      return [await sharedSocket(reader, options.mustWait)];
+      return [await sharedSocket(reader, mustWait)];
     } catch (error) {
-      options.warn(`standard output and error may be out of order: ${(error as Error).message}`);
+      warn(`standard output and error may be out of order: ${(error as Error).message}`);
       return [];
     }
   }
 
-  async #openFifos(readers: readonly Reader[], options: PipeOptions): Promise<OutputPipe[]> {
+  async #openFifos(
+    readers: readonly Reader[],
+    warn: (problem: string) => void,
+    mustWait: MustWait,
+  ): Promise<OutputPipe[]> {
     const pipes: OutputPipe[] = [];
     try {
       while (this.#free.length < readers.length) this.#free.push(...(await makeFifos(readers.length)));
-      for (const reader of readers) pipes.push(this.#connect(this.#free.pop() as number, reader, options));
+      for (const reader of readers) pipes.push(this.#connect(this.#free.pop() as number, reader, mustWait));
       return pipes;
     } catch (error) {
-      options.warn(`the program cannot open /dev/stdout or /dev/stderr by name: ${(error as Error).message}`);
+      warn(`the program cannot open /dev/stdout or /dev/stderr by name: ${(error as Error).message}`);
       await Promise.all(pipes.map((pipe) => pipe.close()));
       return [];
     }
   }
 
-  #connect(fifo: number, reader: Reader, { mustWait, neverBreaks }: PipeOptions): OutputPipe {
-    // A writer that is also a reader gets no SIGPIPE.
-    const [fd, descriptor] = openEnds(fifo, neverBreaks === true ? constants.O_RDWR : constants.O_WRONLY);
+  #connect(fifo: number, reader: Reader, mustWait: MustWait): OutputPipe {
+    const [fd, descriptor] = openEnds(fifo);
     const drain = readInto(new Socket({ fd, readable: true, writable: false }), reader, mustWait);
     return {
       descriptor,
@@ -132,12 +128,12 @@ async function makeFifos(count: number): Promise<number[]> {
 }
 
 /** Gives the FIFO up if that fails: a program may have changed its mode. */
-function openEnds(fifo: number, writeFlags: number): [read: number, write: number] {
+function openEnds(fifo: number): [read: number, write: number] {
   const opened = [fifo];
   try {
     const read = openSync(`/proc/self/fd/${fifo}`, constants.O_RDONLY | constants.O_NONBLOCK);
     opened.push(read);
-    return [read, openSync(`/proc/self/fd/${fifo}`, writeFlags)];
+    return [read, openSync(`/proc/self/fd/${fifo}`, constants.O_WRONLY)];
   } catch (error) {
     for (const descriptor of opened) closeSync(descriptor);
     throw error;

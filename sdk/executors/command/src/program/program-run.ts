@@ -100,12 +100,9 @@ async function runProcess(
   let leftoversSince: number | undefined;
   let signalled: number | undefined;
   const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
-  // Only the client can pass SIGTERM on to Docker's container. Podman's may die with its client, in the middle of a save.
-  const terminatesAtCrash = containerDetach !== undefined && basename(launch.program) === 'docker';
   // Only one pipe keeps the order in which the program wrote to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
-  const pipeOptions = { warn: job.log.warn, mustWait: job.mustWait, neverBreaks: terminatesAtCrash };
-  const [stdout, stderr] = await host.pipes.open(pipeReaders, pipeOptions);
+  const [stdout, stderr] = await host.pipes.open(pipeReaders, job.log.warn, job.mustWait);
   const request: ChildRequest = {
     onStdout: readers.onStdout,
     onStderr,
@@ -121,7 +118,8 @@ async function runProcess(
     // Podman's container and its monitor are in the tree. Killing them would defeat `-d`, `--stop-timeout` and `--rm`.
     // A task that stops must kill them, because Podman has no daemon, and a service manager would kill `podman stop`.
     sparesDaemonsUntil: containerDetach,
-    terminatesAtCrash,
+    // Only the client can pass SIGTERM on to Docker's container. Podman's may die with its client, in the middle of a save.
+    terminatesAtCrash: containerDetach !== undefined && basename(launch.program) === 'docker',
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
       return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;

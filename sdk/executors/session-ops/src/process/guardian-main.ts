@@ -1,10 +1,38 @@
-/** Runs in the guard process once the executor has ended, however that happened. */
+/** Runs in the guard process, which cleans up once the executor has ended, however that happened. */
+import { closeSync, constants, openSync, readlinkSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { kill, TERMINATE_PREFIX } from './marker.js';
 import { type ProcessTree, sweepTree } from './process-tree.js';
 
 /** The time that a container's client has to pass SIGTERM on. */
 const PASS_ON_MS = 500;
+
+/** The guard's read ends of the output FIFOs of each container's client. */
+const readersByGroup = new Map<number, number[]>();
+
+/**
+ * Keeps the output of a container's client open, or it would die of SIGPIPE before it has passed SIGTERM on. The FIFOs
+ * must still break if the guard is killed too, because Docker cannot stop a container whose client is stuck in a write.
+ */
+export function onGroupChange(leader: number, marker: string | undefined): void {
+  for (const reader of readersByGroup.get(leader) ?? []) closeSync(reader);
+  readersByGroup.delete(leader);
+  if (marker?.startsWith(TERMINATE_PREFIX))
+    readersByGroup.set(
+      leader,
+      [1, 2].flatMap((descriptor) => openReader(`/proc/${leader}/fd/${descriptor}`) ?? []),
+    );
+}
+
+/** Undefined if the process has ended, or if the stream is not one of the executor's FIFOs, which are unlinked. */
+function openReader(stream: string): number | undefined {
+  try {
+    if (!readlinkSync(stream).endsWith(' (deleted)')) return undefined;
+    return openSync(stream, constants.O_RDONLY | constants.O_NONBLOCK);
+  } catch {
+    return undefined;
+  }
+}
 
 /** Kills every tree that is still listed, and everything with the executor's marker. */
 export async function sweep(
