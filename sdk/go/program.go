@@ -47,8 +47,9 @@ type group struct {
 	job *Job
 	// marker is the value of REELHOST_OWNER for its programs.
 	marker string
-	// leader only holds the process group, so that a program is guarded before it starts. guard stays outside, where
-	// a program's `kill -KILL 0` cannot reach it. Both are nil in an image without a shell.
+	// Each group has two idle shells named reelhost-guard. leader only holds the process group, so that a program is
+	// guarded before it starts. guard stays outside, where a program's `kill -KILL 0` cannot reach it. Both are nil in
+	// an image without a shell.
 	leader, guard *exec.Cmd
 	ended         sync.Once
 

@@ -26,7 +26,8 @@ export function openTunnel(
     };
     const { protocol, hostname, port: proxyPort } = proxy;
     const at = { ...DIAL_OPTIONS, protocol, host: hostname.replace(/^\[|\]$/g, ''), port: proxyPort };
-    // Node would otherwise take the name from the Host header, and check the proxy's certificate against the server's name.
+    // The certificate of an https proxy must fit the name or address in the proxy's URL. Node would otherwise take the
+    // name from the Host header, and check that certificate against the server's name.
     const servername = isIP(at.host) === 0 ? at.host : '';
     const [start, own] = protocol === 'https:' ? [https.request, { ...tls, servername }] : [http.request, {}];
     const sent = start({ ...own, ...at, method: 'CONNECT', path, headers, agent: false, signal });

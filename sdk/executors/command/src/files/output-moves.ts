@@ -80,7 +80,10 @@ export class OutputMoves {
     return fate.action === 'merge' ? this.plan(name) : [{ name, action: fate.action, existing }];
   }
 
-  /** @returns false if the name is no longer free */
+  /**
+   * The check and the rename are two steps, so a file that another program writes between them is replaced unnoticed.
+   * @returns false if the name is no longer free
+   */
   async #tryMove({ name, action, existing }: Move): Promise<boolean> {
     if (action === 'keep') return true;
     const [from, to] = [this.places.from + name, this.places.to + name];

@@ -140,7 +140,8 @@ async function encodeWithRetries(
       return result;
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
-      // An upload that cannot read its file is no outage of the store.
+      // An upload that cannot read its file is no outage of the store. The engine client has already repeated it like
+      // one, which takes about eight minutes in all.
       if (error instanceof StoreFailed && isDiskError(error.cause)) throw error.cause;
       if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
       const hasWorked = hasReachedRunner(workplace) || (contact.outage !== undefined && contact.isKnown);
