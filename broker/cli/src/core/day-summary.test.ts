@@ -10,7 +10,7 @@ function job(id: string, from: number, to: number, more: Partial<DayJob> = {}): 
 }
 const summary = (...jobs: DayJob[]) => summarizeDay(jobs, { from: 0, to: DAY.to * MINUTE });
 
-it('counts time once in which several jobs run, and only the part within the day', () => {
+it('counts overlapping jobs once as busy time, and only within the day', () => {
   const { busyMs, hours } = summary(job('c', 1_430, 1_500), job('b', 60, 90), job('a', 30, 75));
   expect(busyMs).toBe((60 + 10) * MINUTE);
   expect(hours).toHaveLength(24);
@@ -32,7 +32,7 @@ it('names each reason once, the most frequent first, with the latest job', () =>
   ]);
 });
 
-it('tells how long each kind of job took', () => {
+it('reports how long each kind of job took', () => {
   const other = { what: 'video.compile' };
   const found = summary(job('e', 0, 1), job('d', 0, 9), job('c', 0, 2), job('b', 0, 30, other), job('a', 0, 4, other));
   expect(found.kinds).toEqual([

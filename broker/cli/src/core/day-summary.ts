@@ -1,23 +1,22 @@
-/** What a day on this host was like, from its jobs: how busy it was, what took long, what failed and why. */
+/** Summarises a day's jobs on this host: how busy the host was, which jobs took long, and which failed and why. */
 
-/** A piece of work; unix milliseconds. */
+/** A period of work, in Unix milliseconds. */
 export interface Worked {
   readonly from: number;
   readonly to: number;
 }
 
-/** A job of the day. */
 export interface DayJob {
   readonly id: string;
   readonly what: string;
   readonly state: string;
-  /** Why it failed. */
+  /** Why the job failed. */
   readonly reason: string | null;
-  /** When it ran. Empty if it never did; a gateway's job has one period for each op. */
+  /** When the job ran. Empty if it never did; a gateway's job has one period for each op. */
   readonly runs: readonly Worked[];
 }
 
-/** The answer. Times in milliseconds. */
+/** The statistics of one day. Durations are in milliseconds. */
 export interface DaySummary {
   /** How many jobs the report covers. */
   readonly jobs: number;
@@ -27,9 +26,9 @@ export interface DaySummary {
   readonly busyMs: number;
   /** The busy share of each hour, 0 to 1. */
   readonly hours: readonly number[];
-  /** The most frequent reason first. `latest` is the id of the last job that it ended. */
+  /** The failures by reason, the most frequent first. `latest` is the id of the newest job with that reason. */
   readonly failures: readonly { readonly reason: string; readonly count: number; readonly latest: string }[];
-  /** Only jobs that ran. The kind with the most time first. */
+  /** The run times of each kind of job, the largest total first. Jobs that never ran are left out. */
   readonly kinds: readonly {
     readonly what: string;
     readonly count: number;
@@ -43,7 +42,7 @@ export interface DaySummary {
 
 const HOUR_MS = 3_600_000;
 
-/** @param jobs the newest first @param day the whole day; a job counts with its part of it */
+/** Summarises the jobs, which must be ordered newest first. Only work within `day` counts as busy time. */
 export function summarizeDay(jobs: readonly DayJob[], day: Worked): DaySummary {
   const busy = union(jobs.flatMap(({ runs }) => runs.map((run) => clip(run, day))));
   const hours = Array.from({ length: Math.ceil((day.to - day.from) / HOUR_MS) }, (_, hour) => {
@@ -78,15 +77,15 @@ export function summarizeDay(jobs: readonly DayJob[], day: Worked): DaySummary {
   };
 }
 
-/** Gives each job the first lane that is free at its beginning. Beyond `most` lanes they share the last one. */
-export function assignLanes(jobs: readonly Worked[], most: number): number[] {
+/** Gives each job the first timeline row that is free when it begins. If all rows are taken, it shares the last. */
+export function assignLanes(jobs: readonly Worked[], maxLanes: number): number[] {
   const freeFrom: number[] = [];
   const order = jobs.map((_, at) => at).sort((a, b) => (jobs[a]?.from ?? 0) - (jobs[b]?.from ?? 0));
   const lanes: number[] = [];
   for (const at of order) {
     const { from, to } = jobs[at] as Worked;
     const free = freeFrom.findIndex((time) => time <= from);
-    const lane = Math.min(free < 0 ? freeFrom.length : free, most - 1);
+    const lane = Math.min(free < 0 ? freeFrom.length : free, maxLanes - 1);
     freeFrom[lane] = Math.max(to, freeFrom[lane] ?? 0);
     lanes[at] = lane;
   }
@@ -97,7 +96,7 @@ function clip({ from, to }: Worked, by: Worked): Worked {
   return { from: Math.max(from, by.from), to: Math.max(Math.min(to, by.to), Math.max(from, by.from)) };
 }
 
-/** The same time without overlaps. Gaps of up to `gapMs` are closed. */
+/** Merges the periods that overlap, or that are at most `gapMs` apart. */
 export function union(all: readonly Worked[], gapMs = 0): Worked[] {
   const merged: { from: number; to: number }[] = [];
   for (const { from, to } of [...all].sort((a, b) => a.from - b.from)) {

@@ -22,7 +22,7 @@ describe('hours of work', () => {
     expect(isWorkTime(hours(text), at(moment), 'UTC')).toBe(isOpen);
   });
 
-  it('follow the place of the computer, not the clock at its start', () => {
+  it('follow the current time zone of the computer', () => {
     const night = hours('22:00-06:00');
     const moment = at('2026-12-18T22:30:00Z');
     expect(isWorkTime(night, moment, 'Europe/Berlin')).toBe(true);

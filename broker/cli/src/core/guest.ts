@@ -1,18 +1,18 @@
-/** Decides whether a considerate guest may work on this computer now, and whether it keeps the computer awake. */
+/** Decides by the `[guest]` rules whether the host may work now, and whether it keeps the computer awake. */
 import type { GuestRules, GuestStatusFile } from '@reelhost/daemon/host-files';
 import { isWorkTime, nextWorkTime, parseWorkHours } from './work-hours.js';
 
-/** What is known of the computer and its person. */
+/** What is known about the computer and its user. */
 export interface GuestFacts {
   readonly wallMs: number;
   readonly timeZone: string;
-  /** Since somebody has used the computer; infinite when nobody can. Null: it cannot be asked. */
+  /** The time since the last user input. Infinite without a desktop or terminal, and null if it is unknown. */
   readonly idleMs: number | null;
   /** Null: unknown, or no battery. */
   readonly onBattery: boolean | null;
 }
 
-/** The rules without a `[guest]` table: a computer that works for nobody else. */
+/** The rules that apply without a `[guest]` table. They let the host work at any time. */
 export const NO_GUEST: GuestRules = {
   hours: [],
   away_min: 0,
@@ -43,7 +43,10 @@ export function whyClosed(rules: GuestRules, facts: GuestFacts): GuestStatusFile
   return { code: 'in_use', reason, until: null };
 }
 
-/** A computer stays awake for work that runs and for a gateway's lease, which a sleep would lose, but never on battery. */
+/**
+ * Whether to keep the computer awake. With `stay_awake` that is done for running work, and for a gateway's lease, which
+ * would be lost during sleep. It is never done on battery.
+ */
 export function keepsAwake(
   rules: GuestRules,
   { onBattery }: Pick<GuestFacts, 'onBattery'>,

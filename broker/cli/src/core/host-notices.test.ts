@@ -16,7 +16,7 @@ it('is idle once, 30 s after the queue was first seen empty', () => {
   expect([rule.dueIn(31_500), rule.looked(true, 90_000)]).toEqual([null, undefined]);
 });
 
-it('looks again soon if the broker does not answer, and counts the 30 s from its answer', () => {
+it('polls again soon if the broker does not answer, and counts the 30 s from its answer', () => {
   const rule = new IdleRule({ counts: { done: 1, failed: 0, cancelled: 0 }, firstIds: { done: 'a' } }, 0);
   expect([rule.looked(undefined, 500), rule.dueIn(500)]).toEqual([undefined, 2_000]);
   expect([rule.looked(true, 2_500), rule.dueIn(2_500)]).toEqual([undefined, 30_000]);
@@ -66,13 +66,13 @@ it.each(['c.c.c.!.c.c', 'cc..c.x.!', 'cc....cc....cc', 'x.x.x.x.c.c', 'c.cc.!...
   },
 );
 
-it('announces a failure for good at once, unless unhealthy is announced already', () => {
+it('announces a permanent failure at once, unless unhealthy is announced already', () => {
   const [fresh, announced] = [new HealthRule(), new HealthRule()];
   for (const now of [0, 60_000]) announced.looked(false, now);
   expect([fresh.failedForGood(), announced.failedForGood()]).toEqual([true, false]);
 });
 
-it('puts crashes first, and before them the part with which the host ends', () => {
+it('lists crashes first, starting with the component whose failure ends the host', () => {
   const troubles = [
     { code: 'disk_low', message: 'disk' },
     { code: 'part_restarting', message: 'executor a crashed' },

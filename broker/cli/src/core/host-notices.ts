@@ -1,48 +1,56 @@
-/** Decides when `[notify]` announces `idle` and `unhealthy`. Times are milliseconds of a clock that is never set. */
+/** Decides when `[notify]` announces `idle` and `unhealthy`. Times are milliseconds of a monotonic clock. */
 import { type Ends, type EndTally, NO_ENDS, type Notice, summaryOf, totalOf, withEnds } from './notices.js';
 
-/** How long the queue must be empty. It is also the time between two looks at the queue. */
+/** How long the queue must be empty before `idle` is announced. It is also the time between two polls. */
 export const IDLE_AFTER_MS = 30_000;
-/** The first look comes this long after the latest end, so a batch that ends job after job causes none. */
-export const FIRST_LOOK_MS = 500;
-/** The time until the next look if the queue could not be read, as just after a start. */
-const LOOK_AGAIN_MS = 2_000;
+/**
+ * The queue is first polled this long after the latest job's end, so jobs that end in quick succession cause no poll.
+ */
+export const FIRST_POLL_MS = 500;
+/** The time until the next poll if the queue could not be read, as just after a start. */
+const POLL_AGAIN_MS = 2_000;
 /** How long the host must be unhealthy for a notice, and then healthy for the next one. */
 export const HEALTH_LASTS_MS = 60_000;
 
-/** The troubles of a crashed component, in the order in which a notice has them. */
+/** The problem codes of a crashed component, in the order in which a notice lists them. */
 const CRASH_CODES = ['part_given_up', 'part_restarting'];
 
-/** A job leaves the queue only by ending. So the queue was empty between two empty looks if no end came between them. */
+/**
+ * Decides when `idle` is due. A job leaves the queue only by ending, so if two polls find the queue empty and no job
+ * ended between them, the queue was empty all that time.
+ */
 export class IdleRule {
   #emptySince: number | null = null;
-  #lookAt: number;
+  #pollAt: number;
 
   /** @param tally the ends since the last `idle` */
   constructor(
     public tally: EndTally,
     now: number,
   ) {
-    this.#lookAt = now + FIRST_LOOK_MS;
+    this.#pollAt = now + FIRST_POLL_MS;
   }
 
-  /** Call it also for ends that count for nothing, because their jobs were in the queue too. */
+  /** Records that jobs have ended. Call it also for ends that are not counted, because those jobs were queued too. */
   ended(ends: Ends, now: number): void {
     this.tally = withEnds(this.tally, ends);
     this.#emptySince = null;
-    this.#lookAt = now + FIRST_LOOK_MS;
+    this.#pollAt = now + FIRST_POLL_MS;
   }
 
-  /** Milliseconds until {@link looked} is due. Null: nothing has ended. */
+  /** Milliseconds until the next poll, whose result goes to {@link looked}. Null while no end is counted. */
   dueIn(now: number): number | null {
-    return totalOf(this.tally) === 0 ? null : Math.max(0, this.#lookAt - now);
+    return totalOf(this.tally) === 0 ? null : Math.max(0, this.#pollAt - now);
   }
 
-  /** @param isEmpty undefined if the queue could not be read, which does not count as empty */
+  /**
+   * Records the result of a poll, and returns the `idle` notice if it is due.
+   * @param isEmpty undefined if the queue could not be read, which does not count as empty
+   */
   looked(isEmpty: boolean | undefined, now: number): Notice | undefined {
     this.#emptySince = isEmpty ? (this.#emptySince ?? now) : null;
-    this.#lookAt = (this.#emptySince ?? now) + (isEmpty === undefined ? LOOK_AGAIN_MS : IDLE_AFTER_MS);
-    if (now < this.#lookAt || totalOf(this.tally) === 0) return undefined;
+    this.#pollAt = (this.#emptySince ?? now) + (isEmpty === undefined ? POLL_AGAIN_MS : IDLE_AFTER_MS);
+    if (now < this.#pollAt || totalOf(this.tally) === 0) return undefined;
     const { id, what } = summaryOf(this.tally);
     this.tally = NO_ENDS;
     return { id, state: 'idle', what };
@@ -50,17 +58,20 @@ export class IdleRule {
 }
 
 /**
- * Follows the verdicts of `reelhost health`. A component that keeps crashing is well for seconds in between, so the time
- * after crashes adds up until a healthy minute.
+ * Decides when `unhealthy` is due, from the results of `reelhost health`. A component that keeps crashing is healthy
+ * for seconds in between, so its downtimes are added up until the host has been healthy for a minute.
  */
 export class HealthRule {
   #isAnnounced = false;
   #run: { readonly isHealthy: boolean; readonly since: number } | undefined;
   #crashedMs = 0;
-  /** The time of the previous look, if it found a crash. */
+  /** The time of the previous check, if it found a crash. */
   #crashSeenAt: number | undefined;
 
-  /** @param hasCrash whether a crashed component is among the troubles @returns whether `unhealthy` is due */
+  /**
+   * Records the result of a health check, and returns whether `unhealthy` is due.
+   * @param hasCrash whether a crashed component is among the problems
+   */
   looked(isHealthy: boolean, now: number, hasCrash = false): boolean {
     this.#crashedMs += now - (this.#crashSeenAt ?? now);
     this.#crashSeenAt = hasCrash ? now : undefined;
@@ -73,7 +84,7 @@ export class HealthRule {
     return false;
   }
 
-  /** For a failure that needs no minute. @returns whether `unhealthy` is due */
+  /** Records a failure that counts at once. Returns true unless `unhealthy` has been announced already. */
   failedForGood(): boolean {
     const isDue = !this.#isAnnounced;
     this.#isAnnounced = true;
@@ -81,7 +92,10 @@ export class HealthRule {
   }
 }
 
-/** A notice is cut at its end, so crashes come first, and first of all that of `givenUp`, which ends the host. */
+/**
+ * Builds the `unhealthy` notice. A long notice is truncated, so crashes come first, led by that of the component
+ * `givenUp`, whose failure ends the host.
+ */
 export function unhealthyNotice(
   troubles: readonly { readonly code: string; readonly message: string }[],
   givenUp?: string,

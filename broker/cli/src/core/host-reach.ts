@@ -1,10 +1,10 @@
-/** What a command does next on its way to a host. The loops in client/ observe, and carry the answer out. */
+/** Decides a command's next action while it waits for a host. The loops in client/ poll, and carry out the action. */
 
 /** The host that this command has started. `not needed`: another command has started one first. */
 export type OwnHost = 'none' | 'running' | 'killed' | 'failed' | 'not needed';
 
 export interface BrokerAbsence {
-  /** What the command wants if no host runs: to start one, to wait for one, or only to know. */
+  /** What the command wants if no host runs: to start one, to wait for one, or only to learn that none runs. */
   readonly wants: 'start' | 'wait' | 'know';
   readonly isUpRunning: boolean;
   readonly ownHost: OwnHost;
@@ -21,7 +21,10 @@ export type BrokerAction =
   | 'broker away'
   | 'start failed';
 
-/** Nothing answers at the socket. A living `up` starts its next broker, so its host is never absent or started again. */
+/**
+ * Decides what to do when no broker answers at the socket. A running `up` restarts its broker, so such a host does not
+ * count as absent, and no second one is started.
+ */
 export function withoutBroker({ wants, isUpRunning, ownHost, isLate }: BrokerAbsence): BrokerAction {
   if (ownHost === 'killed') return 'start over';
   if (ownHost !== 'none') {
@@ -42,21 +45,25 @@ export interface FfmpegAbsence {
   readonly isOnDemand: boolean;
   readonly isWithinJob: boolean;
   readonly ownHost: OwnHost;
-  /** An executor that `up` does not list has had time to connect. */
+  /** An executor that `up` does not list has had enough time to connect. */
   readonly isPastGrace: boolean;
   readonly isLate: boolean;
 }
 
-/** `end host`: fail, but first end the host if it is idle. The fix may be in PATH or a variable, which only a new host sees. */
+/**
+ * `end host` means to fail, but first to stop the host if it is idle. The user may fix the fault through PATH or
+ * another variable, which only a new host would see.
+ */
 export type FfmpegAction = 'wait' | 'submit' | 'fail' | 'end host';
 
-/** The broker answers, but no executor runs ffmpeg. */
+/** Decides what to do when the broker answers, but no executor runs ffmpeg. */
 export function withoutFfmpeg(seen: FfmpegAbsence): FfmpegAction {
   const { executor, fault, isPastGrace } = seen;
-  // The executor will not come back. Unless the host ends soon, the job waits at the broker. It cannot end under a job.
+  // A stopping host does not restart the executor. Unless the host ends soon, submit the job, which then waits at the
+  // broker. A command within a job submits at once, because the host cannot end while that job runs.
   if (seen.isStopping) return isPastGrace || seen.isWithinJob ? 'submit' : 'wait';
   const isOverdue = executor === 'unlisted' ? isPastGrace : seen.isLate;
   if (fault === undefined && executor !== 'unusable' && seen.ownHost !== 'failed' && !isOverdue) return 'wait';
-  // After a later fault the host is left running: a new one might fall back to no sandbox.
+  // After a fault that arose later than the start, leave the host running: a new one might fall back to no sandbox.
   return (fault?.isAtStart ?? executor === 'unusable') && seen.isOnDemand ? 'end host' : 'fail';
 }

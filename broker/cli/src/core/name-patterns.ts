@@ -20,7 +20,10 @@ export function nameMatcher(patterns: readonly string[]): (name: string) => bool
   };
 }
 
-/** Composes accents, because macOS stores them apart. Each character is folded alone, so `?` still matches `ß`. */
+/**
+ * Splits a text into case-folded characters. Accents are composed, because macOS stores them apart. Each character is
+ * folded alone, so `?` still matches `ß`.
+ */
 function foldedCharacters(text: string): string[] {
   return Array.from(text.normalize('NFC'), (character) => character.toLowerCase().toUpperCase());
 }

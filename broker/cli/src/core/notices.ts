@@ -4,14 +4,14 @@
  */
 
 export const END_STATES = ['done', 'failed', 'cancelled'] as const;
-/** The words of `on`, and the values of `{state}`. */
+/** The values that `on` accepts, and that `{state}` can have. */
 export const NOTICE_STATES = [...END_STATES, 'idle', 'unhealthy'] as const;
 
 export type EndState = (typeof END_STATES)[number];
 export type NoticeState = (typeof NOTICE_STATES)[number];
 export type EndCounts = Readonly<Record<EndState, number>>;
 
-/** The values of the placeholders. */
+/** The values of the placeholders in the command of `[notify]`. */
 export interface Notice {
   readonly id: string;
   readonly state: NoticeState;
@@ -21,13 +21,13 @@ export interface Notice {
 /** The notice of one job's end, or a summary of several. */
 export interface EndNotice extends Notice {
   readonly state: EndState;
-  /** Tells this end from another one of a retried job. A summary has none. */
+  /** Distinguishes the several ends of a retried job. A summary has no key. */
   readonly key?: string;
-  /** UTC ms. A summary has none. */
+  /** When the job ended, in Unix milliseconds. A summary has no time. */
   readonly endedAt?: number;
 }
 
-/** The ends that the broker has reported at once. */
+/** The ends of jobs that the broker has reported in one message. */
 export interface Ends {
   readonly notices: readonly EndNotice[];
   /** Counts further ends, of which nothing else is known. */
@@ -37,11 +37,11 @@ export interface Ends {
 /** All that a summary needs to know of any number of ends. */
 export interface EndTally {
   readonly counts: EndCounts;
-  /** The first job in each state. */
+  /** The id of the first job that ended in each state. */
   readonly firstIds: Readonly<Partial<Record<EndState, string>>>;
 }
 
-/** Since when, in UTC ms, `on` has had each state without a break. A state that `on` lacks is absent. */
+/** For each state in `on`, since when it has been there without a break, in Unix milliseconds. */
 export type WantedSince = Readonly<Partial<Record<EndState, number>>>;
 
 export interface NoticeLimits {
@@ -49,35 +49,35 @@ export interface NoticeLimits {
   readonly intervalMs: number;
 }
 
-/** A summary has the first of these that any of its jobs has. */
+/** A summary's state is the first of these in which any of its jobs has ended. */
 const WORST_FIRST: readonly EndState[] = ['failed', 'cancelled', 'done'];
 const MAX_VALUE_CHARS = 120;
 
 export const NO_ENDS: EndTally = { counts: { done: 0, failed: 0, cancelled: 0 }, firstIds: {} };
 
 export class NoticeQueue {
-  /** The oldest ends. */
+  /** The oldest waiting ends, up to `burst`. `#tally` counts all waiting ends. */
   #listed: EndNotice[] = [];
   #tally = NO_ENDS;
-  /** When the bucket is full again. */
+  /** When the token bucket will be full again. */
   #fullAt = Number.NEGATIVE_INFINITY;
 
   constructor(private limits: NoticeLimits) {}
 
-  /** Other limits begin with a full bucket. */
+  /** Sets the rate limits. Changing them refills the token bucket. */
   setLimits(limits: NoticeLimits): void {
     if (limits.burst !== this.limits.burst || limits.intervalMs !== this.limits.intervalMs)
       this.#fullAt = Number.NEGATIVE_INFINITY;
     this.limits = limits;
   }
 
-  /** `unlisted` counts further ends, of which nothing else is known. */
+  /** Queues ends. `unlisted` counts further ends, of which nothing else is known. */
   add(notices: readonly EndNotice[], unlisted: EndCounts = NO_ENDS.counts): void {
     for (const notice of notices) if (this.#listed.length < this.limits.burst) this.#listed.push(notice);
     this.#tally = withEnds(this.#tally, { notices, unlisted });
   }
 
-  /** Forgets the waiting ends of all other states. */
+  /** Drops the waiting ends whose state is not among `states`. */
   keep(states: readonly NoticeState[]): void {
     const { counts, firstIds } = this.#tally;
     this.#listed = this.#listed.filter(({ state }) => states.includes(state));
@@ -87,13 +87,13 @@ export class NoticeQueue {
     };
   }
 
-  /** Milliseconds until {@link take} is due. Null: nothing waits. */
+  /** Milliseconds until {@link take} is due, or null if no end waits. */
   dueIn(now: number): number | null {
     const { burst, intervalMs } = this.limits;
     return totalOf(this.#tally) === 0 ? null : Math.max(0, this.#fullAt - (burst - 1) * intervalMs - now);
   }
 
-  /** The next notice, or a summary of all if the tokens do not suffice for each. */
+  /** Removes and returns the next notice, or a summary of all waiting ends if they cannot each get their own. */
   take(now: number): EndNotice | undefined {
     const { burst, intervalMs } = this.limits;
     const total = totalOf(this.#tally);
@@ -112,7 +112,7 @@ export class NoticeQueue {
     [this.#listed, this.#tally] = [[], NO_ENDS];
   }
 
-  /** Makes the next {@link take} return all that waits. */
+  /** Empties the token bucket, so that the next {@link take} covers all waiting ends. */
   exhaust(now: number): void {
     this.#fullAt = now + this.limits.burst * this.limits.intervalMs;
   }
@@ -145,7 +145,7 @@ export function summaryOf(tally: EndTally): EndNotice {
   return { id, state, what: `${total} ${total === 1 ? 'job' : 'jobs'}: ${parts.join(', ')}` };
 }
 
-/** Applies a new `on` at `now` (UTC ms). Without `before`, no end has been left out so far. */
+/** Updates the times for a new `on` at `now` (Unix ms). Without `before`, its states count as wanted from the start. */
 export function nextWanted(before: WantedSince | undefined, on: readonly NoticeState[], now: number): WantedSince {
   const states = END_STATES.filter((state) => on.includes(state));
   return Object.fromEntries(states.map((state) => [state, before === undefined ? 0 : (before[state] ?? now)]));
@@ -158,7 +158,7 @@ export function wantedEnds({ notices, unlisted }: Ends, wanted: WantedSince, now
     // A time in the future means that the clock was set back, which must not silence new ends.
     return since === undefined || (endedAt < since && since <= now);
   };
-  // Unlisted ends have no time, so they share the fate of the listed ones of their state.
+  // Unlisted ends have no time, so leave them out whenever a listed end of their state is left out.
   const leftOut = new Set(notices.filter(isLeftOut).map(({ state }) => state));
   return {
     notices: notices.filter((notice) => !isLeftOut(notice)),
@@ -166,14 +166,17 @@ export function wantedEnds({ notices, unlisted }: Ends, wanted: WantedSince, now
   };
 }
 
-/** Fills the placeholders in one pass. */
+/** Fills the placeholders of the command in one pass, so that no value is expanded again. */
 export function noticeArguments(words: readonly string[], notice: Notice): string[] {
   return words.map((word) =>
     word.replace(/(?<!\$)\{(id|state|what)\}/g, (_, name: 'id' | 'state' | 'what') => inert(notice[name])),
   );
 }
 
-/** Names come from others. The result is never empty, an option, `@file`, markup, or special in JSON or a shell. */
+/**
+ * Sanitises a placeholder's value, because other people may have chosen it. The result is never empty, an option,
+ * `@file`, markup, or special in JSON or a shell.
+ */
 function inert(text: string): string {
   const plain = [...text]
     .slice(0, MAX_VALUE_CHARS)
@@ -182,14 +185,14 @@ function inert(text: string): string {
   return plain.replace(/^[^\p{L}\p{N}]+/u, '') || 'job';
 }
 
-/** The title of an encode, without what a URL may have left in it: a query, or a stream key in place of a file name. */
+/** Removes from an encode's title the secrets that a URL may have left: a query, or a stream key as the file name. */
 export function encodeName(title: string): string {
   const [input = '', output = ''] = title.split(' → ').map((side) => side.split('?')[0]);
   const isFile = (name: string): boolean => /\.\w{2,4}$/.test(name) && !name.includes('@');
   return `${isFile(input) ? input : input.split(' ')[0]}${isFile(output) ? ` → ${output}` : ''}`;
 }
 
-/** The program and its script, as in `python3 train.py`. Any other argument may be a secret. */
+/** Names a command by its program and script, as in `python3 train.py`, because any other argument may be a secret. */
 export function commandName([program = '', first = '']: readonly string[]): string {
   const base = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
   const isScript = /^[\w./][\w./-]*\.(?:py|sh|[cm]?js|ts|rb|pl|R|jl|lua|php)$/.test(first);

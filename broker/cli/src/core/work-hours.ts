@@ -1,12 +1,12 @@
 /**
- * Hours of work, such as `Mon-Fri 18:00-08:00`, `Sat,Sun` or `22:00-06:00`, in the time of the computer's place. A range
- * that ends before it begins goes on after midnight, and belongs to the day on which it began.
+ * Parses and evaluates hours of work, such as `Mon-Fri 18:00-08:00`, `Sat,Sun` or `22:00-06:00`, in local time. A range
+ * that ends before it begins continues after midnight, and belongs to the day on which it began.
  *
- * Nothing is planned ahead: each question has the present moment and the present time zone. So a clock that jumps, a
- * journey and daylight saving need no case of their own.
+ * Nothing is scheduled ahead: each call receives the current time and time zone. So clock jumps, travel and daylight
+ * saving need no special handling in the callers.
  */
 
-/** A range within the week; minutes since Monday 00:00. It may go on into the next week. */
+/** A range within the week. `from` is in minutes since Monday 00:00, and the range may extend into the next week. */
 export interface WorkHours {
   readonly from: number;
   readonly minutes: number;
@@ -18,7 +18,7 @@ const WEEK = 7 * DAY;
 const MINUTE_MS = 60_000;
 const CLOCK = /^(\d{1,2}):(\d{2})-(\d{1,2}):(\d{2})$/;
 
-/** One entry for each day that the text names; null when it is no range. */
+/** Returns one range for each day that the text names, or null if the text is invalid. */
 export function parseWorkHours(text: string): WorkHours[] | null {
   const words = text.trim().toLowerCase().split(/\s+/);
   const clock = words.at(-1)?.includes(':') === true ? (words.pop() ?? '') : '00:00-24:00';
@@ -28,7 +28,7 @@ export function parseWorkHours(text: string): WorkHours[] | null {
   return days.map((day) => ({ from: day * DAY + from, minutes: to > from ? to - from : to + DAY - from }));
 }
 
-/** `mon-fri,sun`; a range may pass the end of the week. */
+/** Parses days such as `mon-fri,sun`. A range may wrap around the end of the week. */
 function daysIn(text: string): number[] | null {
   const days = new Set<number>();
   for (const part of text.split(',')) {
@@ -63,7 +63,7 @@ export function nextWorkTime(hours: readonly WorkHours[], wallMs: number, timeZo
   const [wait] = hours.map(({ from }) => wrap(from - now) || WEEK).sort((a, b) => a - b);
   if (wait === undefined) return null;
   const guess = Math.floor(wallMs / MINUTE_MS + wait) * MINUTE_MS;
-  // Between now and then the clock may change for the summer or the winter.
+  // Correct the guess if daylight saving time begins or ends before then.
   const late = wrap(minuteOfWeek(guess, timeZone) - now - wait);
   return guess - (late > WEEK / 2 ? late - WEEK : late) * MINUTE_MS;
 }

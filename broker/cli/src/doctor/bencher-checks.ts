@@ -6,8 +6,8 @@ import { planParts } from '../up/plan/plan.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 
 /**
- * Server, key and container engine of a Bencher runner; empty without one. The settings come from `[bencher]`, else
- * from the running host, else from the variables of `bencher up`.
+ * Checks the server, key and container engine of a Bencher runner, if there is one. The settings come from `[bencher]`,
+ * else from the running host, else from the variables of `bencher up`.
  */
 export async function checkBencher(given: UpConfig, { up }: HostStatus): Promise<CheckResult[]> {
   const table = given.bencher ?? (up?.alive === true ? up.bencher : undefined);
@@ -27,9 +27,9 @@ export async function checkBencher(given: UpConfig, { up }: HostStatus): Promise
       ? skip('runner_key', 'only the running host has the key and the runner name')
       : undefined;
   return [
-    // The codes of the network checks belong to the gateway, which may be checked too.
+    // Report these as `bencher`, because the codes of the network checks are also used for the gateway.
     ...server.map((result) => (result.code === 'runner_key' ? (unchecked ?? result) : { ...result, code: 'bencher' })),
-    // The check of the configuration reports wrong arguments.
+    // Ignore errors here, because the `config` check reports wrong arguments.
     ...(executor === undefined
       ? []
       : await checkHost(executor.env, executor.args.slice(executor.args.indexOf('benchmark') + 1)).catch(() => [])),

@@ -1,7 +1,8 @@
 /**
- * `reelhost doctor`: shows whether this computer is ready, and what repairs it. Ends with exit code 10 when a check
- * failed. It sends only a Bencher runner's key and a sender's tokens. Changes nothing, but starts short-lived
- * containers for a configured Remotion executor or Bencher runner.
+ * Implements `reelhost doctor`, which shows whether this computer is ready and how to repair it. It exits with code 10
+ * if a check has failed. To test them, it sends a Bencher runner's key, a sender's tokens and the model server's key to
+ * their servers. It changes nothing, but starts short-lived containers for a configured Remotion executor or Bencher
+ * runner.
  */
 
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
@@ -39,20 +40,20 @@ import { checkTimeZones } from './zone-checks.js';
 export async function doctor(
   options: PathOptions & { json?: boolean; strict?: boolean; color: boolean | undefined },
 ): Promise<number> {
-  const places = hostPaths(options);
-  const [configResult, config] = await checkConfiguration(options, places.config);
-  const actual = config === undefined ? places : { ...places, stateDir: config.stateDir, socket: config.socket };
+  const paths = hostPaths(options);
+  const [configResult, config] = await checkConfiguration(options, paths.config);
+  const actual = config === undefined ? paths : { ...paths, stateDir: config.stateDir, socket: config.socket };
   await retryFfmpeg(runningHost({ ...options, stateDir: actual.stateDir }));
   const host = await readHostStatus({ ...options, stateDir: actual.stateDir });
-  const bencher = await checkBencher(config ?? checkConfig('', places), host);
+  const bencher = await checkBencher(config ?? checkConfig('', paths), host);
   const ffmpeg = executorOf(config, 'ffmpeg');
-  // The host that `run` starts has the GPU on.
+  // Without a configured ffmpeg executor, check with the GPU enabled, as on the host that `run` starts.
   const ffmpegArgs = ffmpeg?.args ?? ['--gpu', 'local'];
   const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'), ffmpegArgs);
   const wsl = readWslFacts(actual.stateDir);
   const offers = checkOffers(config, host);
   const otherWork = bencher.length > 0 ? 'benchmarks' : offers.length > 0 && 'offered tasks';
-  const service = checkService(places.mode);
+  const service = checkService(paths.mode);
   const results = [
     checkPlatform(),
     ...(wsl === undefined ? [] : checkWsl(wsl, config?.guest)),
@@ -70,7 +71,7 @@ export async function doctor(
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),
     ...offers,
     ...(await checkTaskSandboxes(config)),
-    ...(await checkSenders(config, places.config)),
+    ...(await checkSenders(config, paths.config)),
     ...(await checkModel(config, host.bridge)),
     ...bencher,
     ...service.results,
@@ -102,7 +103,7 @@ export async function doctor(
   return bad.length === 0 ? ExitCode.done : ExitCode.doctorFailed;
 }
 
-/** The owner may just have fixed what the executor last reported. */
+/** Makes the ffmpeg executor recheck its fault, because the owner may just have fixed it. */
 async function retryFfmpeg({ socket, stateDir }: HostPaths): Promise<void> {
   await askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
     const [fault] = await readFfmpegFaults(client);
@@ -133,16 +134,19 @@ function withOptionalFfmpeg(result: CheckResult, work: string): CheckResult {
   return skip('ffmpeg', `not needed for ${work}; ${result.message}`);
 }
 
-/** Judges the running host, or else one that would start from here. The service's own warning has the same remedy. */
+/**
+ * Reports if a logout would end the running host, or else one that is started from here. It reports nothing if the
+ * service check has already warned of that, because the remedy is the same.
+ */
 async function checkLogout({ up }: HostStatus, service: ServiceChecks): Promise<CheckResult[]> {
   const end = service.warnsOfLogout ? undefined : await logoutEnd(up?.alive === true ? up.pid : process.pid);
   if (end === undefined) return [];
   const message = up?.alive === true ? end.message : 'a host that you start from here ends when you log out';
-  // A desktop's owner may want just that, so it must not fail `--strict`.
+  // The owner of a desktop may want the host to end at logout, so this must not fail `--strict`.
   return [{ ...skip('logout', message), fix: end.fix }];
 }
 
-/** The troubles of the running host: a revoked device, for instance. */
+/** Reports the problems of the running host, such as a revoked device. */
 function checkHost({ state, troubles, broker, up }: HostStatus): CheckResult[] {
   if (state === 'not_running') return [skip('host', 'not running')];
   const outdated = versionWarnings(broker.stats?.version, up).map(({ message, fix }) => warn('version', message, fix));
@@ -172,7 +176,7 @@ function nextStep(
   return 'encode a video: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost join https://…';
 }
 
-/** What `up` gives one of our own executors; undefined if it is not configured. */
+/** Returns the variables and arguments that `up` gives a built-in executor, or undefined if it is not configured. */
 function executorOf(config: UpConfig | undefined, name: string): Pick<PartPlan, 'env' | 'args'> | undefined {
   const block = config?.executor.find((each) => each.name === name && each.command === undefined);
   if (config === undefined || block === undefined) return undefined;
@@ -181,7 +185,7 @@ function executorOf(config: UpConfig | undefined, name: string): Pick<PartPlan, 
   return part && { env: part.env, args: ownArgs(block, config) };
 }
 
-/** A missing file is fine, unless `--config` names it. */
+/** Reads and checks the configuration. A missing file is fine, unless `--config` names it. */
 async function checkConfiguration(options: PathOptions, file: string): Promise<[CheckResult, UpConfig | undefined]> {
   try {
     const config = await readConfig(hostPaths(options));

@@ -1,4 +1,4 @@
-/** Checks of this computer: platform, places, disk, identity. They change nothing. */
+/** Checks this computer's platform, paths, disk, limits and device key, without changing anything. */
 
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { diskSpace, SourceCacheFolder } from '@reelhost/daemon/internal';
@@ -18,19 +18,19 @@ const LOW_DISK_BYTES = 5 * 1024 ** 3;
 /** The default of the broker's limit `host_reserve_bytes`: below it a running broker takes no new work. */
 const NO_DISK_BYTES = 256 * 1024 ** 2;
 
-/** The broker has 512 connections by default, besides its files and those of an executor. */
+/** The minimum limit on open files. The broker allows 512 connections by default, and needs files besides. */
 const NEEDED_FILES = 1_024;
-/** An encoder starts a thread or two for each core. */
+/** The minimum limit on processes. It counts threads, and an encoder starts one or two for each core. */
 const NEEDED_PROCESSES = 512;
 
-/** Windows is not supported, and macOS was only simulated. */
+/** Checks the operating system. Windows is not supported, and macOS is tested only in simulation. */
 export function checkPlatform(): CheckResult {
   const found = `${process.platform} ${process.arch}, node ${process.versions.node}`;
   if (process.platform === 'win32')
     return fail('platform', `${found} is not supported`, 'use Linux, or WSL 2, which is untested');
   if (process.platform === 'darwin') {
-    const cure = 'see "macOS" in docs/guides/run-a-host.md';
-    return warn('platform', `${found}: reelhost is untested on a real Mac`, cure);
+    const hint = 'see "macOS" in docs/guides/run-a-host.md';
+    return warn('platform', `${found}: reelhost is untested on a real Mac`, hint);
   }
   return pass('platform', found);
 }
@@ -47,7 +47,7 @@ export async function checkBroker({ stateDir, socket }: HostPaths): Promise<Chec
     { code: 'socket', causes: /./, pass: () => pass('socket', socket) },
   ];
   if (refusal?.code === UNANSWERED) return checks.map(({ code }) => skip(code, `the broker was ${refusal.reason}`));
-  // A program that cannot even be loaded has no code.
+  // A program that cannot even be loaded reports no error code, and fails the first check.
   const first = refusal === null ? checks.length : checks.findIndex(({ causes }) => causes.test(refusal.code));
   const failed = Math.max(0, first);
   return Promise.all(
@@ -65,24 +65,24 @@ async function checkDisk(stateDir: string): Promise<CheckResult> {
   const cachedBytes = new SourceCacheFolder(stateDir).bytesOnStateDisk();
   const cached = cachedBytes === 0 ? '' : `, and ${formatBytes(cachedBytes)} in the source cache`;
   const found = `${stateDir}, ${formatBytes(freeBytes)} free${cached}`;
-  const roomBytes = freeBytes + cachedBytes;
-  const cure = 'free some space: a job needs room for its media';
-  if (roomBytes < NO_DISK_BYTES) return fail('state_dir', found, cure);
-  return roomBytes < LOW_DISK_BYTES ? warn('state_dir', found, cure) : pass('state_dir', found);
+  const usableBytes = freeBytes + cachedBytes;
+  const hint = 'free some space: a job needs room for its media';
+  if (usableBytes < NO_DISK_BYTES) return fail('state_dir', found, hint);
+  return usableBytes < LOW_DISK_BYTES ? warn('state_dir', found, hint) : pass('state_dir', found);
 }
 
-/** Node raises its soft limits itself, and what it starts inherits them. */
+/** Checks the limits on open files and processes. Node raises its soft limits itself, and its children inherit them. */
 export function checkLimits(): CheckResult {
   const { userLimits } = process.report.getReport() as { userLimits?: Fields };
   const limitOf = (name: string): unknown => fieldsOf(fieldsOf(userLimits)[name])['soft'] ?? 'unlimited';
   const [files, processes] = [limitOf('open_files'), limitOf('max_user_processes')];
   const found = `${files} open files, ${processes} processes`;
   const isLow = Number(files) < NEEDED_FILES || Number(processes) < NEEDED_PROCESSES;
-  const cure = `allow at least ${NEEDED_FILES} open files and ${NEEDED_PROCESSES} processes: /etc/security/limits.conf`;
-  return isLow ? warn('limits', found, cure) : pass('limits', found);
+  const hint = `allow at least ${NEEDED_FILES} open files and ${NEEDED_PROCESSES} processes: /etc/security/limits.conf`;
+  return isLow ? warn('limits', found, hint) : pass('limits', found);
 }
 
-/** Shows the device as the gateway must know it. The bridge decides whether the key file is usable: see `config`. */
+/** Shows the device's id and public key. The `config` check covers whether the bridge can use the key file. */
 export async function checkDevice(bridge: UpConfig['bridge']): Promise<CheckResult> {
   if (bridge?.device_key === undefined) return skip('device_key', 'the configuration names no device key');
   try {

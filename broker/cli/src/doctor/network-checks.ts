@@ -1,5 +1,5 @@
 /**
- * Checks the way to a remote server step by step: name, connection, certificate, then the checks of its protocol. The
+ * Checks the route to a remote server step by step: DNS, the connection, the certificate, and then its protocol. The
  * first failure names the cause.
  */
 import { lookup } from 'node:dns/promises';
@@ -18,7 +18,7 @@ export function flagsOfPart(config: UpConfig | undefined, name: string): readonl
   return args.slice(args.indexOf('bridge') + 1);
 }
 
-/** Runs the steps. @param gateway undefined when the configuration names none */
+/** Checks the route to a gateway, and its protocol. `gateway` is undefined if the configuration names none. */
 export async function checkGateway(
   gateway: string | undefined,
   caFile: string | undefined,

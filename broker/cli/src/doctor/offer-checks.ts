@@ -5,7 +5,10 @@ import type { HostStatus } from '../status/host-status.js';
 import { describeOffer, offerWarnings } from '../status/offers.js';
 import { offersOf } from '../up/plan/executor-plan.js';
 
-/** Lists what the file offers, and what the running host still does. Only the latter knows its executors and gateway. */
+/**
+ * Lists the tasks that the configuration offers, and those that only the running host still offers. Problems come from
+ * the running host, because only it knows its executors and its gateway.
+ */
 export function checkOffers(config: UpConfig | undefined, host: HostStatus): CheckResult[] {
   const configured = config === undefined ? [] : offersOf(config);
   const stale = host.offers.filter(
@@ -28,7 +31,7 @@ export function checkOffers(config: UpConfig | undefined, host: HostStatus): Che
   ];
 }
 
-/** An owner who has written `max_gib = 0` knows it. A pool worker's default is easy to miss. */
+/** Warns if a pool worker's tasks have inputs while its cache is off by default. An explicit `max_gib = 0` is fine. */
 function checkCache(config: UpConfig): CheckResult[] {
   const tasks = offersOf(config).flatMap(({ task, inputs = [] }) => (inputs.length > 0 ? [task] : []));
   if (tasks.length === 0 || config.bridge?.pool_credential_file === undefined || config.cache?.max_gib !== undefined)

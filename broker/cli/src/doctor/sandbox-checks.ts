@@ -1,10 +1,10 @@
-/** Tries the sandbox of each task that has one, and suggests one where strangers may choose a task's input. */
+/** Tests the sandbox of each task that has one, and suggests one where other people may choose a task's input. */
 import { type CheckResult, skip } from '@reelhost/daemon/host-check';
 import type { UpConfig } from '../config/config.js';
 import type { TaskConfig } from '../config/work-tables.js';
 import { planExecutors } from '../up/plan/executor-plan.js';
 
-/** The words before the flags of a task's executor: the command's file, `executor` and `command`. */
+/** The number of arguments before the flags of a task's executor: the command's file, `executor` and `command`. */
 const LEADING_WORDS = 3;
 
 export async function checkTaskSandboxes(config: UpConfig | undefined): Promise<CheckResult[]> {
@@ -23,7 +23,7 @@ async function trySandbox({ name }: TaskConfig, config: UpConfig): Promise<Check
   return plan && checkSandbox(plan.args.slice(LEADING_WORDS), plan.env, plan.workingDir);
 }
 
-/** It is no warning, because `doctor --strict` must accept a configuration that does not have the key. */
+/** Suggests a sandbox. This is no warning, because `doctor --strict` must accept a task without the `sandbox` key. */
 function suggestSandbox({ name, sandbox, offer, gateway }: TaskConfig, { watch }: UpConfig): CheckResult | undefined {
   const isWatched = watch.some(({ task }) => task === name);
   if (sandbox === false || gateway !== undefined || !(offer === true || isWatched)) return undefined;

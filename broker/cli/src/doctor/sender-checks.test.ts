@@ -33,10 +33,13 @@ test.each([
   ['has no database', 503, 'skip'],
   ['lies behind a proxy that answers by itself', 502, 'skip'],
   ['refuses the token', 401, 'fail'],
-])('a gateway that %s fails a sender, but the internal token only by a refusal', async (_what, status, state) => {
-  const port = status === undefined ? refusing : await answering(status);
-  expect([await stateOf('internal', port), await stateOf(SENDER_TOKEN, port)]).toEqual([state, 'fail']);
-});
+])(
+  'a gateway that %s fails a sender token, and the internal token only if it refuses it',
+  async (_what, status, state) => {
+    const port = status === undefined ? refusing : await answering(status);
+    expect([await stateOf('internal', port), await stateOf(SENDER_TOKEN, port)]).toEqual([state, 'fail']);
+  },
+);
 
 test('a token file that only the service can read is no failure', async () => {
   expect(await stateOf(undefined, refusing)).toBe('skip');

@@ -2,8 +2,8 @@
  * Tries each gateway that this host sends work to, with the address, the CA and the token that a job would use. It only
  * reads, and it sends a token only where a job would send it.
  *
- * Unless the token is known to be a sender's, only the gateway's refusal fails the check. Scripts rely on a `doctor` that
- * passes with the internal token while the gateway is away, or while only the service can read the token.
+ * Unless the token is known to be a sender's, only the gateway's refusal fails the check. Scripts rely on `doctor`
+ * passing with the internal token while the gateway is unavailable, or while only the service can read the token.
  */
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
@@ -15,7 +15,9 @@ import { HOW_TO_JOIN, joinedGateways, storedCredential } from '../config/sender-
 
 const CODE = 'sender';
 const ANSWER_WITHIN_MS = 8_000;
-/** Every gateway has the route of a job, and says that this one does not exist only to a valid token. */
+/**
+ * The path of a job that does not exist. Every gateway has this route, and says `job_not_found` only to a valid token.
+ */
 const NO_JOB = '/jobs/00000000-0000-0000-0000-000000000000';
 const REJOIN = `if this host is a sender, ${HOW_TO_JOIN}`;
 const Identity = z.object({ name: z.string(), orgId: z.string() });
@@ -28,7 +30,7 @@ interface Access {
   readonly org?: string | undefined;
 }
 
-/** One result for each different use of a gateway. @param file the path of the configuration */
+/** Checks each distinct combination of gateway, token, CA and organisation. `file` is the configuration's path. */
 export function checkSenders(config: UpConfig | undefined, file: string): Promise<CheckResult[]> {
   const configured = [...(config?.task ?? []), ...(config?.watch ?? [])].flatMap(
     ({ gateway, token_file: tokenFile, ca_file: caFile, org }): Access[] =>

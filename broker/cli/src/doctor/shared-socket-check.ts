@@ -4,7 +4,7 @@ import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
 import { peerLookupProblem } from '@reelhost/daemon/internal';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 
-/** Nothing for a private socket. @param brokerArgs those of the configuration, for a host that does not run */
+/** Returns no result for a private socket. The configured `brokerArgs` show whether a stopped host would share it. */
 export async function checkSharedSocket(socket: string, brokerArgs: readonly string[] = []): Promise<CheckResult[]> {
   const isSharedNow = existsSync(socket) && ((statSync(socket, { throwIfNoEntry: false })?.mode ?? 0) & 0o022) !== 0;
   if (!isSharedNow && !/--socket-mode[ =]0660/.test(brokerArgs.join(' '))) return [];

@@ -14,14 +14,14 @@ export function checkWork(config: UpConfig | undefined, host: HostStatus): Check
   return [...checkWatchedFolders(config), ...unlessInJob([...checkWatchEncoder(config, host), ...scripts])];
 }
 
-/** A watch waits for a folder that is not there. It may be on a disk that comes later, or mistyped. */
+/** Warns of watched folders that do not exist. A watch would wait for such a folder, although it may be mistyped. */
 function checkWatchedFolders({ watch }: UpConfig): CheckResult[] {
   const folders = watch.map(({ folder }) => folder).filter((folder) => !existsSync(folder));
   return folders.map((folder) => warn('watch', `${folder} does not exist`, 'create it, or mount its disk'));
 }
 
 function checkWatchEncoder({ watch, executor }: UpConfig, { broker, up }: HostStatus): CheckResult[] {
-  // A host on demand always brings an ffmpeg executor, which ends when the permanent host for the watch takes over.
+  // The ffmpeg executor of an on-demand host does not count, because it ends when the permanent host takes over.
   const isTemporary = (name: string | null): boolean => up?.config === LOCAL_HOST && name === 'ffmpeg';
   const isConnected = broker.executors.some(({ name, tasks }) => LOCAL_RUN_TASK in tasks && !isTemporary(name));
   if (isConnected || executor.some(({ name }) => name === 'ffmpeg')) return [];

@@ -1,4 +1,4 @@
-/** What a host needs under WSL 2. The checks follow Microsoft's documentation and have never run on Windows. */
+/** Checks what a host needs under WSL 2. The checks follow Microsoft's documentation and have never run on Windows. */
 import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { release } from 'node:os';
 import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
@@ -6,11 +6,11 @@ import type { GuestRules } from '@reelhost/daemon/host-files';
 import { isWsl } from '@reelhost/daemon/internal';
 import { nearestFolder } from '@reelhost/daemon/private-folder';
 
-/** What the checks decide from. */
+/** The facts about the system on which the checks are based. */
 export interface WslFacts {
-  /** As `uname -r` prints it. */
+  /** The kernel's release, as `uname -r` prints it. */
   readonly kernel: string;
-  /** A service does not get this name. */
+  /** The name of the WSL distribution. It comes from a variable that services do not get. */
   readonly distribution: string | undefined;
   readonly hasSystemd: boolean;
   readonly hasKeepAlive: boolean;
@@ -22,7 +22,7 @@ export interface WslFacts {
 /** Windows drives are mounted as 9P, as virtiofs (FUSE), or under WSL 1 as DrvFs. */
 const WINDOWS_FS_TYPES = [0x01021997, 0x65735546, 0x53464846];
 
-/** Undefined outside WSL. */
+/** Reads the facts, or returns undefined outside WSL. */
 export function readWslFacts(stateDir: string): WslFacts | undefined {
   if (!isWsl()) return undefined;
   return {
@@ -43,7 +43,7 @@ function isKeepAlive(pid: string): boolean {
   }
 }
 
-/** @param guest the configured rules, if any */
+/** Checks the WSL setup, and whether the configured `[guest]` rules, if any, can work there. */
 export function checkWsl(facts: WslFacts, guest: GuestRules | undefined): CheckResult[] {
   const { kernel, distribution = 'DISTRIBUTION', hasSystemd, hasKeepAlive, stateDir, stateFsType } = facts;
   if (kernel.endsWith('-Microsoft')) {

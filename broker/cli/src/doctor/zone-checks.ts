@@ -6,7 +6,10 @@ import type { PathOptions } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
 import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 
-/** @param running the host whose schedules count. Without one they are not read, as that could migrate the journal. */
+/**
+ * Checks the rules of the host's time zone, and of its schedules' zones.
+ * @param running the running host. Without one the schedules are not read, because that could migrate the journal.
+ */
 export async function checkTimeZones(running: PathOptions | undefined): Promise<CheckResult> {
   // A broker that does not answer is reported by another check.
   const schedules =

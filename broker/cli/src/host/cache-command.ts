@@ -1,4 +1,4 @@
-/** `reelhost cache clear`: empties the source cache. It needs no running host, and disturbs no running job. */
+/** Implements `reelhost cache clear`, which empties the source cache. It needs no host, and disturbs no running job. */
 import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -15,7 +15,7 @@ export function clearCache(options: PathOptions & { json?: boolean }): number {
   return ExitCode.done;
 }
 
-/** @returns what was there @throws CommandError if something stays */
+/** Empties the cache, and returns how much it held. @throws CommandError if something cannot be removed */
 export function emptySourceCache(stateDir: string): { folder: string; objects: number; bytes: number } {
   const cache = new SourceCacheFolder(stateDir);
   try {

@@ -1,4 +1,4 @@
-/** `reelhost device init` and `show`: the key of this computer, whose public half the gateway must know. */
+/** Implements `reelhost device init` and `show`, which create and show the key that identifies this computer. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readConfig } from '../config/config.js';
@@ -7,12 +7,12 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { createDeviceKey, readDeviceKey } from './device-key.js';
 
-/** The key that belongs to a configuration file, unless it names another one. */
+/** Returns the default path of the device key, which is beside the configuration file. */
 export function defaultKeyFile(config: string): string {
   return join(dirname(config), 'device.pem');
 }
 
-/** Prints the public key on stdout, so that it can be piped; remarks go to stderr. */
+/** Creates the key. Only the public key goes to stdout, so that it can be piped; notices go to stderr. */
 export async function deviceInit(options: { out?: string; json?: boolean }): Promise<number> {
   const key = await createDeviceKey(options.out ?? defaultKeyFile(hostPaths().config));
   if (options.json === true) {
@@ -26,10 +26,10 @@ export async function deviceInit(options: { out?: string; json?: boolean }): Pro
 
 /** Shows what the gateway must know of this device, to register it again or to compare. */
 export async function deviceShow(options: { config?: string; json?: boolean }): Promise<number> {
-  const places = hostPaths(options);
-  const isConfigured = options.config !== undefined || existsSync(places.config);
-  const bridge = isConfigured ? (await readConfig(places)).bridge : undefined;
-  const file = bridge?.device_key ?? defaultKeyFile(places.config);
+  const paths = hostPaths(options);
+  const isConfigured = options.config !== undefined || existsSync(paths.config);
+  const bridge = isConfigured ? (await readConfig(paths)).bridge : undefined;
+  const file = bridge?.device_key ?? defaultKeyFile(paths.config);
   if (!existsSync(file)) {
     throw new CommandError(
       ExitCode.notPaired,

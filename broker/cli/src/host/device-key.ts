@@ -10,7 +10,7 @@ import { writeWhole } from '@reelhost/daemon/whole-file';
 import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** The public half, in the two forms gateways take. */
+/** The public key, in the two forms that gateways accept. */
 export interface DevicePublicKey {
   /** Absolute path of the private key's file. */
   readonly file: string;
@@ -22,8 +22,8 @@ export interface DevicePublicKey {
 
 /**
  * Creates the key.
- * @param out where; `~/` is understood, missing folders are made (0700)
- * @throws CommandError usage when the file exists, unexpected when it cannot be written
+ * @param out the file's path; `~/` is expanded, and missing folders are created with mode 0700
+ * @throws CommandError usage if the file exists, unexpected if it cannot be written
  */
 export async function createDeviceKey(out: string): Promise<DevicePublicKey> {
   const file = expandHome(out);
@@ -53,7 +53,7 @@ export function readDeviceKey(file: string): DevicePublicKey {
     return describeKey(file, createPublicKey(readSecretFile(file)));
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    // The words of OpenSSL help nobody.
+    // Show the message of a file error, but replace OpenSSL's, which would not help the user.
     const why = /^(?:E[A-Z]+|file_forbidden|file_too_large)$/.test(code ?? '')
       ? message
       : `${file} holds no device key`;

@@ -1,9 +1,9 @@
-/** `reelhost paths`: prints all places, whether or not they exist yet. */
+/** Implements `reelhost paths`, which prints the host's paths, whether or not they exist yet. */
 
 import { hostPaths, type PathOptions } from '../config/paths.js';
 import { print, printJson } from '../terminal/terminal.js';
 
-/** Prints one place per line. */
+/** Prints one path per line. */
 export async function paths(options: PathOptions & { json?: boolean }): Promise<number> {
   const found = hostPaths(options);
   if (options.json === true) printJson({ schema: 'reelhost.paths/1', ...found });

@@ -17,10 +17,13 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 const HEARD_WITHIN_MS = 5_000;
 const POLL_MS = 100;
 
-/** The bridge's reaction. `silent`: it runs, but has not confirmed in time. */
+/** Whether the bridges have acknowledged the change. `silent` means that one runs, but has not done so in time. */
 export type Heard = 'yes' | 'not-running' | 'silent';
 
-/** Only a state directory that the user has named may be missing. @throws CommandError */
+/**
+ * Finds the host to pause or resume. Its state directory must exist, unless the user has named it.
+ * @throws CommandError
+ */
 export async function findHost(given: PathOptions): Promise<RunningHost> {
   const options = await locateNamedHost(given);
   const host = runningHost(options);
@@ -29,7 +32,7 @@ export async function findHost(given: PathOptions): Promise<RunningHost> {
   throw new CommandError(ExitCode.notRunning, `no host has run here yet (${host.stateDir} does not exist): ${advice}`);
 }
 
-/** @throws CommandError usage */
+/** @throws CommandError usage if the note is too long */
 export function checkNote(note = ''): void {
   if (note.length <= MAX_NOTE_CHARS) return;
   throw new CommandError(
@@ -38,7 +41,7 @@ export function checkNote(note = ''): void {
   );
 }
 
-/** Writes the pause, or ends it (null), and tells the daemons. */
+/** Stores the pause, or ends it if `change` is null. Then notifies the broker, and waits for the bridges. */
 export async function requestPause({ stateDir, socket }: RunningHost, change: PauseChange | null): Promise<Heard> {
   takeStateFolder(stateDir);
   writePause(stateDir, change);
@@ -46,7 +49,10 @@ export async function requestPause({ stateDir, socket }: RunningHost, change: Pa
   return bridgeHeard(stateDir, change !== null);
 }
 
-/** A script takes the success of `pause --wait` to mean that no job will start. @throws CommandError unhealthy */
+/**
+ * Checks that the pause still holds, because scripts take the success of `pause --wait` to mean that no job will start.
+ * @throws CommandError unhealthy
+ */
 export function requirePaused({ stateDir }: RunningHost): void {
   if (readGate(stateDir).code === 'owner') return;
   throw new CommandError(
@@ -61,7 +67,7 @@ async function bridgeHeard(stateDir: string, paused: boolean): Promise<Heard> {
   for (;;) {
     const bridges = await readLiveBridges(stateDir);
     if (bridges.length === 0) return 'not-running';
-    // It may have another reason to take no work.
+    // Check the code, because a bridge may also take no work for another reason.
     if (bridges.every(({ pauseCode }) => (pauseCode === 'owner') === paused)) return 'yes';
     if (Date.now() >= until) return 'silent';
     await wait(POLL_MS);

@@ -10,7 +10,7 @@ const job = (digit: string, what: string, more = {}) => ({
 });
 const remote = (digit: string, from: string, what: string) => ({ id: digit.repeat(32), from, what });
 
-it('sorts each job by what became of it', () => {
+it('classifies each job by what the pause did to it', () => {
   const [podcast, benchmark, pull] = [
     remote('a', 'gateway', 'Podcast 12'),
     remote('b', 'bencher', 'benchmark'),

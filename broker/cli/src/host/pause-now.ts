@@ -1,4 +1,4 @@
-/** `reelhost pause --now`: checks what became of the running work, and says so. */
+/** Finds out what `reelhost pause --now` has done to the running work, and describes it. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
@@ -22,7 +22,7 @@ import { cut } from '../terminal/table.js';
 import { requirePaused } from './pause-control.js';
 import { askWhatRuns, stoppingJobs } from './work-left.js';
 
-/** A job that runs on after this counts as one that cannot be suspended. */
+/** A job that still runs after this time counts as one that cannot be suspended. */
 const SUSPENDED_WITHIN_MS = 3_000;
 const POLL_MS = 100;
 const WAIT_POLL_MS = 500;
@@ -37,13 +37,13 @@ const NOT_FINISHED = 'Suspended jobs are not finished. They continue when the pa
 const HOST_IS_STOPPING = 'The host is stopping, so it suspends nothing. "reelhost stop --now" ends its jobs.';
 const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the gateway's jobs expire.";
 
-/** The host knows its jobs, but not what they have started through a daemon. */
+/** This speaks only of jobs, because the host does not know what they have started through a daemon such as Docker. */
 export const NO_JOB_RUNS = 'No job runs now.';
 
 interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<PauseLimits> {
-  /** From `--name` or a watch. */
+  /** The job's name, from `--name` or a watch. */
   readonly name?: string;
-  /** Why it is not suspended, if that is known. */
+  /** Why the job is not suspended, if that is known. */
   readonly reason?: string;
   /** A gateway's job that keeps its lease through the pause. */
   readonly staysInPause?: true;
@@ -51,7 +51,7 @@ interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<Pause
 
 export interface RemoteWork {
   readonly jobs: readonly NamedJob[];
-  /** The gateway's bridge is down, and `jobs` has those whose leases it left for the next one. */
+  /** The gateway's bridge is down, and `jobs` lists the jobs whose leases it has left to the next bridge. */
   readonly isBridgeDown?: boolean;
   readonly modelRequests: number;
 }
@@ -61,9 +61,9 @@ export interface PauseEffect {
   readonly suspended: readonly NamedJob[];
   /** Jobs that run on during the pause. */
   readonly notSuspended: readonly NamedJob[];
-  /** Jobs that their gateway has again. */
+  /** Jobs that were handed back to their gateway. */
   readonly handedBack: readonly NamedJob[];
-  /** Bencher's jobs, and a gateway's that had no time left for a pause. */
+  /** Jobs that the pause has failed: Bencher's, and those of a gateway that had no time left for a pause. */
   readonly failed: readonly NamedJob[];
   /** How many relayed model requests the pause has ended. */
   readonly abortedModelRequests: number;
@@ -102,7 +102,10 @@ export async function readRemoteWork(host: RunningHost): Promise<RemoteWork> {
   return { jobs, modelRequests, isBridgeDown };
 }
 
-/** Returns when nothing runs any more or, unless `waitsForAll`, when the rest had time enough to stop. */
+/**
+ * Waits until no work runs, and returns the pause's effect. Unless `waitsForAll` is set, it gives up waiting after
+ * `SUSPENDED_WITHIN_MS`.
+ */
 export async function awaitEffect(host: RunningHost, before: RemoteWork, waitsForAll = false): Promise<PauseEffect> {
   const deadline = Date.now() + SUSPENDED_WITHIN_MS;
   for (;;) {
@@ -177,7 +180,7 @@ export function effectOf(
   };
 }
 
-/** Only the limits of a Remotion session need `isReplayed`. */
+/** Drops `isReplayed` from a job, except from a Remotion session, whose limits depend on it. */
 function listed({ isReplayed, ...job }: NamedJob): NamedJob {
   return { ...job, ...(isReplayed && job.staysInPause && { isReplayed }) };
 }
@@ -193,7 +196,9 @@ function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry)
   return { id, from, ...title, ...(reason && { reason }) };
 }
 
-/** `until`: the end of the pause, if it has one. `isStopping`: the host is. */
+/**
+ * Describes the effect. `until` is the end of the pause, if any, and `isStopping` says whether the host is stopping.
+ */
 export function describeEffect(
   effect: PauseEffect,
   isWaiting: boolean,

@@ -1,4 +1,4 @@
-/** `reelhost pause` and `resume`. */
+/** Implements `reelhost pause` and `resume`. */
 import { readHostFile } from '@reelhost/daemon/host-files';
 import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
@@ -30,7 +30,7 @@ const NEXT_JOB_FAILS = 'Meanwhile a ReelBolt workflow fails unless another machi
 /** The options of `pause`. */
 export interface PauseOptions extends PathOptions {
   readonly note?: string;
-  /** Milliseconds. */
+  /** The length of the pause in milliseconds. */
   readonly for?: number;
   /** Suspend running work. */
   readonly now?: boolean;
@@ -41,7 +41,7 @@ export interface PauseOptions extends PathOptions {
 
 interface Answer extends Partial<PauseEffect> {
   readonly paused: boolean;
-  /** Whether the bridge has confirmed it. `not-running`: there is no bridge, as on a host without a gateway. */
+  /** Whether the bridge has acknowledged the change. `not-running` means that no bridge runs, as without a gateway. */
   readonly heard: Heard;
   /** When the owner's pause ends by itself. */
   readonly until: string | null;
@@ -55,11 +55,11 @@ interface Answer extends Partial<PauseEffect> {
   readonly exempt?: string[];
   /** The pause was made with `--now`. */
   readonly now?: true;
-  /** After `resume`: `guest`, `operator` or `stopping`. */
+  /** After `resume`, what still keeps new work from starting: `guest`, `operator` or `stopping`. */
   readonly closedBy?: string[];
 }
 
-/** Takes no new work. Says what still runs. */
+/** Pauses the host, and prints what still runs. */
 export async function pause(options: PauseOptions): Promise<number> {
   checkNote(options.note);
   const host = await findHost(options);
@@ -124,7 +124,7 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   return code;
 }
 
-/** Ends the owner's pause, and says what else keeps work away. */
+/** Ends the owner's pause, and prints what else keeps new work from starting. */
 export async function resume(options: PathOptions & { json?: boolean }): Promise<number> {
   const host = await findHost(options);
   const heard = await requestPause(host, null);
@@ -139,12 +139,12 @@ export async function resume(options: PathOptions & { json?: boolean }): Promise
   return answer(options, { paused: false, heard, until: null, closedBy: [...others.keys()] }, text);
 }
 
-/** Somebody who only wants to wait must not make a timed pause endless. */
+/** With `--wait` the change inherits from the current pause, so that waiting does not make a timed pause endless. */
 function changeOf({ now, note, for: forMs, wait }: PauseOptions): PauseChange {
   return { now, note, forMs, inherits: wait };
 }
 
-/** A very short pause may be over already. */
+/** Returns when the owner's pause ends. If a very short pause is over already, that is the current time. */
 function endOfPause({ code, until }: WorkGate): string | null {
   return code === 'owner' ? until : new Date().toISOString();
 }
@@ -158,20 +158,20 @@ function droppedEndLines(earlier: WorkGate, until: string | null): string[] {
   return [`This replaces the pause ${untilText(earlier.until)}. To set an end, add --for.`];
 }
 
-/** Also without a job here: a workflow may be in a step that runs on the platform. */
+/** Warns that a ReelBolt workflow may fail, even without a job here: the workflow may be in a step on the platform. */
 async function workflowLines({ stateDir }: RunningHost): Promise<string[]> {
   const { isOtherGateway, jobs } = await readBridgeStatus(stateDir);
   return isOtherGateway || jobs.some(({ staysInPause }) => staysInPause) ? [NEXT_JOB_FAILS] : [];
 }
 
-/** When each Remotion session ends. `--now` says that in its list of jobs. */
+/** Describes when each Remotion session ends. With `--now`, the list of jobs says that instead. */
 async function sessionLines({ stateDir }: RunningHost, gate: WorkGate): Promise<string[]> {
   return limitedBy(gate, await readRemoteJobs(stateDir)).map(
     (job) => `${shortId({ id: job.jobId, from: 'gateway' })}: ${describePauseLimits(job)}`,
   );
 }
 
-/** What a pause without `--now` means for suspended jobs. */
+/** Describes what a pause without `--now` means for suspended jobs. */
 function holdLines({ stateDir }: RunningHost, gate: WorkGate, wasPausedNow: boolean): string[] {
   if (gate.holdsRunning)
     return [`The [guest] rules keep running jobs suspended: ${readGuest(stateDir)?.closed?.reason ?? gate.heldBy}.`];
@@ -194,7 +194,7 @@ function answer(options: { json?: boolean }, answered: Answer, text: string): nu
   return answered.heard === 'silent' ? ExitCode.unhealthy : ExitCode.done;
 }
 
-/** A host before 0.4.0 takes `--now` for a plain pause. */
+/** Warns of an outdated host, because one before 0.4.0 treats `--now` as a plain pause. */
 async function warnOfOlderHost(host: RunningHost): Promise<void> {
   const up = readUpStatus(host.stateDir);
   for (const { message, fix } of versionWarnings((await askWhatRuns(host)).stats?.version, up))
@@ -205,7 +205,7 @@ function exemptLines(exempt: readonly string[]): string[] {
   return exempt.length === 0 ? [] : [`Jobs of ${exempt.join(', ')} still start (ignore_pause).`];
 }
 
-/** The executors and tasks that go on, from the policy of the running host. */
+/** Lists the executors and tasks with `ignore_pause`, from the host's policy file. */
 function exemptions(host: RunningHost): string[] {
   try {
     const { executors, tasks } = JSON.parse(readHostFile(host.stateDir, 'brokerPolicy')) as HostPolicy;

@@ -1,4 +1,4 @@
-/** `reelhost reload` and `reelhost restart NAME`: ask the running host, then follow its status file. */
+/** Implements `reelhost reload` and `restart NAME`, which send a request to the host and then poll its status file. */
 
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
@@ -23,18 +23,18 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { runningUp } from './running-up.js';
 
-const LOOK_EVERY_MS = 100;
-/** A part that needs longer, to finish its work or to load, is reported as pending. */
+const POLL_MS = 100;
+/** A component that needs longer than this to finish its work or to load is reported as pending. */
 const SETTLE_WITHIN_MS = 15_000;
 
 /** The options of both commands. */
 export interface ChangeOptions extends PathOptions {
-  /** Return only when no part is pending. */
+  /** Return only when no component is pending. */
   readonly wait?: boolean;
   readonly json?: boolean;
 }
 
-/** A part that has not reached its new state. */
+/** A component that has not reached its new state. */
 interface Unsettled {
   readonly name: string;
   /** `draining`: it finishes its jobs first. `loading`: it has started, and has not connected yet. */
@@ -52,7 +52,7 @@ export async function reload(options: ChangeOptions): Promise<number> {
   }
 }
 
-/** Restarts the parts of that name with the configuration in force. */
+/** Restarts the components of that name with the configuration in force. */
 export function restart(name: string, options: ChangeOptions & PatienceFlags): Promise<number> {
   return change({ type: 'restart', name, patience: patienceOf(options) }, options);
 }
@@ -62,20 +62,20 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
   const remote = await readRemoteJobs(stateDir);
   const changes = await askUp(stateDir, up, request);
   const leaving = [...changes.restarted, ...changes.stopped];
-  if (leaving.includes('bridge')) for (const line of priceLines(request, remote, stateDir)) remark(line);
+  if (leaving.includes('bridge')) for (const line of consequenceLines(request, remote, stateDir)) remark(line);
   for (const line of lostWorkspaceLines(remote, leaving, readGate(stateDir))) remark(line);
   if (request.type === 'reload') for (const line of await sentJobLines(changes.restarted, socket)) remark(line);
   const names = [...changes.started, ...changes.restarted, ...changes.stopped];
-  const told = new Set<string>();
+  const announced = new Set<string>();
   let left = await unsettled(names, stateDir, socket);
   for (const until = Date.now() + SETTLE_WITHIN_MS; ; left = await unsettled(names, stateDir, socket)) {
     const awaited = left.filter(({ state }) => state !== 'failed' && (options.wait === true || state !== 'draining'));
     if (awaited.length === 0 || (options.wait !== true && Date.now() > until)) break;
     for (const { name, state, message } of awaited) {
-      if (state === 'draining' && !told.has(name)) remark(`${name}: ${message}`);
-      if (state === 'draining') told.add(name);
+      if (state === 'draining' && !announced.has(name)) remark(`${name}: ${message}`);
+      if (state === 'draining') announced.add(name);
     }
-    await wait(LOOK_EVERY_MS);
+    await wait(POLL_MS);
   }
   if (options.json === true)
     printJson({
@@ -97,13 +97,16 @@ async function warnOfIgnoredEdits(stateDir: string): Promise<void> {
   printSetupWarnings(await ignoredTableWarnings(up, stateDir));
 }
 
-function priceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {
+function consequenceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {
   if (request.type !== 'restart' || request.patience !== 'none')
     return drainPriceLines(remote, readGate(stateDir).holdsRunning);
   return runPriceLines(remote);
 }
 
-/** A job for a fleet counts as running while it waits for a runner, and with a wrong label it waits for ever. */
+/**
+ * Explains that jobs sent to a fleet delay a task's restart. Such a job counts as running while it waits for a runner,
+ * and with a wrong label it waits for ever.
+ */
 async function sentJobLines(restarted: readonly string[], socket: string): Promise<string[]> {
   const answer = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'runtimes')).catch(() => null);
   return (answer?.data ?? []).flatMap(({ name, tasks, in_flight }) => {
@@ -121,7 +124,7 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
   if (up === null || !isUpAlive(up) || isUpStopping(up)) {
     throw new CommandError(ExitCode.notRunning, 'the host has begun to stop; see: reelhost logs');
   }
-  // Read second, so that an old process's connection is never taken for its successor's.
+  // Query the broker after reading the status, so that an old process's connection is not taken for its successor's.
   const answer = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'runtimes')).catch(() => null);
   // Connections and faults come from one answer, so that a missing answer cannot mean "no fault".
   const runtimes = answer?.data.filter((runtime) => !isRegistering(runtime)) ?? [];
@@ -131,13 +134,16 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
     .flatMap((part) => {
       const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
-      // During a pause it does not start, so there is nothing to wait for.
+      // During a pause the executor does not start, so there is nothing to wait for.
       const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen;
       return stateOf(part, isReady, faultOf(own), isQueued) ?? [];
     });
 }
 
-/** Why a built-in executor takes no work. Remotion keeps its task without an engine, and gives the reason there. */
+/**
+ * Returns why a built-in executor takes no work. Remotion keeps its task registered without a container engine, and
+ * gives the reason in that task's attributes.
+ */
 function faultOf(runtimes: readonly RuntimeView[]): string | undefined {
   const tasks = runtimes.flatMap((runtime) => Object.values(readExecutor(runtime).tasks));
   const reasons = tasks.flatMap(({ attributes }) => textOf(attributes['containerReason']) ?? []);

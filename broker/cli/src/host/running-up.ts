@@ -6,7 +6,7 @@ import { isUpAlive, readUpStatus, type UpStatus } from '../client/state-dir/stat
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** @throws CommandError notRunning; unhealthy if the daemons run without a supervisor */
+/** Returns the running host. @throws CommandError notRunning, or unhealthy if the daemons run without a supervisor */
 export async function runningUp(options: PathOptions): Promise<RunningHost & { readonly up: UpStatus }> {
   const host = runningHost(await locateNamedHost(options));
   const up = readUpStatus(host.stateDir);

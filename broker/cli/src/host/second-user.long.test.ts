@@ -13,40 +13,46 @@ afterAll(() => build.close());
 const OWNER = 4_321;
 const STRANGER = 65_534;
 
-test.runIf(requires('root'))('a folder in /tmp that another user took first', async (context) => {
-  const shared = realpathSync(mkdtempSync(join(tmpdir(), 'rh-two-')));
-  context.onTestFinished(() => rmSync(shared, { recursive: true }));
-  chmodSync(shared, 0o1777);
-  const { node, reelhost } = build;
-  const home = join(shared, 'home');
-  const taken = join(shared, `tay-${OWNER}`);
-  for (const [folder, user] of [
-    [home, OWNER],
-    [taken, STRANGER],
-  ] as const) {
-    mkdirSync(folder, { mode: 0o755 });
-    chownSync(folder, user, user);
-  }
-  const as = { uid: OWNER, gid: OWNER, cwd: home, env: { PATH: process.env['PATH'], HOME: home, TMPDIR: shared } };
-  const brokerState = (): unknown => {
-    const { stdout } = spawnSync(node, [reelhost, 'status', '--json'], { ...as, encoding: 'utf8' });
-    return JSON.parse(stdout).broker;
-  };
-  const broker = spawn(node, [reelhost, 'broker', '--state-dir', join(home, 'state')], {
-    ...as,
-    stdio: ['ignore', 'inherit', 'pipe'],
-  });
-  const ended = once(broker, 'exit');
-  try {
-    const ready = new Promise((resolve) =>
-      createInterface({ input: broker.stderr }).on('line', (line) => line.includes('"broker.ready"') && resolve(line)),
-    );
-    expect(await Promise.race([ready, ended])).toContain(join(home, '.tay', 'tay.sock'));
-    expect(brokerState()).toMatchObject({ answers: true });
-    rmSync(taken, { recursive: true });
-    expect(brokerState()).toMatchObject({ answers: true });
-  } finally {
-    broker.kill('SIGTERM');
-    await ended;
-  }
-});
+test.runIf(requires('root'))(
+  'a broker does not use a socket folder in /tmp that another user took first',
+  async (context) => {
+    const shared = realpathSync(mkdtempSync(join(tmpdir(), 'rh-two-')));
+    context.onTestFinished(() => rmSync(shared, { recursive: true }));
+    chmodSync(shared, 0o1777);
+    const { node, reelhost } = build;
+    const home = join(shared, 'home');
+    const taken = join(shared, `tay-${OWNER}`);
+    for (const [folder, user] of [
+      [home, OWNER],
+      [taken, STRANGER],
+    ] as const) {
+      mkdirSync(folder, { mode: 0o755 });
+      chownSync(folder, user, user);
+    }
+    const as = { uid: OWNER, gid: OWNER, cwd: home, env: { PATH: process.env['PATH'], HOME: home, TMPDIR: shared } };
+    const brokerState = (): unknown => {
+      const { stdout } = spawnSync(node, [reelhost, 'status', '--json'], { ...as, encoding: 'utf8' });
+      return JSON.parse(stdout).broker;
+    };
+    const broker = spawn(node, [reelhost, 'broker', '--state-dir', join(home, 'state')], {
+      ...as,
+      stdio: ['ignore', 'inherit', 'pipe'],
+    });
+    const ended = once(broker, 'exit');
+    try {
+      const ready = new Promise((resolve) =>
+        createInterface({ input: broker.stderr }).on(
+          'line',
+          (line) => line.includes('"broker.ready"') && resolve(line),
+        ),
+      );
+      expect(await Promise.race([ready, ended])).toContain(join(home, '.tay', 'tay.sock'));
+      expect(brokerState()).toMatchObject({ answers: true });
+      rmSync(taken, { recursive: true });
+      expect(brokerState()).toMatchObject({ answers: true });
+    } finally {
+      broker.kill('SIGTERM');
+      await ended;
+    }
+  },
+);

@@ -1,4 +1,7 @@
-/** What became of the jobs that a stop waited for. A script may reach its wait for queued jobs long after the stop began. */
+/**
+ * Reports the outcome of the jobs that a stop waited for. It cannot be predicted, because a script may begin to wait
+ * for queued jobs long after the stop began.
+ */
 
 import { serviceStart } from '../client/caller/own-service.js';
 import { withBroker } from '../client/connect/broker-access.js';
@@ -9,7 +12,7 @@ import { CommandError } from '../exit-codes.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { plain } from '../terminal/terminal.js';
 
-/** Names those that did not finish. Call it when the host is gone. */
+/** Describes the jobs among `ids` that did not finish. Call it after the host has exited. */
 export async function unfinishedLines(host: PathOptions, ids: readonly string[]): Promise<string[]> {
   if (ids.length === 0) return [];
   let jobs: JobEntry[];

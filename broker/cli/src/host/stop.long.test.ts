@@ -18,7 +18,7 @@ await executor.start();
 console.error(JSON.stringify({ event: 'registered' }));
 await executor.finished;`;
 
-it('tells how far the work is, waits for its end, and ends the host', async () => {
+it('reports the progress of the work, waits for its end, and ends the host', async () => {
   const command = JSON.stringify([process.execPath, '--input-type=module', '-e', EXECUTOR]);
   config(`[[executor]]\nname = "mine"\ncommand = ${command}\nworking_dir = ${JSON.stringify(PACKAGE)}\n`);
   const up = new Up();

@@ -1,4 +1,4 @@
-/** `reelhost stop`: ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
+/** Implements `reelhost stop`, which ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
@@ -24,10 +24,10 @@ import { runningUp } from './running-up.js';
 import { unfinishedLines } from './stop-outcome.js';
 import { askWhatRuns, outageLines, toStartLines } from './work-left.js';
 
-const LOOK_EVERY_MS = 100;
-/** Longest time until `up` shows that it stops. */
+const POLL_MS = 100;
+/** How long to wait for `up` to show in its status that it is stopping. */
 const HEARD_WITHIN_MS = 5_000;
-const CANNOT_TELL = 'its broker does not answer, so it is not known yet which jobs it finishes first';
+const JOBS_UNKNOWN = 'its broker does not answer, so it is not known yet which jobs it finishes first';
 const KEEPS_STEPS = 'steps that are done by then do not run again';
 const CONTINUES = 'suspended jobs continue for this; "reelhost stop --now" ends them at once';
 
@@ -37,7 +37,7 @@ export interface StopOptions extends PathOptions, PatienceFlags {
   readonly json?: boolean;
 }
 
-/** Asks the host to stop; with `wait` returns when it is gone. */
+/** Requests the host's stop. With `wait` it returns only when the host has exited. */
 export async function stop(options: StopOptions): Promise<number> {
   const { stateDir, socket, up } = await runningUp(options);
   const beganAt = Date.now();
@@ -51,7 +51,7 @@ export async function stop(options: StopOptions): Promise<number> {
   if (patience !== 'none') wasStopping = !(await askToStop(stateDir, up, request));
   else if (!wasStopping) signalUp(up, 'SIGINT');
   const until = Date.now() + HEARD_WITHIN_MS;
-  while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(LOOK_EVERY_MS);
+  while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(POLL_MS);
   if (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)))
     remark(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
   if (patience === 'none') signalUp(up, 'SIGTERM');
@@ -62,12 +62,12 @@ export async function stop(options: StopOptions): Promise<number> {
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
     else print(...announcement(jobs, local));
     if (limited > 0 && local?.hasSteps === true && !wasStopping) print(KEEPS_STEPS);
-    if (local === null) print(CANNOT_TELL);
+    if (local === null) print(JOBS_UNKNOWN);
     if (continues && patience !== 'none') print(CONTINUES);
-    print(...(patience === 'none' ? priceLines(remote) : await deadlineLines(stateDir, until)));
+    print(...(patience === 'none' ? consequenceLines(remote) : await deadlineLines(stateDir, until)));
   }
   for (const line of local?.outages ?? []) remark(line);
-  if (options.wait === true) while (isUpAlive(up)) await wait(LOOK_EVERY_MS);
+  if (options.wait === true) while (isUpAlive(up)) await wait(POLL_MS);
   if (options.json === true)
     printJson({
       schema: 'reelhost.stop/1',
@@ -97,28 +97,28 @@ export async function stop(options: StopOptions): Promise<number> {
 interface LocalJobs {
   readonly awaited: number;
   readonly limited: number;
-  /** Those of the awaited jobs that may end with an interrupted script. */
+  /** How many of the awaited jobs may end early, together with an interrupted script. */
   readonly cancellable?: number;
-  /** Those of the awaited jobs that themselves wait for a job which cannot start now. */
+  /** How many of the awaited jobs themselves wait for a job that cannot start now. */
   readonly stalled?: number;
   /** Those of the awaited jobs that wait for a job which the stop keeps queued. The stop interrupts them. */
   readonly held?: readonly HeldJob[];
   /** The awaited jobs, without the cancellable ones. */
   readonly outerIds?: readonly string[];
-  /** What to say of awaited jobs whose gateway is unavailable. */
+  /** The notices about awaited jobs whose gateway is unavailable. */
   readonly outages?: readonly string[];
   readonly toStart?: number;
   readonly hasSteps?: boolean;
-  /** An earlier host does not tell it. */
+  /** The longest `stop_sec` of the limited jobs without a `stop_signal`. Hosts of earlier releases do not report it. */
   readonly stopSec?: number;
-  /** Those of the limited jobs that get a `stop_signal`, and their longest `stop_sec`. */
+  /** How many of the limited jobs get a `stop_signal`, and their longest `stop_sec`. */
   readonly saving?: { readonly jobs: number; readonly stopSec: number };
 }
 
-/** Null if that is not known. */
+/** Classifies the local jobs by what the stop does to them. Returns null if the broker cannot list them. */
 async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): Promise<LocalJobs | null> {
   if (patience === 'none') return { awaited: 0, limited: 0 };
-  // The stop must not be late for the sake of its message. `up` itself waits for the next broker.
+  // Do not wait for a restarting broker, which would delay the stop just for a message. `up` waits for it itself.
   const broker = await askWhatRuns({ ...host, brokerWithinMs: 0 }).catch((error: unknown) => {
     if (error instanceof CommandError) return null;
     throw error;
@@ -165,7 +165,10 @@ function longestStopSec(parts: UpStatus['parts']): number {
   return Math.max(0, ...parts.map(({ stopSec }) => stopSec ?? 0));
 }
 
-/** How long the stop waits for jobs that nobody replays. Their `finishBy` includes the drain's limit once it has begun. */
+/**
+ * Describes how long the stop waits for jobs that their gateway cannot replay. It first waits for the bridge's drain to
+ * begin, because only then does a job's `finishBy` include the drain's limit.
+ */
 async function deadlineLines(stateDir: string, heardBy: number): Promise<string[]> {
   for (;;) {
     const { alive, state, jobs } = await readBridgeStatus(stateDir);
@@ -179,11 +182,11 @@ async function deadlineLines(stateDir: string, heardBy: number): Promise<string[
         `that limit, or "reelhost stop --now", would fail ${count(runs, 'workflow run')}`,
       ];
     }
-    await wait(LOOK_EVERY_MS);
+    await wait(POLL_MS);
   }
 }
 
-function priceLines(remote: readonly BridgeJob[]): string[] {
+function consequenceLines(remote: readonly BridgeJob[]): string[] {
   const { handedBack } = endedNow(remote);
   return [
     ...(handedBack.length === 0 ? [] : [`it hands ${count(handedBack.length, 'job')} back to the gateway`]),

@@ -1,4 +1,6 @@
-/** The last part of `pause --now --wait`: waits for resident executors to exit, but never for a suspended job. */
+/**
+ * Waits for resident executors to exit, as the last stage of `pause --now --wait`. It never waits for a suspended job.
+ */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { RunningHost } from '../config/paths.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -8,7 +10,8 @@ import { leavingResidents } from './work-left.js';
 const POLL_MS = 500;
 
 /**
- * Call it when no job runs. Returns the newest effect of the pause, if it had to wait.
+ * Waits for resident executors to unload. Call it when no job runs.
+ * @returns the latest effect of the pause, or undefined if there was nothing to wait for
  * @throws CommandError if the pause ends first
  */
 export async function awaitUnload(

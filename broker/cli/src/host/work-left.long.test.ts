@@ -33,7 +33,9 @@ async function whileFrozen<T>(pid: number, work: () => Promise<T>) {
 }
 
 describe.concurrent('what runs on a host', () => {
-  test('between two brokers, commands wait for the next one or say that they cannot tell', async ({ owner }) => {
+  test('during a restart of the broker, commands wait for the next one or say that the jobs are unknown', async ({
+    owner,
+  }) => {
     const up = await owner.up(task());
     const id = await runJob(owner);
     const [cancel, jobs, wait, pause, submit] = await whileFrozen(up.child.pid, async () => {
@@ -93,7 +95,9 @@ describe.concurrent('what runs on a host', () => {
     expect(owner.runs()).toEqual(['began']);
   });
 
-  test('stop says that it cannot tell between two brokers, and lets the job finish', async ({ owner }) => {
+  test('stop during a restart of the broker says that the jobs are unknown, and lets the job finish', async ({
+    owner,
+  }) => {
     await owner.up(`${task('stop_sec = 1')}[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n`);
     await runJob(owner);
     process.kill(partOf(owner, 'broker').pid, 'SIGKILL');

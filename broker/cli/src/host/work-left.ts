@@ -1,4 +1,4 @@
-/** What still works on this computer after a pause, and the wait until it is done. */
+/** Finds the work that still runs on this host during a pause, and waits until it is done. */
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { inspect } from '../client/connect/connection.js';
@@ -16,33 +16,37 @@ import { ProgressLine } from '../terminal/progress-line.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { requirePaused } from './pause-control.js';
 
-const LOOK_EVERY_MS = 500;
-/** A busy computer may need long for an answer. Without one nobody may say that nothing runs. */
+const POLL_MS = 500;
+/** This is long because a busy host may answer slowly, and without an answer we cannot say that nothing runs. */
 const ANSWER_WITHIN_MS = 10_000;
 
-/** The jobs in work. */
+/** The work that is still in progress. */
 export interface WorkLeft {
   readonly jobs: number;
   /** Scripts that only wait for jobs which the pause holds. They are not among `jobs`. */
   readonly heldScripts: number;
-  /** Queued jobs that start for a running script. */
+  /** How many queued jobs may still start as part of a running script. */
   readonly toStart: number;
-  /** What to say of jobs whose gateway is unavailable. */
+  /** The notices about jobs whose gateway is unavailable. */
   readonly outages: readonly string[];
-  /** The oldest one, and how far it is. */
+  /** The oldest job, and its progress. */
   readonly first: { readonly what: string; readonly progress: Progress | undefined } | null;
 }
 
 /**
- * What runs on the host. A job that waits only for its executor to leave standby counts as running. `activity` is null
- * only if no host runs.
- * @throws CommandError unhealthy if it cannot tell
+ * Reads what runs on the host. A job that waits only for its executor to leave standby counts as running. `activity` is
+ * null only if no host runs.
+ * @throws CommandError unhealthy if the jobs cannot be listed
  */
 export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
-  // `up` replaces a stuck broker too, but only after `silent_sec`.
-  const isAway = ({ code }: BrokerStatus): boolean =>
+  // Wait for a stuck broker only with `wait`, because `up` replaces it only after `silent_sec`.
+  const isUnavailable = ({ code }: BrokerStatus): boolean =>
     code === 'broker_not_running' || code === 'broker_failed' || (code === 'broker_stuck' && options.wait === true);
-  const broker = await askAcrossRestarts(options, ({ socket }) => readBrokerStatus(socket, ANSWER_WITHIN_MS), isAway);
+  const broker = await askAcrossRestarts(
+    options,
+    ({ socket }) => readBrokerStatus(socket, ANSWER_WITHIN_MS),
+    isUnavailable,
+  );
   const { activity, code, reason } = broker;
   if (activity === null && code !== 'broker_not_running') {
     throw new CommandError(ExitCode.unhealthy, `cannot list the running jobs: ${reason}; see: reelhost status`);
@@ -57,7 +61,7 @@ export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
   return { ...broker, activity: { ...activity, running: [...running, ...starting] } };
 }
 
-/** A cancelled job is in no list, but it takes a slot until its executor has stopped it. */
+/** Counts the ended jobs that still take a slot, such as a cancelled job that its executor has not stopped yet. */
 export function stoppingJobs({ connected, activity }: BrokerStatus): number {
   const slots = connected.reduce((sum, { inFlight, jobs }) => sum + Math.max(0, inFlight - jobs.length), 0);
   // A job and its steps count once.
@@ -65,7 +69,7 @@ export function stoppingJobs({ connected, activity }: BrokerStatus): number {
   return Math.max(Math.min(slots, 1), slots - roots.length + new Set(roots).size);
 }
 
-/** Asks broker and bridge. A gateway's job counts also between two ops, because its next op will come. */
+/** Reads the remaining work from broker and bridge. A gateway's job counts also between two ops, as more will come. */
 export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   const { stateDir } = runningHost(options);
   const broker = await askWhatRuns(options);
@@ -78,7 +82,7 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
     [id, ...runningStepIds].some((each) => !resting.has(each)),
   );
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
-  // A job may have started between the two questions to the broker.
+  // A job may have started between the two queries to the broker.
   const unlisted = ids.size > 0 ? [] : executing.filter(({ jobId }) => !resting.has(jobId));
   const stopping = ids.size > 0 ? 0 : stoppingJobs(broker);
   const [job] = running;
@@ -112,9 +116,12 @@ export function outageLines(running: readonly JobEntry[]): string[] {
   return [...outagesOf(jobs).map(outageText), `${count(jobs.length, 'job')} will wait for the gateway to return`];
 }
 
-/** The resident executors that a pause is about to unload. One whose script waits for the end of the pause stays. */
+/**
+ * Lists the resident executors that a pause is about to unload. An executor with a job is left out, because its script
+ * may wait for the end of the pause.
+ */
 export async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
-  // An earlier release may refuse the question, which must not look like a broker that is away.
+  // Query only a host with resident executors: an earlier release may refuse, which would look like a missing broker.
   if (readUpStatus(host.stateDir)?.parts.some(({ resident }) => resident) !== true) return [];
   const answer = await askAcrossRestarts(
     host,
@@ -128,7 +135,7 @@ export async function leavingResidents(host: RunningHost, exempt: readonly strin
   return [...loaded].filter((name) => !exempt.includes(name) && !busy.some((each) => each.name === name));
 }
 
-/** Shows how far the rest is, and returns when nothing is left. @throws CommandError if the pause ends first */
+/** Shows the progress of the remaining work until none is left. @throws CommandError if the pause ends first */
 export async function untilNothingRuns(host: RunningHost, exempt: readonly string[]): Promise<void> {
   let line: ProgressLine | undefined;
   let shown = '';
@@ -148,7 +155,7 @@ export async function untilNothingRuns(host: RunningHost, exempt: readonly strin
         undefined,
         progress,
       );
-      await wait(LOOK_EVERY_MS);
+      await wait(POLL_MS);
     }
   } finally {
     line?.clear();

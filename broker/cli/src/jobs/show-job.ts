@@ -19,7 +19,7 @@ import { readStaleWarnings } from '../client/steps/step-replays.js';
 import { describeStep, readSteps } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { fieldsOf, listOf, textOf } from '../core/json-fields.js';
-import type { LoggedEvent } from '../core/narration.js';
+import type { LoggedEvent } from '../core/log-format.js';
 import { ExitCode } from '../exit-codes.js';
 import { readJobRecord } from '../logs/job-log.js';
 import { outputTails } from '../logs/job-output.js';

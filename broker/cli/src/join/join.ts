@@ -14,7 +14,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { runningUp } from '../host/running-up.js';
 import { installService } from '../service/service.js';
 import { writeConfig } from '../setup/config-file.js';
-import { checkComputer, tellComputer } from '../setup/setup.js';
+import { checkComputer, printReadiness } from '../setup/setup.js';
 import { readHostStatus } from '../status/host-status.js';
 import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
 import { up } from '../up/up.js';
@@ -59,7 +59,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
   const { deviceId, orgId, gateway, platform } = joined;
   const results = await checkComputer(places, /^(?:https|wss):$/.test(gateway.protocol), replace);
   const faults = results.filter(({ state }) => state === 'fail');
-  await tellComputer(places, results, options);
+  await printReadiness(places, results, options);
   const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
   if (platform !== null) removeRecord(config, platform);
   say(isChanged ? `Wrote ${config}.` : `${config} is unchanged.`);

@@ -3,7 +3,7 @@
 import { withoutDashes } from '../client/jobs/job-ids.js';
 import { readHostLog } from '../client/state-dir/host-log.js';
 import { readLine } from '../client/state-dir/log-line.js';
-import type { LoggedEvent } from '../core/narration.js';
+import type { LoggedEvent } from '../core/log-format.js';
 
 /** The ids by which a line names a job: the gateway's, the broker's, the session. */
 const IDS = ['jobId', 'localId', 'sessionId'];

@@ -14,7 +14,7 @@ import { readHostLog } from '../client/state-dir/host-log.js';
 import { eventLines, readLine } from '../client/state-dir/log-line.js';
 import { describeStep } from '../client/steps/steps.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
-import type { LoggedEvent } from '../core/narration.js';
+import type { LoggedEvent } from '../core/log-format.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
 import { namesJob } from './job-log.js';

@@ -5,7 +5,7 @@ import { readUpStatus } from '../client/state-dir/status-file.js';
 import { SHARED_PART } from '../config/part.js';
 import { findParts, type PartTest, unknownPartError } from '../config/part-names.js';
 import { listOf, textOf } from '../core/json-fields.js';
-import type { LoggedEvent } from '../core/narration.js';
+import type { LoggedEvent } from '../core/log-format.js';
 
 /** The fields in which a line of `up` lists several components. */
 const PART_LISTS = ['parts', 'applied', 'stopped', 'restarted', 'started'];

@@ -1,10 +1,10 @@
-/** Whether the service of a user goes on when nobody is logged in. */
+/** Checks whether a user's service keeps running after the user has logged out. */
 
 import { userInfo } from 'node:os';
 import { shellWord } from '@reelhost/protocol/internal';
 import { lingers } from '../client/caller/systemd.js';
 
-/** The drawback and its cure; null where there is none, and on systems without logind. */
+/** Returns a warning if the service ends at logout. Null if the user lingers, or the system is not Linux. */
 export function lingerFault(user: string = userInfo().username): { message: string; fix: string } | null {
   if (process.platform !== 'linux' || lingers(user)) return null;
   return { message: 'the service ends when you log out', fix: `to keep it: loginctl enable-linger ${shellWord(user)}` };

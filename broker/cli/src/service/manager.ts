@@ -1,4 +1,4 @@
-/** systemd and launchd: where each keeps the file of our service, and the commands that start and stop it. */
+/** Describes systemd and launchd: where each keeps our service's file, and which commands start and stop it. */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -10,10 +10,10 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { runShort } from '../short-program.js';
 import { LAUNCHD_LABEL, launchdJob, type Service, systemdUnit } from './service-file.js';
 
-const LOOK_EVERY_MS = 250;
+const POLL_MS = 250;
 /** How long launchd may need to release a label after its process has ended. */
 const RELEASE_WITHIN_MS = 15_000;
-/** launchd's own `ExitTimeOut`. */
+/** The default of launchd's `ExitTimeOut`. */
 const DEFAULT_EXIT_SEC = 20;
 
 /** How one service manager is used. Each command is a program with its arguments. */
@@ -21,7 +21,7 @@ export interface Manager {
   readonly name: 'systemd' | 'launchd';
   readonly file: string;
   readonly describe: (service: Service) => string;
-  /** Ends well when the manager answers this user. */
+  /** A command that succeeds if this user can reach the manager. */
   readonly answers: Command;
   readonly isRunning: Command;
   readonly start: readonly Command[];
@@ -32,7 +32,7 @@ export interface Manager {
 /** A program and its arguments. */
 export type Command = readonly [string, ...string[]];
 
-/** The service manager of this system; `system` for services of root. */
+/** Returns this system's service manager. The mode `system` is for root's services. */
 export function managerOf(mode: 'system' | 'user'): Manager {
   if (process.platform === 'darwin') {
     const isUsers = mode === 'user';
@@ -68,7 +68,7 @@ export function managerOf(mode: 'system' | 'user'): Manager {
 export async function stopService({ name, file, stop, isRunning }: Manager): Promise<void> {
   for (const command of stop) {
     await runProgram(command).catch(async (error: Error) => {
-      // `bootout` fails for a job that is not loaded, and with EINPROGRESS for one that takes its time.
+      // `bootout` fails for a job that is not loaded, and with EINPROGRESS (36) for one that stops slowly.
       if (name === 'systemd' || (!error.message.includes('failed: 36:') && (await succeeds(isRunning)))) throw error;
     });
   }
@@ -79,7 +79,10 @@ export async function stopService({ name, file, stop, isRunning }: Manager): Pro
   throw new CommandError(ExitCode.unexpected, `the service has not stopped; see: ${commandLine(isRunning)}`);
 }
 
-/** launchd refuses a label for some seconds after a stop, so it is asked again. @throws CommandError */
+/**
+ * Starts the service. It retries under launchd, which refuses a label for some seconds after a stop.
+ * @throws CommandError
+ */
 export async function startService({ name, start }: Manager): Promise<void> {
   for (const command of start) {
     if (name === 'launchd' && (await eventually(() => succeeds(command), RELEASE_WITHIN_MS))) continue;
@@ -88,24 +91,24 @@ export async function startService({ name, start }: Manager): Promise<void> {
 }
 
 async function eventually(holds: () => Promise<boolean>, withinMs: number): Promise<boolean> {
-  for (const until = Date.now() + withinMs; Date.now() < until; await wait(LOOK_EVERY_MS)) {
+  for (const until = Date.now() + withinMs; Date.now() < until; await wait(POLL_MS)) {
     if (await holds()) return true;
   }
   return false;
 }
 
-/** @throws CommandError with the first line of its error */
+/** Runs a command. @throws CommandError with the first line of its standard error if it fails */
 export async function runProgram(command: Command): Promise<void> {
   const fault = await faultOf(command);
   if (fault !== null) throw new CommandError(ExitCode.unexpected, `${commandLine(command)}: ${fault}`);
 }
 
-/** Whether a program ends well. */
+/** Runs a command, and returns whether it has succeeded. */
 export async function succeeds(command: Command): Promise<boolean> {
   return (await faultOf(command)) === null;
 }
 
-/** Runs a program of the system; null when it ended well. */
+/** Runs a command. Returns why it failed, or null if it has succeeded. */
 export async function faultOf([program, ...args]: Command): Promise<string | null> {
   const { failure, stderr } = await runShort(program, args, { env: managerEnvironment() });
   return failure === undefined ? null : stderr.trim().split('\n')[0] || failure;

@@ -40,7 +40,7 @@ it.each([
   expect(check(unit).results).toMatchObject([{ state: 'pass' }]);
 });
 
-it('warns of the idle weight of an earlier release, and hides no warning about a logout', () => {
+it('warns of the CPUWeight=idle of an earlier release, and still warns about a logout', () => {
   expect(check(OLD_UNIT)).toMatchObject({ results: [IDLE_WARNING], warnsOfLogout: false });
   expect(check(OLD_UNIT, false)).toMatchObject({
     results: [IDLE_WARNING, { fix: expect.stringContaining('enable-linger') }],

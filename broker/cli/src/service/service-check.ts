@@ -1,11 +1,11 @@
-/** What `doctor` says about the service: whether it survives a logout and a busy machine, and still finds its programs. */
+/** Checks for `doctor` whether the service survives a logout and a busy machine, and still finds its programs. */
 import { existsSync, readFileSync } from 'node:fs';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host-check';
 import { lingerFault } from './linger.js';
 import { managerOf } from './manager.js';
 import { WRITTEN_BY } from './service-file.js';
 
-/** The absolute paths in a file of ours, as far as they need no escapes. */
+/** Matches the absolute paths in our service file, except those that contain escapes. */
 const PATHS = /(?:"|<string>)(\/[^"<>\\%&$:]+)["<]/g;
 const REINSTALL = 'write it again: reelhost service install';
 
@@ -15,7 +15,7 @@ export interface ServiceChecks {
   readonly warnsOfLogout?: boolean;
 }
 
-/** Looks at the file of the service. @param mode whose service it is */
+/** Checks the file of the system's or the user's service. */
 export function checkService(mode: 'system' | 'user'): ServiceChecks {
   const { file } = managerOf(mode);
   if (!existsSync(file))

@@ -1,34 +1,36 @@
 /**
- * What a service manager must know to run `reelhost up`, as a systemd unit and as a launchd job. Both start the program
- * by its absolute path, give it time to stop in order, and start it again after a failure only. So `reelhost stop`
- * lasts until the next login.
+ * Generates the systemd unit and the launchd job that run `reelhost up`. Both start the program by its absolute path,
+ * give it time for an orderly stop, and restart it only after a failure. So `reelhost stop` lasts until the next login.
  */
 
-/** The service, whatever runs it. */
+/** A description of the service that is independent of its manager. */
 export interface Service {
   /** The program and its arguments; absolute paths. */
   readonly command: readonly [string, ...string[]];
-  /** Makes it reread its configuration. launchd has no such action. */
+  /** The command that makes the service reread its configuration. launchd has no such action. */
   readonly reload: Service['command'];
-  /** A service does not get the variables of a shell. */
+  /** The service's variables. It inherits none from the user's shell. */
   readonly env: Readonly<Record<string, string>>;
-  /** Longest orderly end, in seconds. */
+  /** The longest time that an orderly stop may take, in seconds. */
   readonly stopWithinSec: number;
 }
 
 /** The name of the job at launchd. */
 export const LAUNCHD_LABEL = 'dev.reelhost';
 
-/** Begins each file, so that a file of somebody else is never replaced. */
+/** The marker at the top of each generated file. A file without it is never replaced. */
 export const WRITTEN_BY = 'Written by "reelhost service install", which replaces it.';
 
 /**
- * A unit for a user or for the system. Another start would not change the exit codes 2, 5, 77 and 78, nor a missing
- * Node (203). `OOMPolicy` keeps the host alive when the system kills an ffmpeg that needs too much memory. With a much lower
- * `CPUWeight`, a busy machine starves the daemons until watchdogs and leases expire.
- * A weight counts only among siblings, so the unit sits in the manager's root slice,
- * beside the slices of all other programs. Units stop in reverse order, so `After` keeps the network and the container
- * engine up during the drain at a reboot. It orders only units of the same manager: for a user, a rootless engine.
+ * Returns the unit for a user or for the system. The exit codes 2, 5, 77, 78 and 203 (Node is missing) cause no
+ * restart, which would not help. `OOMPolicy` keeps the host alive when the system kills an ffmpeg that needs too much
+ * memory.
+ *
+ * With a much lower `CPUWeight`, a busy machine starves the daemons until watchdogs and leases expire. A weight counts
+ * only among siblings, so the unit sits in the manager's root slice, beside the slices of all other programs.
+ *
+ * Units stop in reverse order, so `After` keeps the network and the container engine up during the drain at a reboot.
+ * `After` orders only units of the same manager, so for a user it covers only a rootless engine.
  */
 export function systemdUnit({ command, reload, env, stopWithinSec }: Service): string {
   return `# ${WRITTEN_BY}
@@ -61,12 +63,12 @@ function systemdCommand([program, ...args]: Service['command']): string {
   return [systemdWord(program), ...args.map((word) => systemdWord(word).replaceAll('$', '$$$$'))].join(' ');
 }
 
-/** systemd reads the escapes of JSON, and takes "%" for the beginning of a name of its own. */
+/** Quotes a word for systemd, which understands JSON's escapes, but takes "%" for the start of a specifier. */
 function systemdWord(text: string): string {
   return JSON.stringify(text).replaceAll('%', '%%');
 }
 
-/** A job for launchd. It has no list of exit codes that forbid a restart, so it waits longer between two starts. */
+/** Returns the plist for launchd. launchd cannot exempt exit codes from restarts, so it waits longer between them. */
 export function launchdJob({ command, env, stopWithinSec }: Service): string {
   const lines = [
     ...entry('Label', text(LAUNCHD_LABEL)),

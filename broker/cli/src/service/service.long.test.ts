@@ -91,7 +91,7 @@ describe('reelhost service install --print', () => {
     expect(state.filter((name) => (modeOf('state', name) & 0o077) !== 0)).toEqual([]);
   }, 120_000);
 
-  it('gives the host as much time to stop as its parts may take', () => {
+  it('gives the host as much time to stop as its components may take', () => {
     reelhost('device', 'init', '--out', 'd.pem');
     config(
       '[bridge]\ndevice_id = "d"\ndevice_key = "d.pem"\ngateway = "wss://127.0.0.1:1"\ndrain_limit_sec = 600\n[[executor]]\nname = "ffmpeg"\nstop_sec = 60\n',
@@ -108,7 +108,7 @@ describe('the file for the service manager', () => {
     expect(wordsOf(start).map((word) => word.replaceAll('$$', '$'))).toEqual(SERVICE.command);
   });
 
-  it.runIf(requires('python'))('is a property list that says the same', () => {
+  it.runIf(requires('python'))('is a property list with the same settings for launchd', () => {
     const script = 'import json, plistlib, sys; print(json.dumps(plistlib.loads(sys.stdin.buffer.read())))';
     const read = spawnSync('python3', ['-c', script], { input: launchdJob(SERVICE), encoding: 'utf8' });
     expect(JSON.parse(read.stdout)).toEqual({

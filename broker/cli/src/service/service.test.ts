@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { lastingNode } from './service.js';
+import { persistentNode } from './service.js';
 
 test.each([
   ['snap/node/10245', 'snap/node/current'],
@@ -14,7 +14,7 @@ test.each([
   const node = join(root, version, 'bin/node');
   for (const path of [node, join(root, link)]) mkdirSync(dirname(path), { recursive: true });
   writeFileSync(node, '');
-  expect(lastingNode(node)).toBe(node);
+  expect(persistentNode(node)).toBe(node);
   symlinkSync(join(root, version), join(root, link));
-  expect(lastingNode(node)).toBe(join(root, link, 'bin/node'));
+  expect(persistentNode(node)).toBe(join(root, link, 'bin/node'));
 });

@@ -1,6 +1,7 @@
 /**
- * `reelhost service install` and `uninstall`: keeps `reelhost up` running from login to logout, or always where the
- * user may linger. Writes one file for systemd or launchd and starts it. For root it is a service of the system.
+ * Implements `reelhost service install` and `uninstall`. The service keeps `reelhost up` running from login to logout,
+ * or always if the user may linger. Installing writes one file for systemd or launchd, and starts the service. Root
+ * gets a system service.
  */
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
@@ -30,21 +31,21 @@ import { faultOf, type Manager, managerOf, runProgram, startService, stopService
 import { type Service, WRITTEN_BY } from './service-file.js';
 
 const HEALTHY_WITHIN_MS = 30_000;
-const LOOK_EVERY_MS = 250;
-/** The part of `up` itself in an orderly end. */
+const POLL_MS = 250;
+/** The time that `up` itself gets for an orderly stop, in addition to that of its components. */
 const STOP_MARGIN_MS = 10_000;
 
 /** Variables that the service manager sets itself, or that end with the session. */
 const OF_THE_SESSION = ['HOME', 'USER', 'TMPDIR', 'XDG_RUNTIME_DIR'];
 /** Variables that decide where the host keeps its files. */
-const PLACES = ['XDG_CONFIG_HOME', 'XDG_STATE_HOME', 'TAY_SOCKET_PATH'];
+const PATH_VARIABLES = ['XDG_CONFIG_HOME', 'XDG_STATE_HOME', 'TAY_SOCKET_PATH'];
 
 /** Writes the file, starts the service and waits until the host works. With `print` it only prints the file. */
 export async function installService(options: { config?: string; print?: boolean; json?: boolean }): Promise<number> {
-  const places = hostPaths(options);
-  const config = await readConfig(places);
+  const paths = hostPaths(options);
+  const config = await readConfig(paths);
   const parts = planParts(config, config.log_level, process.env);
-  const manager = managerOf(places.mode);
+  const manager = managerOf(paths.mode);
   const text = manager.describe(describeService(config, parts));
   if (options.print === true) {
     process.stdout.write(text);
@@ -69,7 +70,7 @@ export async function installService(options: { config?: string; print?: boolean
   await flushFileSystems(dirname(manager.file));
   const startedAt = Date.now();
   const host = await whenHealthy(config);
-  const linger = places.mode === 'user' ? lingerFault() : null;
+  const linger = paths.mode === 'user' ? lingerFault() : null;
   const { state, troubles } = host;
   if (options.json === true) {
     printJson({
@@ -127,25 +128,30 @@ function describeService(config: UpConfig, parts: readonly PartPlan[]): Service 
     throw new CommandError(ExitCode.usage, `npx removes what it installs; first, ${INSTALL_HINT}`);
   }
   return {
-    command: [lastingNode(process.execPath), COMMAND_FILE, 'up', '--config', config.file],
-    reload: [lastingNode(process.execPath), COMMAND_FILE, 'reload', '--state-dir', config.stateDir],
+    command: [persistentNode(process.execPath), COMMAND_FILE, 'up', '--config', config.file],
+    reload: [persistentNode(process.execPath), COMMAND_FILE, 'reload', '--state-dir', config.stateDir],
     env: { ...serviceEnvironment(process.env), ...ownerUmaskVariable() },
     stopWithinSec: Math.ceil(stopMs / 1_000),
   };
 }
 
-/** Homebrew and Snap remove the folder of a version after an update, and keep a link to the newest one. */
-export function lastingNode(node: string): string {
+/**
+ * Returns a path of Node that survives an update. Homebrew and Snap then remove the old version's folder, but keep a
+ * link to the newest one.
+ */
+export function persistentNode(node: string): string {
   const link = node
     .replace(/\/Cellar\/([^/]+)\/[^/]+\//, '/opt/$1/')
     .replace(/(\/snap\/[^/]+)\/x?\d+\//, '$1/current/');
   return existsSync(link) && realpathSync(link) === realpathSync(node) ? link : node;
 }
 
-/** What executors get, and the places. A proxy with a password is left out: the file would show it. */
+/**
+ * Selects the executors' variables and those for paths. A proxy with a password is left out: the file would show it.
+ */
 function serviceEnvironment(env: NodeJS.ProcessEnv): Record<string, string> {
   const isWanted = (name: string): boolean =>
-    PLACES.includes(name) || (isForExecutors(name) && !OF_THE_SESSION.includes(name));
+    PATH_VARIABLES.includes(name) || (isForExecutors(name) && !OF_THE_SESSION.includes(name));
   const wanted = Object.entries(env).filter((entry): entry is [string, string] => isWanted(entry[0]) && !!entry[1]);
   const secret = wanted.filter(([, value]) => /:\/\/[^/]*@/.test(value)).map(([name]) => name);
   if (secret.length > 0)
@@ -167,8 +173,9 @@ async function refuseWithoutManager({ answers }: Manager): Promise<void> {
 }
 
 /**
- * A host that `reelhost run` started may still be there, and makes way. The socket may be another than the one of this
- * shell, so the state directory names it.
+ * Waits until the service's host is healthy or the time is up, and returns the last status. An on-demand host may still
+ * be running until the service replaces it. The host is found by its state directory, because its socket may differ
+ * from this shell's.
  */
 async function whenHealthy({ stateDir, file }: UpConfig): Promise<HostStatus> {
   const until = Date.now() + HEALTHY_WITHIN_MS;
@@ -176,6 +183,6 @@ async function whenHealthy({ stateDir, file }: UpConfig): Promise<HostStatus> {
     const host = await readHostStatus({ stateDir });
     const isOurs = host.up?.alive === true && host.up.config === file;
     if ((isOurs && host.state === 'healthy') || Date.now() >= until) return host;
-    await wait(LOOK_EVERY_MS);
+    await wait(POLL_MS);
   }
 }

@@ -77,7 +77,7 @@ describe.runIf(process.platform === 'linux')('under systemd', () => {
     expect(await user.run('submit', '--', 'true')).toMatchObject({ code: 0, err: STARTING });
   });
 
-  test('the owner of a stopped service is led back to it', async () => {
+  test('the owner of a stopped service is told how to start it', async () => {
     const user = userIn('/', '');
     const job = await user.ok('submit', '--delay', '1h', '--', 'true');
     await user.ok('stop', '--wait');

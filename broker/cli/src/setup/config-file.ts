@@ -35,21 +35,25 @@ export interface ConfigChange {
   readonly gateway?: GatewayEntry | undefined;
   /** Further entries of `allow_stores`. */
   readonly stores?: readonly string[] | undefined;
-  /** Start from a new file, and keep the old one beside it. */
+  /** Start from a new file, and keep the old one beside it as a backup. */
   readonly replace: boolean;
 }
 
-/** A `[bridge]` with only settings such as `slots` counts as none, because `join` adds the rest. @throws CommandError badConfig */
-export function readConfigToJoin(places: HostPaths): Promise<UpConfig> {
-  return readConfig(places).catch((error: unknown) => {
+/**
+ * Reads the configuration. A `[bridge]` with only settings such as `slots` counts as absent, because `join` adds the
+ * connection.
+ * @throws CommandError badConfig
+ */
+export function readConfigToJoin(paths: HostPaths): Promise<UpConfig> {
+  return readConfig(paths).catch((error: unknown) => {
     let text: string;
     try {
-      text = asMeant(readOwnedSettings(places.config));
+      text = asMeant(readOwnedSettings(paths.config));
       if (!hasOnlySettings(parse(text)['bridge'])) throw error;
     } catch {
       throw error;
     }
-    return { ...checkConfig(withKeys(text, 'bridge', { enabled: false }), places), bridge: undefined };
+    return { ...checkConfig(withKeys(text, 'bridge', { enabled: false }), paths), bridge: undefined };
   });
 }
 
@@ -58,18 +62,18 @@ function hasOnlySettings(bridge: unknown): boolean {
 }
 
 /**
- * Refuses to go on when `writeConfig` would have to change what is there.
- * @param replace set the old file aside
- * @throws CommandError usage when the file exists and names a gateway, or no gateway is to be added
+ * Refuses to go on if `writeConfig` would have to overwrite existing settings.
+ * @param replace the old file will be set aside, so nothing is refused
+ * @throws CommandError usage if the file exists, and either it names a gateway or no gateway is to be added
  */
 export async function refuseUsedConfig(
-  places: HostPaths,
+  paths: HostPaths,
   wantsGateway: boolean,
   replace: boolean,
   newGateway = 'wss://NEW-ADDRESS',
 ): Promise<void> {
-  if (replace || !existsSync(places.config)) return;
-  const { bridge } = await readConfigToJoin(places);
+  if (replace || !existsSync(paths.config)) return;
+  const { bridge } = await readConfigToJoin(paths);
   if (wantsGateway && bridge === undefined) return;
   const what = bridge?.gateway === undefined ? 'exists' : `exists, for ${bridge.gateway},`;
   const first = wantsGateway ? 'run "reelhost leave" first' : 'start it with "reelhost up"';
@@ -78,28 +82,25 @@ export async function refuseUsedConfig(
     wantsGateway && bridge?.gateway !== undefined
       ? `if that gateway only moved, set gateway = "${newGateway}" under [bridge] and run "reelhost reload". Otherwise `
       : '';
-  throw new CommandError(ExitCode.usage, `${places.config} ${what} and was not changed: ${moved}${advice}`);
+  throw new CommandError(ExitCode.usage, `${paths.config} ${what} and was not changed: ${moved}${advice}`);
 }
 
 /**
  * Writes the file, readable by its owner only.
- * @returns whether it differs from before
- * @throws CommandError badConfig when a part could not start with it
+ * @returns whether the file was written, which it is not if it needs no change
+ * @throws CommandError badConfig if a component could not start with it
  */
-export async function writeConfig(
-  places: HostPaths,
-  { gateway, stores = [], replace }: ConfigChange,
-): Promise<boolean> {
-  const old = existsSync(places.config) ? readOldConfig(places.config) : undefined;
+export async function writeConfig(paths: HostPaths, { gateway, stores = [], replace }: ConfigChange): Promise<boolean> {
+  const old = existsSync(paths.config) ? readOldConfig(paths.config) : undefined;
   const before = old === undefined || replace ? NEW_CONFIG : asMeant(old);
   let text = gateway === undefined ? before : withKeys(before, 'bridge', { ...gateway, ...defaultsFor(before) });
-  const allowed = checkConfig(text, places).allow_stores;
+  const allowed = checkConfig(text, paths).allow_stores;
   if (stores.some((store) => !allowed.includes(store))) {
     text = withTopKey(text, 'allow_stores', [...new Set([...allowed, ...stores])]);
   }
   if (old !== undefined && !replace && text === before) return false;
-  await refuseUnstartable(checkConfig(text, places));
-  save(places.config, text, replace ? old : undefined);
+  await refuseUnstartable(checkConfig(text, paths));
+  save(paths.config, text, replace ? old : undefined);
   return true;
 }
 
@@ -112,18 +113,18 @@ function readOldConfig(file: string): string {
   }
 }
 
-/** A `[bridge]` that has a gateway already keeps its behaviour. */
+/** Returns `standby = true` for a new connection, unless `standby` is set. An existing one keeps its behaviour. */
 function defaultsFor(text: string): Values {
   const { bridge = {} } = parse(text);
   return hasOnlySettings(bridge) && !Object.hasOwn(bridge as object, 'standby') ? { standby: true } : {};
 }
 
 /** Removes `[bridge]` from a valid file, and keeps the old file beside it. */
-export function removeGateway(places: HostPaths): void {
-  const old = readOldConfig(places.config);
+export function removeGateway(paths: HostPaths): void {
+  const old = readOldConfig(paths.config);
   const text = withoutTable(asMeant(old), 'bridge');
-  checkConfig(text, places);
-  save(places.config, text, old);
+  checkConfig(text, paths);
+  save(paths.config, text, old);
 }
 
 async function refuseUnstartable(config: UpConfig): Promise<void> {

@@ -1,12 +1,12 @@
 /** Asks the owner on the terminal. */
 import { createInterface } from 'node:readline/promises';
 
-/** Whether somebody can answer. */
+/** Whether a terminal is attached, so that a user can answer. */
 export function canAsk(): boolean {
   return process.stdin.isTTY === true && process.stderr.isTTY === true;
 }
 
-/** The trimmed answer; empty after Ctrl-C or Ctrl-D. */
+/** Asks a question, and returns the trimmed answer. The answer is empty after Ctrl-C or Ctrl-D. */
 export async function ask(prompt: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));

@@ -1,6 +1,6 @@
 /**
- * `reelhost setup`: from nothing to a configuration without an editor. Checks this computer, makes the key of the device
- * and asks for the id that the gateway gives it. Without a terminal it takes the id as a flag.
+ * Implements `reelhost setup`, which creates a configuration without an editor. It checks this computer, creates the
+ * device key, and asks for the id that the gateway gives the device. Without a terminal it takes the id as a flag.
  */
 
 import { existsSync } from 'node:fs';
@@ -22,7 +22,6 @@ import { ask, canAsk } from './question.js';
 
 const USE_JOIN = 'A ReelBolt platform or a reelhost gateway pairs a host itself: reelhost join https://…';
 
-/** The flags. */
 export interface SetupOptions {
   readonly config?: string;
   readonly deviceId?: string;
@@ -33,9 +32,9 @@ export interface SetupOptions {
   readonly color: ColorFlag;
 }
 
-/** @param gateway its address; undefined for a host that works for this computer only */
+/** Writes the configuration. `gateway` is the gateway's address, or undefined for a host that runs only local jobs. */
 export async function setup(gateway: string | undefined, options: SetupOptions): Promise<number> {
-  const places = hostPaths(options);
+  const paths = hostPaths(options);
   const replace = options.replace === true;
   if (gateway !== undefined && !/^wss?:/.test(URL.canParse(gateway) ? new URL(gateway).protocol : '')) {
     throw new CommandError(
@@ -44,20 +43,20 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
     );
   }
   const say = options.json === true ? remark : print;
-  await refuseUsedConfig(places, gateway !== undefined, replace);
-  const results = await checkComputer(places, gateway !== undefined, replace);
+  await refuseUsedConfig(paths, gateway !== undefined, replace);
+  const results = await checkComputer(paths, gateway !== undefined, replace);
   const faults = results.filter(({ state }) => state === 'fail');
-  await tellComputer(places, results, options);
+  await printReadiness(paths, results, options);
   let entry: GatewayEntry | undefined;
   let key: DevicePublicKey | null = null;
   if (gateway !== undefined) {
-    key = await deviceKey(expandHome(options.deviceKey ?? defaultKeyFile(places.config)));
+    key = await deviceKey(expandHome(options.deviceKey ?? defaultKeyFile(paths.config)));
     const deviceId = options.deviceId ?? (await askForId(gateway, key, say));
     if (deviceId === null) return withoutId(gateway, key, options);
     entry = gatewayEntry(gateway, deviceId, key, options.caFile);
   }
-  await writeConfig(places, { gateway: entry, replace });
-  const file = places.config;
+  await writeConfig(paths, { gateway: entry, replace });
+  const file = paths.config;
   const next = faults.length > 0 ? 'reelhost doctor' : 'reelhost up';
   if (options.json === true) {
     const { publicKey = null } = key ?? {};
@@ -65,7 +64,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
       schema: 'reelhost.setup/1',
       /** The file that was written. Null while the device id is missing. */
       config: file,
-      /** Null on a host for local jobs. */
+      /** The gateway's address. Null on a host for local jobs. */
       gateway: gateway ?? null,
       /** The key to register at the gateway. Null without a device key. */
       publicKey,
@@ -81,7 +80,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
   return ExitCode.done;
 }
 
-/** The connection of a device. A gateway that a developer runs here needs no encryption. */
+/** Returns the `[bridge]` keys of a device. Only a developer's gateway on loopback is allowed without encryption. */
 export function gatewayEntry(
   gateway: string,
   deviceId: string,
@@ -98,32 +97,32 @@ export function gatewayEntry(
   };
 }
 
-/** A gateway sends the work of strangers, so it needs a sandbox. */
-export async function checkComputer(places: HostPaths, forGateway: boolean, replace: boolean): Promise<CheckResult[]> {
-  const needsFfmpeg = replace || !(await offersOnlyTasks(places));
+/** Checks that this computer can run a host. With a gateway it needs a sandbox, because it runs other people's work. */
+export async function checkComputer(paths: HostPaths, forGateway: boolean, replace: boolean): Promise<CheckResult[]> {
+  const needsFfmpeg = replace || !(await offersOnlyTasks(paths));
   const env = { REELHOST_SANDBOX: forGateway ? 'required' : 'auto', ...process.env };
-  const results = await Promise.all([checkBroker(places), needsFfmpeg ? checkExecutors(env) : []]);
+  const results = await Promise.all([checkBroker(paths), needsFfmpeg ? checkExecutors(env) : []]);
   return [checkPlatform(), ...results.flat()];
 }
 
-async function offersOnlyTasks(places: HostPaths): Promise<boolean> {
-  const config = await readConfigToJoin(places).catch(() => undefined);
+async function offersOnlyTasks(paths: HostPaths): Promise<boolean> {
+  const config = await readConfigToJoin(paths).catch(() => undefined);
   return config !== undefined && offersOf(config).length > 0 && !hasFfmpeg(config);
 }
 
-/** Says what is missing, on the computer or in a configuration that is kept, or that nothing is. */
-export async function tellComputer(
-  places: HostPaths,
+/** Prints what the computer or an existing configuration lacks, or that the host is ready. */
+export async function printReadiness(
+  paths: HostPaths,
   results: readonly CheckResult[],
   { replace, json, color }: Pick<SetupOptions, 'replace' | 'json' | 'color'>,
 ): Promise<void> {
-  // A kept file gets no executor added: its owner decides what a gateway may run here.
-  const isKept = replace !== true && existsSync(places.config);
-  const kept = isKept ? await readConfigToJoin(places) : undefined;
+  // Add no executor to an existing file, because its owner decides what a gateway may run here.
+  const isKept = replace !== true && existsSync(paths.config);
+  const kept = isKept ? await readConfigToJoin(paths) : undefined;
   const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');
   const offered = kept === undefined ? [] : offersOf(kept).map(({ task }) => task);
   if (!runsFfmpeg && offered.length === 0) {
-    remark(`warning: ${places.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
+    remark(`warning: ${paths.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
     remark('To take them, append these lines to it, and run "reelhost reload" if the host is running:');
     for (const line of LOCAL_HOST_CONFIG.trimEnd().split('\n')) remark(`  ${line}`);
   }
@@ -135,12 +134,12 @@ export async function tellComputer(
   else if (offered.length > 0) print(`This host offers ${offered.join(', ')}, and takes no ffmpeg jobs.`);
 }
 
-/** Reads the key of this computer, or makes it. */
+/** Reads this computer's device key, or creates it. */
 export async function deviceKey(file: string): Promise<DevicePublicKey> {
   return existsSync(file) ? readDeviceKey(file) : createDeviceKey(file);
 }
 
-/** Null when nobody can answer, or nobody does. */
+/** Asks the user for the device id. Returns null without a terminal, or if the answer is empty. */
 async function askForId(gateway: string, key: DevicePublicKey, say: (text: string) => void): Promise<string | null> {
   if (!canAsk()) return null;
   say(USE_JOIN);

@@ -8,13 +8,13 @@ import { parse, stringify } from 'smol-toml';
 interface Statement {
   readonly text: string;
   readonly kind: 'header' | 'value' | 'other';
-  /** The first name of the header that it belongs to. Undefined above the first header. */
+  /** The first segment of the enclosing table's name. Undefined above the first header. */
   readonly table: string | undefined;
-  /** The first name of its own key. */
+  /** The first segment of the statement's key, if it has one. */
   readonly key: string | undefined;
 }
 
-/** Undefined removes a key. */
+/** The new values of a table's keys. The value `undefined` removes a key. */
 export type Values = Readonly<Record<string, string | boolean | readonly string[] | undefined>>;
 
 /** Sets a key above the first table. */
@@ -57,7 +57,7 @@ export function withoutTable(text: string, table: string): string {
     .trimEnd()}\n`;
 }
 
-/** A statement ends with the first line at which it parses. */
+/** Splits the text into statements. Each ends with the first line at which it parses as TOML. */
 function statementsOf(text: string): Statement[] {
   const statements: Statement[] = [];
   let table: string | undefined;

@@ -1,16 +1,18 @@
-/** The jobs that occupy a host: those that the broker runs, and remote ones that a bridge holds between two ops. */
+/**
+ * Lists the jobs that occupy a host: those that the broker runs, and remote ones that a bridge holds between two ops.
+ */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import type { JobEntry } from '../client/jobs/history.js';
 import type { HostStatus } from './host-status.js';
 
 export interface ActiveJob extends Pick<JobEntry, 'id' | 'from' | 'what' | 'name' | 'org'> {
-  /** The broker's view, while an op runs. */
+  /** The broker's view of the job, while one of its ops runs. */
   readonly entry?: JobEntry;
-  /** What it does while none runs. */
+  /** What the job is doing while none of its ops runs. */
   readonly phase?: string;
 }
 
-/** The broker's come first, the oldest first. */
+/** Lists the broker's running jobs, oldest first, and then those that only a bridge holds. */
 export function activeJobs({ broker, bridge, bencher }: HostStatus): ActiveJob[] {
   const running = broker.activity?.running ?? [];
   const starting = broker.activity?.starting ?? [];
@@ -32,7 +34,7 @@ export function activeJobs({ broker, bridge, bencher }: HostStatus): ActiveJob[]
   return jobs;
 }
 
-/** A bridge before 0.4.0 reports only `display`. */
+/** Returns a remote job's name and organisation. A bridge before 0.4.0 reports them only in `display`. */
 function namesOf(job: BridgeJob | undefined): Pick<JobEntry, 'name' | 'org'> {
   const name = job?.name ?? [job?.display?.projectName, job?.display?.workflowName].filter(Boolean).join(' · ');
   const org = job?.org ?? job?.display?.workspaceName;

@@ -1,11 +1,11 @@
-/** `reelhost health`: the answer for probes is the exit code: 0 healthy, 3 not running, 4 not healthy. */
+/** Implements `reelhost health`, which answers probes by its exit code: 0 healthy, 3 not running, 4 not healthy. */
 
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { readHostStatus } from './host-status.js';
 
-/** The troubles that matter to `--live`: a daemon does not run or answer. */
+/** The codes of the problems that matter to `--live`: a daemon does not run or does not answer. */
 const LIVE = new Set([
   'broker_not_running',
   'broker_stuck',
@@ -17,7 +17,7 @@ const LIVE = new Set([
   'bencher_status_unreadable',
 ]);
 
-/** @param options.live only ask whether the daemons answer */
+/** Prints the host's health. With `options.live` it checks only whether the daemons answer. */
 export async function health(options: PathOptions & { live?: boolean; json?: boolean }): Promise<number> {
   const found = await readHostStatus(options);
   const troubles = options.live === true ? found.troubles.filter(({ code }) => LIVE.has(code)) : found.troubles;
@@ -33,7 +33,7 @@ export async function health(options: PathOptions & { live?: boolean; json?: boo
       probe: mode,
       ok: code === ExitCode.done,
       troubles,
-      /** Future troubles, which do not affect `ok`. Empty with `--live`. */
+      /** Problems that may arise later. They do not affect `ok`. Empty with `--live`. */
       warnings,
     });
   else print(code === ExitCode.done ? 'ok' : troubles.map(({ message }) => message).join('; '));

@@ -1,6 +1,6 @@
 /**
- * Puts one picture of the host together from the broker's answer, the bridge's file and the supervisor's file. Decides
- * whether the host is well, and what to do if not. The code of a trouble never changes; its sentence may.
+ * Combines the broker's reply and the status files of the bridges and the supervisor into the host's status. Decides
+ * whether the host is healthy, and what to do if not. A problem's code never changes, but its message may.
  */
 
 import type { GuestStatusFile } from '@reelhost/daemon/host-files';
@@ -29,18 +29,18 @@ import { readSharing, type Sharing } from './sharing.js';
 import { readSourceCache, type SourceCacheStatus, sourceCacheWarnings } from './source-cache.js';
 import { stuckTroubles } from './stuck-work.js';
 
-/** The whole picture; printed as it is by `status --json`. */
+/** The status of the whole host, which `status --json` prints unchanged. */
 export interface HostStatus extends Sharing {
   readonly schema: 'reelhost.status/1';
   /** When this status was read. */
   readonly at: string;
   /**
-   * `healthy`: works and can take work, or is paused. `unhealthy`: runs, see `troubles`. `not_running`: nothing runs.
+   * `healthy`: the host can take work, or is paused. `unhealthy`: it runs with `troubles`. `not_running`: nothing runs.
    */
   readonly state: 'healthy' | 'unhealthy' | 'not_running';
   /** What makes the host unhealthy now. */
   readonly troubles: readonly Trouble[];
-  /** Future troubles, if nobody does anything. The host is healthy until then. */
+  /** Problems that may arise unless somebody acts. The host is healthy until then. */
   readonly warnings: readonly Trouble[];
   readonly socket: string;
   readonly stateDir: string;
@@ -69,7 +69,7 @@ type Up = HostStatus['up'];
 /** The share of its limit from which the size of the WAL is a warning. */
 const WAL_WARNING_SHARE = 1 / 4;
 
-/** Asks all sources. Missing parts do not throw. */
+/** Reads the status from all sources. A missing component causes no exception. */
 export async function readHostStatus(options: PathOptions): Promise<HostStatus> {
   const { socket, publicSocket } = runningHost(options);
   const [answer, sharing, located] = await Promise.all([
@@ -143,7 +143,7 @@ function readUp(stateDir: string): Up {
   return { ...shown, alive: isProcessAlive(written.pid) };
 }
 
-/** The advice for a part that does not run or answer. A running `up` restarts its parts itself. */
+/** Returns the advice for a component that does not run or answer. A running `up` restarts its components itself. */
 function adviceFor(part: string, up: Up, otherwise: string): string | null {
   const phase = up?.alive === true ? up.parts.find(({ name }) => name === part)?.phase : undefined;
   if (phase === undefined) return otherwise;
@@ -189,7 +189,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[]
   return troubles;
 }
 
-/** The broker reports what it missed at its start until it starts again. */
+/** Warns if the broker found its journal damaged or lost at its start. The warning lasts until the broker restarts. */
 function lostJournalWarnings({ stats }: BrokerStatus, stateDir: string): Trouble[] {
   const journal = fieldsOf(stats?.journal);
   const setAside = textOf(journal['set_aside']);
@@ -208,7 +208,7 @@ function journalWarnings({ stats }: BrokerStatus): Trouble[] {
   return [{ code: 'journal_grows', message, fix: 'end the process that reads broker.sqlite (a copy, an SQL shell)' }];
 }
 
-/** No sandbox passed its self-test and none is required, or a timeout may have cost a better one. */
+/** Warns if ffmpeg runs without a sandbox, or if a self-test has timed out and so may have left it a weaker one. */
 function sandboxWarnings({ executors }: BrokerStatus): Trouble[] {
   const offers = executors.flatMap(({ name, tasks }) =>
     Object.values(tasks).map(({ attributes }) => ({
@@ -226,13 +226,13 @@ function sandboxWarnings({ executors }: BrokerStatus): Trouble[] {
   return fix === undefined ? [] : [{ code: 'sandbox_timed_out', message, fix }];
 }
 
-/** Jobs that wait for ever unless somebody starts a program. */
+/** Warns of jobs that will wait for ever unless somebody starts an executor for their task. */
 function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   const { activity, executors } = broker;
   const unserved = (activity?.awaited ?? []).filter(
     (task) => !executors.some(({ tasks }) => Object.hasOwn(tasks, task)),
   );
-  // Without any executor there is a trouble already.
+  // A host without any executor already reports that as a problem.
   if (unserved.length === 0 || executors.length === 0) return [];
   const message = `jobs wait for ${unserved.join(', ')}, but no connected executor serves that`;
   const loading = expectedExecutors(up, broker);
@@ -240,7 +240,7 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   const forLoading = loading.every(({ crashed }) => crashed)
     ? `see why ${names} failed`
     : `wait for ${names} to connect`;
-  // A host on demand encodes without that table, so `up` may inherit its encodes.
+  // An on-demand host encodes without `[[executor]]`, so `up` may inherit encodes for which it has no executor.
   const lacksFfmpeg = up?.alive === true && !up.parts.some(({ executor }) => executor?.startsWith('ffmpeg'));
   const forMissing =
     lacksFfmpeg && unserved.includes(LOCAL_RUN_TASK)
@@ -250,7 +250,7 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   return [{ code: 'task_unserved', message, fix: `${advice}, or cancel them: reelhost jobs` }];
 }
 
-/** The cure for each state of the bridge that does not pass by itself. */
+/** The fix for each state of the bridge that does not resolve itself. */
 const BRIDGE_FIXES: Readonly<Record<string, string>> = {
   clock_skew: 'enable time synchronisation: timedatectl set-ntp true',
   revoked:
@@ -263,7 +263,7 @@ const BRIDGE_FIXES: Readonly<Record<string, string>> = {
 function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble[] {
   if (bridge.unreadable !== null) return [{ code: `${part}_status_unreadable`, message: bridge.unreadable, fix: null }];
   if (!bridge.alive) {
-    // Where no bridge ever ran, the host serves its own programs only.
+    // If no bridge has ever run here, the host is meant for local jobs only.
     const isWanted = up?.alive === true ? up.parts.some(({ name }) => name === part) : bridge.pid !== null;
     if (!isWanted) return [];
     const fix = adviceFor(part, up, `start it: reelhost up, or reelhost ${part} …`);
@@ -274,7 +274,7 @@ function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble
     const message = `${part}: process ${bridge.pid} runs but has not written its status for ${seconds} s`;
     return [{ code: `${part}_stuck`, message, fix: 'see: reelhost logs; restart it if this persists' }];
   }
-  // The broker measures the disk, and its own trouble says so.
+  // The broker already reports a low disk as a problem.
   if (bridge.healthy || bridge.state === 'disk_low') return [];
   const { state, reason, fix } = bridge;
   return [

@@ -1,4 +1,4 @@
-/** The work of a host in a few lines: whose it is, how far, how long still, what next, is there room. */
+/** Formats a host's work for `status`: the running jobs with their progress, the waiting jobs and the free capacity. */
 
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import { MOST_COUNTED } from '../client/jobs/history.js';
@@ -16,15 +16,15 @@ import type { HostStatus } from './host-status.js';
 
 const BAR = 12;
 const GAP = '  ';
-/** A line wraps before its name or its state gets shorter than this. */
+/** A job's name and state are not cut below this width, even if the line then wraps. */
 const MIN_WIDTH = 24;
-/** A longer name does not widen the other rows. */
+/** Names are padded to this width at most, so that one long name does not widen the other rows. */
 const MAX_PADDED_WIDTH = 100;
 const STOPPING = 'ended, but its work still holds its slot';
-/** Jobs that have begun at the broker and have no executor yet, by its states. */
+/** The broker's states of a job that is queued and has no executor yet. */
 export const WAITING_STATES = ['available', 'retryable', 'scheduled'];
 
-/** Nothing without a broker. `columns` is infinite off a terminal, where nothing is cut. */
+/** Returns no lines without a broker. Without a terminal `columns` is infinite, so that nothing is cut. */
 export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()): string[] {
   const { broker, bridge } = host;
   if (broker.activity === null) return [];
@@ -77,26 +77,27 @@ function runningLines(host: HostStatus, colors: Colors, columns: number): string
       state: stateOf(job, colors, columns - ID_SHOWN - MIN_WIDTH - 3 * GAP.length),
     };
   });
-  const widest = (widths: readonly number[]): number => widths.reduce((most, width) => Math.max(most, width), 0);
+  const widest = (widths: readonly number[]): number =>
+    widths.reduce((maxWidth, width) => Math.max(maxWidth, width), 0);
   const idWidth = widest(rows.map(({ id }) => id.length));
-  const room = columns - idWidth - widest(rows.map(({ state }) => widthOf(state))) - 3 * GAP.length;
-  const most = Math.max(MIN_WIDTH, room);
+  const space = columns - idWidth - widest(rows.map(({ state }) => widthOf(state))) - 3 * GAP.length;
+  const maxWidth = Math.max(MIN_WIDTH, space);
   const names = rows.map(({ name }) => name);
-  const short = shorten(names, most);
-  const width = Math.min(widest(names.map(cellsOf)), Number.isFinite(most) ? most : MAX_PADDED_WIDTH);
+  const short = shorten(names, maxWidth);
+  const width = Math.min(widest(names.map(cellsOf)), Number.isFinite(maxWidth) ? maxWidth : MAX_PADDED_WIDTH);
   return rows.map(({ id, name, state }) =>
     ['', id.padEnd(idWidth), padCells(short.get(name) ?? name, width), state].join(GAP),
   );
 }
 
-function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors, room: number): string {
+function stateOf({ entry, phase = '' }: ActiveJob, colors: Colors, space: number): string {
   if (entry === undefined) return phase;
   const step = stepText(entry);
-  if (step !== undefined) return cut(plain(step), Math.max(MIN_WIDTH, room));
+  if (step !== undefined) return cut(plain(step), Math.max(MIN_WIDTH, space));
   const progress = entry.ops.at(-1)?.progress ?? null;
   if (progress === null) return `began ${formatMoment(new Date(entry.startedAt ?? entry.createdAt))}`;
   const facts = (width: number): string => cut(plain(progressText(progress)), Math.max(MIN_WIDTH, width));
-  if (entry.suspended) return colors.yellow(facts(room));
-  if (progress.percent === null) return facts(room);
-  return `${colors.green(progressBar(progress.percent, BAR))}${GAP}${facts(room - BAR - GAP.length)}`;
+  if (entry.suspended) return colors.yellow(facts(space));
+  if (progress.percent === null) return facts(space);
+  return `${colors.green(progressBar(progress.percent, BAR))}${GAP}${facts(space - BAR - GAP.length)}`;
 }

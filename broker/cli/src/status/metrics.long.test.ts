@@ -17,7 +17,7 @@ function series(): Map<string, number> {
 }
 
 describe('metrics write', () => {
-  it('tells that nothing runs, in a file that the collector may read', () => {
+  it('reports that nothing runs, in a file that the collector may read', () => {
     expect(reelhost('metrics', 'write', 'reelhost.prom')).toMatchObject({ code: 0, out: '' });
     expect(series().get('reelhost_running')).toBe(0);
     expect(statSync(join(dir, 'reelhost.prom')).mode & 0o777).toBe(0o644);
@@ -35,7 +35,7 @@ describe('metrics write', () => {
     expect(found.get('reelhost_disk_free_bytes')).toBeGreaterThan(0);
   });
 
-  it('names the place that cannot be written', () => {
+  it('names the path that cannot be written', () => {
     const { code, err } = reelhost('metrics', 'write', '/no/such/folder/reelhost.prom');
     expect({ code, err }).toEqual({ code: 1, err: expect.stringContaining('cannot write /no/such/folder') });
   });

@@ -1,7 +1,7 @@
 /**
- * `reelhost metrics write FILE`: the state of the host in the text format of Prometheus, for the textfile collector of
- * node_exporter. It opens no port. Labels have few values, whatever runs here, and every series exists while the host is
- * idle or down.
+ * Implements `reelhost metrics write FILE`, which writes the host's state in the text format of Prometheus, for the
+ * textfile collector of node_exporter. It opens no port. Labels have few values, whatever runs here, and the file is
+ * also written while the host is idle or down.
  */
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ import { type HostStatus, readHostStatus } from './host-status.js';
 /** The value of a series, and its label if it has one. */
 type Sample = readonly [value: number | null, ...labels: (readonly [name: string, value: string])[]];
 
-/** Writes the file as a whole, readable by the collector. "-" prints it. A host that does not run is no error. */
+/** Replaces the file atomically, readable by the collector. "-" prints the text. A stopped host is no error. */
 export async function writeMetrics(target: string, options: PathOptions): Promise<number> {
   const text = metricsOf(await readHostStatus(options));
   if (target === '-') {
@@ -24,7 +24,7 @@ export async function writeMetrics(target: string, options: PathOptions): Promis
     return ExitCode.done;
   }
   const file = expandHome(target);
-  // The collector reads *.prom only, so it never sees this one.
+  // The collector reads only *.prom, so it never sees the temporary file.
   const partial = temporaryName(file);
   try {
     writeFileSync(partial, text, { flag: 'wx' });
@@ -37,7 +37,7 @@ export async function writeMetrics(target: string, options: PathOptions): Promis
   return ExitCode.done;
 }
 
-/** The text. A value that is not known now is left out. */
+/** Formats the metrics. A value that is not known now is left out. */
 export function metricsOf({
   state,
   troubles,

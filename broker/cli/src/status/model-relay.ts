@@ -1,4 +1,4 @@
-/** What `reelhost status` says about the model relay. */
+/** Formats the lines and warnings of `reelhost status` about the model relay. */
 
 import type { Trouble } from '../client/health/trouble.js';
 import type { BridgeStatus } from '../client/state-dir/bridge-status.js';
@@ -23,7 +23,7 @@ export function modelLines({ alive, model }: BridgeStatus, colors: Colors): stri
   ];
 }
 
-/** Jobs run without the server, so the host stays healthy. */
+/** Reports the relay's problems. They are only warnings, because jobs run without the model server. */
 export function modelWarnings({ alive, model }: BridgeStatus): Trouble[] {
   if (!alive || model === undefined || model.isUnused === true) return [];
   const troubles: Trouble[] = [];

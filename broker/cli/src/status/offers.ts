@@ -1,4 +1,4 @@
-/** The tasks that a running host offers to its gateway. */
+/** Reads and describes the tasks that a running host offers to its gateway. */
 import { describeRange, OFFERS_TASK, type OfferState } from '@reelhost/daemon/internal';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import { possibleServers } from '../client/health/part-tasks.js';
@@ -10,7 +10,7 @@ import { listOf } from '../core/json-fields.js';
 import { count } from '../terminal/amounts.js';
 
 export interface OfferStatus extends Omit<OfferState, 'problem'> {
-  /** Why no gateway can run it now. */
+  /** Why no gateway can run the task now. */
   readonly problem: OfferState['problem'] | 'other_gateway';
 }
 
@@ -29,7 +29,7 @@ export function readOffers({ executors }: BrokerStatus, { isOtherGateway }: Brid
   return states.map((state) => (isOtherGateway ? { ...state, problem: 'other_gateway' } : state));
 }
 
-/** `expected`: the executors whose tasks are still unknown. */
+/** Warns of the tasks that cannot be offered. `expected` lists the executors whose tasks are not known yet. */
 export function offerWarnings(
   offers: readonly OfferStatus[],
   expected: readonly UpPartStatus[],
@@ -44,7 +44,7 @@ export function offerWarnings(
   });
 }
 
-/** For example `task ocr (lang: eng, deu), without a sandbox`. */
+/** Describes an offer, for example as `task ocr (lang: eng, deu), without a sandbox`. */
 export function describeOffer(offer: Omit<OfferState, 'problem'>): string {
   const { task, args, ranges = {}, texts = {}, inputs = [], sandbox } = offer;
   const choices = [

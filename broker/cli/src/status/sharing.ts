@@ -1,4 +1,4 @@
-/** Who holds and awaits the host's resources, and which schedules fire next. */
+/** Reads and formats who holds and awaits the host's resources, and which schedules fire next. */
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
@@ -16,22 +16,22 @@ const INDENT = ' '.repeat(10);
 export interface ScheduleStatus {
   readonly id: string;
   readonly task: string;
-  /** Unix milliseconds. */
+  /** When the schedule fires next, in Unix milliseconds. */
   readonly nextAt: number;
 }
 
-/** Empty where the broker does not answer. */
+/** The use of the host's resources, and its schedules. The lists are empty if the broker does not answer. */
 export interface Sharing {
   readonly resources: ResourcesView['resources'];
   /** The jobs that need the whole host. */
   readonly wholeHost: DemandView;
-  /** The active ones, next first. */
+  /** The active schedules, in the order in which they will fire. */
   readonly schedules: readonly ScheduleStatus[];
 }
 
 const NOTHING: Sharing = { resources: [], wholeHost: { holders: [], waiting: 0, waiters: [] }, schedules: [] };
 
-/** Never throws. */
+/** Reads resources and schedules from the broker. Returns empty lists on any error. */
 export function readSharing(socket: string): Promise<Sharing> {
   return askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
     const [{ data }, all] = await Promise.all([inspect(client, 'resources'), readSchedules(client)]);
@@ -44,10 +44,10 @@ export function readSharing(socket: string): Promise<Sharing> {
   }).catch(() => NOTHING);
 }
 
-/** By job id. */
+/** The names of encodes, by job id. */
 export type EncodeNames = ReadonlyMap<string, string>;
 
-/** What `jobs` calls the encodes that {@link sharingLines} shows. Never throws. */
+/** Reads the names that `jobs` uses for the encodes that {@link sharingLines} shows. Never throws. */
 export async function readEncodeNames(socket: string, { resources, wholeHost }: Sharing): Promise<EncodeNames> {
   const encodes = [...resources, wholeHost]
     .flatMap(({ holders, waiters }) => [...holders, ...waiters.slice(0, SHOWN)])

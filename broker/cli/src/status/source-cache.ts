@@ -1,4 +1,4 @@
-/** The source cache in `status`. Its size comes from the disk, so it shows on a stopped host too. */
+/** Describes the source cache for `status`. Its size is read from the disk, so it shows on a stopped host too. */
 import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import type { Trouble } from '../client/health/trouble.js';
@@ -11,9 +11,9 @@ export interface SourceCacheStatus {
   /** The number of cached sources. */
   readonly objects: number;
   readonly bytes: number;
-  /** 0: off. Null while no connected executor has a cache. */
+  /** The cache's size limit, which is 0 if it is off. Null while no connected executor has a cache. */
   readonly limitBytes: number | null;
-  /** Why the folder can keep nothing. */
+  /** Why the cache's folder cannot be used. */
   readonly problem: string | null;
 }
 
@@ -28,14 +28,16 @@ export function readSourceCache(stateDir: string, { executors }: BrokerStatus): 
   return { folder: cache.path, ...cache.usage(), limitBytes, problem: cache.problem() };
 }
 
-/** Jobs run without the cache, so the host stays healthy. */
+/** Reports an unusable cache. That is only a warning, because jobs run without the cache. */
 export function sourceCacheWarnings({ folder, limitBytes, problem }: SourceCacheStatus): (Trouble & { fix: string })[] {
   if (problem === null || limitBytes === 0) return [];
   const message = `${folder} ${problem}, so every job downloads its sources again`;
   return [{ code: 'cache_unusable', message, fix: "remove it, or make it a folder that the host's user can write" }];
 }
 
-/** A host without a gateway stages nothing, so it shows the cache only if that holds something. */
+/**
+ * Formats the cache's line. A host without a gateway stages nothing, so it gets the line only if its cache has data.
+ */
 export function sourceCacheLines(cache: SourceCacheStatus, hasGateway: boolean, colors: Colors): string[] {
   const { objects, bytes, limitBytes } = cache;
   if (bytes === 0 && (!hasGateway || limitBytes === null)) return [];

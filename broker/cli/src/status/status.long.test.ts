@@ -146,7 +146,7 @@ describe('what the bridge has written', () => {
     expect(reelhost('status', '--state-dir', dir).out).toContain('delivering 1 result to the server');
   });
 
-  it('tells when the gateway is tried next', () => {
+  it('shows when the next connection to the gateway is attempted', () => {
     const nextAttemptAt = new Date(Date.now() + 3_600_000).toISOString();
     bridge({ state: 'reconnecting', healthy: false, nextAttemptAt });
     expect(reelhost('status', '--state-dir', dir).out).toMatch(/reconnecting, tries again in (?:1 h|59 min)/);
@@ -188,7 +188,7 @@ it('warns of a source cache that can keep nothing', () => {
 });
 
 describe('pause where no host has run', () => {
-  it('is refused, and makes nothing', () => {
+  it('is refused, and creates nothing', () => {
     const before = readdirSync(dir);
     expect(reelhost('pause')).toMatchObject({ code: 3, err: expect.stringContaining('no host has run here') });
     expect(readdirSync(dir)).toEqual(before);

@@ -1,4 +1,4 @@
-/** `reelhost status`: shows the state of the host. Exit code 0 healthy, 3 not running, 4 otherwise. */
+/** Implements `reelhost status`, which shows the host's state. It exits with 0 if healthy, 3 if not running, else 4. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { COMMAND_TASKS } from '@reelhost/daemon/internal';
 import type { ExecutorStatus } from '../client/health/broker-status.js';
@@ -57,7 +57,6 @@ export async function status(
   return ExitCode.done;
 }
 
-/** The exit code for a state. */
 export function exitCodeOf({ state }: HostStatus): number {
   switch (state) {
     case 'healthy':
@@ -69,7 +68,7 @@ export function exitCodeOf({ state }: HostStatus): number {
   }
 }
 
-/** One line, for a log. */
+/** Summarises the status in one line, for a log. */
 function summary({ at, state, bridge, broker }: HostStatus): string {
   const link = bridge.alive ? ` bridge=${bridge.state} slots=${bridge.freeSlots}/${bridge.slots}` : '';
   const jobs = (broker.activity?.running ?? []).map(({ id, ops, currentSteps }) => {
@@ -87,8 +86,10 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
     unhealthy: colors.yellow('unhealthy'),
     not_running: colors.red('not running'),
   };
-  const away = found.warnings.some(({ code }) => code === 'gateway_unavailable') ? ', but jobs wait for a gateway' : '';
-  const caveat = found.work.isOpen ? away : ', and takes no new work now';
+  const outage = found.warnings.some(({ code }) => code === 'gateway_unavailable')
+    ? ', but jobs wait for a gateway'
+    : '';
+  const caveat = found.work.isOpen ? outage : ', and takes no new work now';
   const rests = found.state === 'healthy' ? caveat : '';
   const lines = [
     `reelhost is ${word[found.state]}${up?.alive === true && up.stopping === true ? ', and is stopping' : rests}`,
@@ -117,9 +118,11 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
     lines.push(`${colors.bold('executor')}  ${nameOf(executor)}, ${loadOf(executor)}`);
     if (!executor.name?.startsWith('task:'))
       lines.push(`          ${colors.dim(Object.keys(executor.tasks).join(', '))}`);
-    // Most computers have no such encoder, and nobody has asked for one here.
-    const walls = wallsOf(executor).filter((wall) => up?.config !== LOCAL_HOST || !wall.endsWith(NO_ENCODER));
-    for (const wall of walls) lines.push(`          ${wall}`);
+    // On an on-demand host, omit that no GPU encoder works: most computers have none, and nobody has configured one.
+    const isolation = isolationLines(executor).filter(
+      (line) => up?.config !== LOCAL_HOST || !line.endsWith(NO_ENCODER),
+    );
+    for (const line of isolation) lines.push(`          ${line}`);
   }
   if (up?.alive === true) {
     lines.push(...watchLines(up.parts, colors));
@@ -133,7 +136,7 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
   return lines;
 }
 
-/** A task's executor is named like its part of `up`. */
+/** Returns an executor's display name. A task's executor is named like its component of `up`. */
 function nameOf({ name, software, runtimeId }: ExecutorStatus): string {
   if (name === `task:${COMMAND_TASKS.plain}`) return COMMAND_PARTS.plain;
   if (name === `task:${COMMAND_TASKS.withUses}`) return COMMAND_PARTS.withUses;
@@ -146,7 +149,7 @@ function loadOf({ standby, inFlight, maxConcurrency }: ExecutorStatus): string {
   return standby === 'starting' ? 'starting' : 'standby, starts with its next job';
 }
 
-/** A watch that has crashed is among the problems at the top. */
+/** Lists the running watches. A crashed watch appears among the problems at the top instead. */
 function watchLines(parts: readonly UpPartStatus[], colors: Colors): string[] {
   return parts
     .filter(({ name, phase }) => name.startsWith('watch ') && phase === 'running')
@@ -176,7 +179,7 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
   if (ended > 0 && name === 'bridge')
     lines.push(`          ${count(ended, 'finished job')} to be confirmed by the gateway`);
   if (ended > 0 && name === 'bencher') lines.push(`          delivering ${count(ended, 'result')} to the server`);
-  // The operator's pause is at the top already.
+  // The operator's pause is already shown at the top.
   if (bridge.state === 'connected' && bridge.reason !== null && !bridge.pausedByGateway)
     lines.push(`          ${bridge.reason}`);
   if (bridge.lastError !== null && !bridge.healthy) lines.push(`  last error: ${bridge.lastError}`);
@@ -208,8 +211,8 @@ function workLines({ work, guest }: HostStatus, colors: Colors): string[] {
   return [...lines, ...rules.map((rule) => `          ${rule}`)];
 }
 
-/** The sandboxes and containers that an executor declares. */
-function wallsOf({ tasks }: ExecutorStatus): string[] {
+/** Describes the sandboxes, containers and GPU encoders that an executor declares. */
+function isolationLines({ tasks }: ExecutorStatus): string[] {
   const found = Object.values(tasks).flatMap(({ attributes }) => {
     const { sandbox, sandboxNetwork: network, container, containerMode, containerReason } = attributes;
     const { gpu, gpuEncoders, containerCaveat, sentTo } = attributes;

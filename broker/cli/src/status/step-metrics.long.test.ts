@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { test } from '../../tests/owner.js';
 
-test('the metrics tell steps from jobs, through a retry, a restart and a removal', async ({ owner }) => {
+test('the metrics distinguish steps from jobs, through a retry, a restart and a removal', async ({ owner }) => {
   const metrics = async (): Promise<Record<string, string>> =>
     Object.fromEntries((await owner.ok('metrics', 'write', '-')).split('\n').map((line) => line.split(' ')));
   await owner.up('');

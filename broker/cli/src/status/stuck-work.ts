@@ -1,11 +1,11 @@
-/** The trouble of a host whose jobs wait behind work that does not stop. */
+/** Reports jobs that wait behind work which does not stop. */
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import type { Trouble } from '../client/health/trouble.js';
 import { jobName } from '../client/host/patience.js';
 import type { UpPartStatus } from '../client/state-dir/status-file.js';
 
-/** One for each executor. The message has the remedy, because `health` prints nothing else. */
+/** Returns one problem for each such executor. Its message includes the remedy, because `health` prints no `fix`. */
 export function stuckTroubles({ stats }: BrokerStatus, parts: readonly UpPartStatus[]): Trouble[] {
   const byExecutor = new Map(
     stats?.stuck_work?.filter(({ blocking }) => blocking).map((work) => [work.executor, work]),

@@ -26,7 +26,9 @@ function untilServing(owner: Owner, executors: number): Promise<void> {
 }
 
 describe.runIf(requires('python'))('a model under up', () => {
-  test('that fails to load is a trouble until it connects, and a waiter learns why', async ({ owner }) => {
+  test('that fails to load is reported as a problem until it connects, and a waiting command learns why', async ({
+    owner,
+  }) => {
     const cause =
       'model has not connected since it failed: it ended with exit code 1 after printing: RuntimeError: no weights';
     owner.write('loading');

@@ -44,7 +44,7 @@ function hasTroubles(owner: Owner, ...codes: string[]) {
 }
 
 describe.concurrent('a built-in executor', () => {
-  test('reports a missing ffmpeg at a wake, and the first run after the cure works', async ({ owner }) => {
+  test('reports a missing ffmpeg when it wakes, and the first run after the fix works', async ({ owner }) => {
     const link = join(owner.dir, 'ffmpeg');
     symlinkSync(REAL, link);
     await owner.up(`idle_stop_sec = 1\n${FFMPEG}args = ["--ffmpeg", "${link}"]\n`);
@@ -92,14 +92,17 @@ describe.concurrent('a built-in executor', () => {
     expect(await owner.pids()).toEqual(pids);
   });
 
-  test.for(['remotion', 'benchmark'])('%s is not called restarted without an engine', async (name, { owner }) => {
-    await owner.up(`[[executor]]\nname = "${name}"\nargs = ["--engine", "${owner.dir}/no-engine.sock"]\n`);
-    await hasTroubles(owner, 'container_unavailable');
-    const restart = await owner.run('restart', name, '--wait');
-    expect(restart).toMatchObject({ code: 4, out: expect.stringMatching(/takes no work: .*engine/) });
-  });
+  test.for(['remotion', 'benchmark'])(
+    '%s is not reported as restarted without a container engine',
+    async (name, { owner }) => {
+      await owner.up(`[[executor]]\nname = "${name}"\nargs = ["--engine", "${owner.dir}/no-engine.sock"]\n`);
+      await hasTroubles(owner, 'container_unavailable');
+      const restart = await owner.run('restart', name, '--wait');
+      expect(restart).toMatchObject({ code: 4, out: expect.stringMatching(/takes no work: .*engine/) });
+    },
+  );
 
-  test('is not called restarted between its hello and its fault', async ({ owner }) => {
+  test('is not reported as restarted between its hello and its fault', async ({ owner }) => {
     owner.write('late.cjs', LATE_TASKS);
     await owner.up(`${FFMPEG}env = { TMPDIR = "${owner.dir}/tmp", NODE_OPTIONS = '-r "${owner.dir}/late.cjs"' }\n`);
     await hasTroubles(owner, 'executor_unavailable');
@@ -107,7 +110,7 @@ describe.concurrent('a built-in executor', () => {
     expect(restart).toMatchObject({ code: 4, out: expect.stringContaining('ENOENT') });
   });
 
-  test('is not called restarted because a request for its fault timed out', async ({ owner }) => {
+  test('is not reported as restarted because a request for its fault timed out', async ({ owner }) => {
     owner.write('lost.cjs', LOST_ANSWERS);
     await owner.up(`${FFMPEG}env = { TMPDIR = "${owner.dir}/tmp" }\n`);
     await hasTroubles(owner, 'executor_unavailable');
@@ -161,7 +164,7 @@ describe.concurrent('a built-in executor', () => {
     await expectDrawn(owner, 'a.png');
   });
 
-  test('takes .. from where a linked working_dir leads', async ({ owner }) => {
+  test('resolves .. against the target of a symlinked working_dir', async ({ owner }) => {
     mkdirSync(join(owner.dir, 'app/x'), { recursive: true });
     symlinkSync(REAL, join(owner.dir, 'app/ffmpeg'));
     symlinkSync('app/x', join(owner.dir, 'x'));
@@ -206,7 +209,7 @@ test('a task keeps its relative program and its folder if the folder of the conf
   expect((await owner.ended(await owner.enqueue('t', {}))).state).toBe('completed');
 });
 
-test('a task takes .. from where a linked folder of the configuration leads', async ({ owner }) => {
+test('a task resolves .. against the target of a symlinked configuration folder', async ({ owner }) => {
   mkdirSync(join(owner.dir, 'app/etc'), { recursive: true, mode: 0o700 });
   symlinkSync('app/etc', join(owner.dir, 'etc'));
   owner.write('app/x.sh', '#!/bin/sh\n', 0o700);

@@ -1,6 +1,6 @@
 /**
- * `reelhost up`: reads the configuration, takes the state directory and runs the host. Refuses when a broker answers on
- * the socket already.
+ * Implements `reelhost up`, which reads the configuration, locks the state directory and runs the host. It refuses to
+ * start if a broker already answers on the socket.
  */
 import { dirname } from 'node:path';
 import { programProblem, reclaimSocket } from '@reelhost/daemon/internal';
@@ -37,14 +37,14 @@ export interface UpOptions {
 export async function up(options: UpOptions & { config?: string; local?: boolean }): Promise<number> {
   refuseWindows();
   if (options.local === true) dropInheritance();
-  const places = hostPaths({ config: options.config });
+  const paths = hostPaths({ config: options.config });
   let isBare = options.local !== true && options.check !== true && resumesWithoutConfig(options);
-  if (isBare) remark(`${places.config} does not exist, so this host runs only ffmpeg and queued commands`);
+  if (isBare) remark(`${paths.config} does not exist, so this host runs only ffmpeg and queued commands`);
   const read = async (): Promise<UpConfig> => {
-    // Once there has been a file, a reload must not take its absence for the wish to stop everything in it.
+    // Once the file has existed, a reload must not take its absence as a request to stop everything in it.
     isBare &&= resumesWithoutConfig(options);
-    if (isBare) return defaultConfig(places);
-    return options.local === true ? readLocalConfig(places) : readConfig(places);
+    if (isBare) return defaultConfig(paths);
+    return options.local === true ? readLocalConfig(paths) : readConfig(paths);
   };
   return upWith(await read(), options, read);
 }
@@ -52,7 +52,7 @@ export async function up(options: UpOptions & { config?: string; local?: boolean
 /** Runs a host with this configuration. Without `reread` it cannot be reloaded. @returns the exit code */
 export async function upWith(config: UpConfig, options: UpOptions, reread?: () => Promise<UpConfig>): Promise<number> {
   refuseWindows();
-  // A reload must plan with the same environment, or it would find every part changed.
+  // A reload must plan with the same environment, or it would find every component changed.
   const env = { ...process.env };
   const planOf = (next: UpConfig): HostPlan => {
     const parts = planParts(next, options.logLevel ?? next.log_level, env);
@@ -69,7 +69,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }
-  // Its files name processes that `up` ends, so no other user may write there.
+  // The state directory's files name processes that `up` kills, so no other user may write there.
   makeFolder('state_dir', config.stateDir, takeStateFolder);
   const stream = config.file === LOCAL_HOST ? null : process.stderr;
   const output = upOutput(config.stateDir, stream, options.logLevel ?? config.log_level);
@@ -86,13 +86,13 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const placedPlanOf = (next: UpConfig): HostPlan =>
       planOf(lasting && next.socket === config.socket ? { ...next, socket: lasting, loginSocket: next.socket } : next);
     watchParentPipe();
-    // The command that starts a host on demand says this itself.
+    // The command that starts a host on demand prints this warning itself.
     if (config.file !== LOCAL_HOST) {
       void earlyEndWarning('host', config.stateDir).then((reason) => {
         if (reason !== undefined) output.log('warn', 'up.ends_early', { reason });
       });
     }
-    // The predecessor may have taken the first queued command meanwhile, which needs more parts.
+    // Plan again, because the predecessor may have taken the first queued command meanwhile, which adds components.
     return await runHost(placedPlanOf(config), output, placedPlanOf, reread, options.lazy);
   } finally {
     lock.release();

@@ -1,7 +1,7 @@
 /** Builds the error for a host that did not start, or that cannot run ffmpeg. */
 
 import { textOf } from '../../core/json-fields.js';
-import type { LoggedEvent } from '../../core/narration.js';
+import type { LoggedEvent } from '../../core/log-format.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { readHostLog } from '../state-dir/host-log.js';
 import { LEVELS, readLine } from '../state-dir/log-line.js';

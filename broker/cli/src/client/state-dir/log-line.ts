@@ -1,6 +1,6 @@
 /** Parses the lines of the host's log, and formats them for a person. */
 
-import { type LoggedEvent, sentenceOf } from '../../core/narration.js';
+import { type LoggedEvent, sentenceOf } from '../../core/log-format.js';
 import { formatDay } from '../../terminal/amounts.js';
 import type { Colors } from '../../terminal/terminal.js';
 

@@ -1,16 +1,19 @@
-/** The state of a host's reloads and its stop, what can happen to it, and what follows. host-step.ts has the rules. */
+/** Defines the state, inputs and effects of the state machine for a host's reloads and its stop. See host-step.ts. */
 import type { PartState } from './supervision.js';
 
-/** The kinds of parts. A command task is an executor. */
+/** The kinds of components. A command task counts as an executor. */
 export type PartKind = 'broker' | 'executor' | 'bridge' | 'watch';
 
-/** The running jobs that a stop or a restart waits for. `unrepeatable`: those that would fail for good if interrupted. */
+/**
+ * The stop policy: which running jobs a stop or a restart waits for. `unrepeatable` means the jobs that would fail for
+ * good if they were interrupted.
+ */
 export type Patience = 'all' | 'unrepeatable' | 'none';
 
-/** The names of the parts that a new plan touches. */
+/** The names of the components that a new plan starts, restarts or stops. */
 export type PartChanges = Readonly<Record<'started' | 'restarted' | 'stopped', readonly string[]>>;
 
-/** What the rules need to know of a part's plan. */
+/** What the state machine needs to know about a component's plan. */
 export interface PlannedPart {
   readonly name: string;
   readonly kind: PartKind;
@@ -19,12 +22,12 @@ export interface PlannedPart {
   readonly resident?: unknown;
 }
 
-/** A part that the supervisor has taken up, with the plan of that time. */
+/** A component that the supervisor manages, with the plan under which it was started. */
 export interface PresentPart extends PlannedPart {
   readonly state: Pick<PartState, 'phase'>;
 }
 
-/** Counts the questions to the broker. A phase takes no answer to a question from before its own, its `since`. */
+/** The serial number of a query to the broker. A phase ignores replies to queries before its own, which is `since`. */
 export type Revision = number;
 
 /** The phases of a host, in their order. */
@@ -36,7 +39,7 @@ export type HostPhase =
       readonly since: Revision;
     };
 
-/** The phases of a part that leaves, in their order. */
+/** The phases of a component that is being stopped or restarted, in their order. */
 export type Departure =
   | { readonly phase: 'serving'; readonly bridges: readonly string[] }
   | { readonly phase: 'draining'; readonly patience: Patience; readonly since: Revision }
@@ -45,29 +48,29 @@ export type Departure =
   | { readonly phase: 'releasing'; readonly since: Revision }
   | { readonly phase: 'awaitingSuccessor' };
 
-/** All that a supervisor remembers about its host. Each part also has a state of its own, see supervision.ts. */
+/** The supervisor's state of the whole host. Each component also has a state of its own; see supervision.ts. */
 export interface HostState {
-  /** Whether the broker is one of the parts. Any other broker is neither told nor asked. */
+  /** Whether the broker is one of the components. An external broker gets no policy, and its jobs are not awaited. */
   readonly ownsBroker: boolean;
   phase: HostPhase;
   plan: ReadonlyMap<string, PlannedPart>;
   /** The broker may still refuse the plan. */
   isPlanOnTrial: boolean;
-  /** By part. */
+  /** The components that are being stopped or restarted, by name. */
   readonly departures: Map<string, Departure>;
-  /** By part, for `status`: what it finishes before it stops or restarts. */
+  /** The jobs that each component finishes before it stops or restarts, as `status` shows them. */
   readonly waitsFor: Map<string, readonly string[]>;
-  /** The parts that have been on standby since the host started. */
+  /** The components that have been on standby since the host started. */
   readonly unstarted: Set<string>;
-  /** The jobs that the stop no longer waits for, because no executor has come for the job that they wait for. */
+  /** The jobs that the stop no longer waits for, because they wait for another job that cannot start in time. */
   readonly abandoned: Set<string>;
   /** The stop has seen a job with steps. */
   hasSeenSteps: boolean;
-  /** The stop has seen a job that needs an executor which is gone. */
+  /** The stop has seen a stalled job; see `RunningJob.stalled`. */
   hasSeenStall: boolean;
-  /** The latest question. */
+  /** The revision of the latest query to the broker. */
   asked: Revision;
-  /** The latest question whose policy the broker has confirmed, or has failed to confirm. */
+  /** The latest revision whose policy the broker has confirmed, or has failed to confirm. */
   tried: Revision;
 }
 
@@ -75,58 +78,61 @@ export interface HostState {
 export interface RunningJob {
   readonly jobId: string;
   readonly task: string;
-  /** What `status` and the log call it. */
+  /** The job's name in `status` and the log. */
   readonly label: string;
-  /** It would run again after a graceful interruption. */
+  /** The job would run again after a graceful interruption. */
   readonly repeatable: boolean;
-  /** Set if a running job waits for it, unless it is a step. */
+  /** Set if another running job waits for this one, unless this one is a step. */
   readonly awaitedBy?: readonly string[];
-  /** It waits for an independent job that has no executor, or whose start time has not come. */
+  /** The job waits for an independent job that has no executor, or whose start time has not come. */
   readonly stalled?: true;
 }
 
-/** The broker's answer to one question. */
+/** The broker's reply to one query. */
 export interface Snapshot {
   readonly revision: Revision;
   /** Whether the policy of that revision was in force before the jobs were read. */
   readonly isInForce: boolean;
-  /** By part. Undefined if the broker cannot tell. */
+  /** The running jobs of each component. Undefined if the broker could not list them. */
   readonly jobs: ReadonlyMap<string, readonly RunningJob[]> | undefined;
-  /** The running jobs that are no steps themselves. */
+  /** The running jobs that are not steps of another job. */
   readonly roots: readonly { readonly jobId: string; readonly hasSteps: boolean }[];
 }
 
 /** What can happen to a host. */
 export type HostInput =
-  /** The policy now follows this plan. The parts do not yet, because the broker may refuse it. */
+  /** The policy follows this plan from now on. The components do not yet, because the broker may refuse it. */
   | { readonly type: 'planProposed'; readonly plan: readonly PlannedPart[] }
   | { readonly type: 'planAccepted'; readonly changes: PartChanges }
-  /** `plan` is the earlier one. */
+  /** The proposed plan was refused. `plan` is the earlier plan, which applies again. */
   | { readonly type: 'planRefused'; readonly plan: readonly PlannedPart[] }
-  /** A second request changes the patience. So does a second stop. */
+  /** A second request for a restart or a stop changes the stop policy of the first. */
   | { readonly type: 'restartRequested'; readonly name: string; readonly patience: Patience }
   | { readonly type: 'stopRequested'; readonly patience: Patience }
-  /** These parts should not be on standby. */
+  /** These components should leave standby. */
   | { readonly type: 'partsNeeded'; readonly names: readonly string[] }
-  /** Answers `stop`: their processes are gone, and so are a resident executor's programs. */
+  /** Follows the effect `stop`: the components' processes have exited, and so have a resident executor's programs. */
   | { readonly type: 'partsStopped'; readonly names: ReadonlySet<string> }
-  /** These two answer `askBroker`. */
+  /** This input and the next one follow the effect `askBroker`. */
   | { readonly type: 'policyTried'; readonly revision: Revision }
   | { readonly type: 'snapshotTaken'; readonly snapshot: Snapshot }
-  /** May answer `checkSteps`. */
+  /** May follow the effect `checkSteps`: the stop no longer waits for this job. */
   | { readonly type: 'waitAbandoned'; readonly jobId: string };
 
-/** What the driver has to do, in this order. It also keeps the policy that follows from the state in force. */
+/** What the driver has to do, in the order returned. The driver also keeps the current state's policy in force. */
 export type HostEffect =
   | { readonly type: 'start' | 'wake' | 'stop' | 'forget'; readonly name: string }
-  /** Put the policy in force, and then take a snapshot if the state wants one. It replaces a question that is not due yet. */
+  /**
+   * Put the policy in force, and then take a snapshot if the state needs one. This replaces a query that is scheduled
+   * but not due yet.
+   */
   | { readonly type: 'askBroker'; readonly afterMs: number }
   /** Give up on the work that these jobs wait for, if it has had no executor for too long. */
   | { readonly type: 'checkSteps'; readonly jobs: readonly RunningJob[] }
   | { readonly type: 'logWait'; readonly name: string; readonly jobs: readonly string[] }
   | { readonly type: 'publishStatus' };
 
-/** A host that runs. `unstarted`: the parts that begin on standby. */
+/** Returns the state of a host that has just started. `unstarted` names the components that begin on standby. */
 export function beginHost(plan: readonly PlannedPart[], ownsBroker: boolean, unstarted: readonly string[]): HostState {
   return {
     ownsBroker,
@@ -144,12 +150,12 @@ export function beginHost(plan: readonly PlannedPart[], ownsBroker: boolean, uns
   };
 }
 
-/** A step looks at every part that leaves, so it must not search a list for each. */
+/** Indexes components by name, because a step visits each departing one and must not search a list for each. */
 export function byName<Part extends PlannedPart>(parts: readonly Part[]): ReadonlyMap<string, Part> {
   return new Map(parts.map((part) => [part.name, part]));
 }
 
-/** Whether no executor gets a job any more, and none starts. */
+/** Whether the stop has reached the point at which no executor starts or gets a new job. */
 export function isClosing({ phase }: HostState): boolean {
   return phase.name !== 'running' && (phase.patience === 'none' || ['closing', 'stopped'].includes(phase.name));
 }
@@ -166,7 +172,7 @@ export function wantsSnapshot({ phase, departures }: HostState): boolean {
   return phase.name === 'finishing' || [...departures.values()].some(drains);
 }
 
-/** A state that a step may change without touching the earlier one. */
+/** Copies the state, so that a step can change the copy without affecting the original. */
 export function copyOf(host: HostState): HostState {
   return {
     ...host,

@@ -17,7 +17,7 @@ function besideAwaitedJob(patience, jobs, roots = []) {
 }
 
 describe('a step', () => {
-  it('leaves the earlier state as it was', () => {
+  it('does not modify the previous state', () => {
     const h = new SteppedHost(['a']);
     const before = h.state;
     const copy = structuredClone(before);
@@ -25,7 +25,7 @@ describe('a step', () => {
     expect(before).toEqual(copy);
   });
 
-  it('asks the broker first and at once when the policy changes', () => {
+  it('queries the broker at once, before any other effect, when the policy changes', () => {
     const h = new SteppedHost(['a']);
     h.restart('a');
     expect(h.effects[0]).toEqual({ type: 'askBroker', afterMs: 0 });
@@ -40,7 +40,7 @@ describe('a step', () => {
     expect(h.effects).not.toContainEqual(POLL);
   });
 
-  it('does not let the answer to an earlier question delay the latest one', () => {
+  it('does not let the reply to an earlier query delay the latest query', () => {
     const h = new SteppedHost(['a', 'b']);
     h.restart('a');
     h.restart('b');
@@ -48,20 +48,20 @@ describe('a step', () => {
     expect(h.effects).not.toContainEqual(POLL);
   });
 
-  it('keeps a confirmation when an earlier one comes late', () => {
+  it('keeps the latest policy confirmation when an earlier one arrives late', () => {
     const h = new SteppedHost(['watch']);
     h.stop();
     h.confirm(0);
     expect(h.exit('watch')).toEqual(['stop broker']);
   });
 
-  it('wakes a part that is needed', () => {
+  it('wakes a component that is needed', () => {
     const h = new SteppedHost([part('a', STANDBY)]);
     expect(h.step({ type: 'partsNeeded', names: ['a'] })).toEqual(['wake a']);
     expect([...h.state.unstarted]).toEqual([]);
   });
 
-  it('wakes no part that drains for a new job', () => {
+  it('does not wake a draining component for a new job', () => {
     const h = new SteppedHost([part('a', STANDBY)]);
     h.restart('a');
     expect(h.step({ type: 'partsNeeded', names: ['a'] })).toEqual([]);
@@ -89,7 +89,7 @@ describe('a restart', () => {
     expect(h.snapshot({}, { revision: 0 })).toEqual([]);
   });
 
-  it('goes on waiting if the broker cannot tell its jobs', () => {
+  it('goes on waiting if the broker cannot list its jobs', () => {
     const h = new SteppedHost(['a']);
     h.restart('a');
     expect(h.snapshot({}, { jobs: undefined })).toEqual([]);
@@ -108,14 +108,14 @@ describe('a restart', () => {
     expect(h.confirm()).toEqual(['stop a']);
   });
 
-  it('is hurried by a second request', () => {
+  it('stops waiting for jobs when a second restart is forced', () => {
     const h = new SteppedHost(['a']);
     h.restart('a');
     h.restart('a', 'none');
     expect(h.confirm()).toEqual(['stop a']);
   });
 
-  it('does not begin again once the part is stopping', () => {
+  it('does not begin again once the component is stopping', () => {
     const h = new SteppedHost(['a']);
     h.restart('a');
     h.snapshot();
@@ -132,7 +132,7 @@ describe('a restart', () => {
     ]);
   });
 
-  it('does not wait for a part that is no executor', () => {
+  it('does not wait for the jobs of a component that is not an executor', () => {
     const h = new SteppedHost(['watch']);
     expect(h.restart('watch')).toEqual(['stop watch']);
   });
@@ -142,7 +142,7 @@ describe('a restart', () => {
     expect(h.restart('a')).toEqual(['stop a']);
   });
 
-  it('does not wait for a part that is gone', () => {
+  it('does not wait for a component that is gone', () => {
     const h = new SteppedHost([]);
     expect(h.restart('a')).toEqual(['stop a']);
   });
@@ -153,7 +153,7 @@ describe('a restart', () => {
     expect(h.snapshot({ a: [ONCE] })).toEqual(['wake a']);
   });
 
-  it('withdraws the tasks of an executor on standby before it stops that', () => {
+  it('withdraws the tasks of an executor on standby before stopping it', () => {
     const h = new SteppedHost([part('a', STANDBY)]);
     h.restart('a');
     h.confirm();
@@ -203,13 +203,13 @@ describe('a restart', () => {
 });
 
 describe('a reload', () => {
-  it('starts a new part, and touches no other', () => {
+  it('starts a new component, and touches no other', () => {
     const h = new SteppedHost(['a']);
     expect(h.reload({ started: ['b', 'watch'] })).toEqual(['start b', 'start watch']);
     expect(h.snapshot()).toEqual([]);
   });
 
-  it('replaces a changed part and forgets a removed one, after all their jobs', () => {
+  it('replaces a changed component and forgets a removed one, after all their jobs', () => {
     const h = new SteppedHost(['a', 'b']);
     h.reload({ restarted: ['a'], stopped: ['b'] });
     expect(h.snapshot({ a: [REPEATABLE] })).toEqual(['wake a', 'stop b']);
@@ -232,7 +232,7 @@ describe('a reload', () => {
     expect(h.confirm()).toEqual(['stop a']);
   });
 
-  it('lets an executor serve a removed bridge until that has left', () => {
+  it('lets an executor serve a removed bridge until that bridge has exited', () => {
     const h = new SteppedHost(['a', 'bridge']);
     expect(h.reload({ restarted: ['a'], stopped: ['bridge'] })).toEqual(['stop bridge']);
     expect(h.state.waitsFor.get('a')).toEqual(['the jobs of the bridge']);
@@ -242,13 +242,13 @@ describe('a reload', () => {
     expect(h.snapshot()).toEqual(['stop a']);
   });
 
-  it('keeps no task for a removed bridge', () => {
+  it('does not keep a task running for a removed bridge', () => {
     const h = new SteppedHost([part('a', { isShared: true }), 'bridge']);
     h.reload({ restarted: ['a'], stopped: ['bridge'] });
     expect(h.snapshot()).toEqual(['stop a']);
   });
 
-  it('keeps no executor for a removed watch or a changed bridge', () => {
+  it('does not keep an executor running for a removed watch or a changed bridge', () => {
     const h = new SteppedHost(['a', 'bridge', 'watch']);
     h.reload({ restarted: ['a', 'bridge'], stopped: ['watch'] });
     expect(h.snapshot()).toEqual(['stop a']);
@@ -271,7 +271,7 @@ describe('a reload', () => {
 });
 
 describe('a stop', () => {
-  it('tells the broker before it stops anything', () => {
+  it('notifies the broker before it stops anything', () => {
     const h = new SteppedHost(['bridge']);
     expect(h.step({ type: 'stopRequested', patience: 'none' })).toEqual([]);
     expect(h.effects).toContainEqual({ type: 'publishStatus' });
@@ -310,7 +310,7 @@ describe('a stop', () => {
     expect(h.confirm()).toEqual(['stop a']);
   });
 
-  it('needs no snapshot if no executor lives', () => {
+  it('needs no snapshot if no executor is running', () => {
     const h = new SteppedHost([]);
     expect(h.stop()).toEqual(['stop broker']);
   });
@@ -332,13 +332,13 @@ describe('a stop', () => {
     expect(h.snapshot({}, { isInForce: false })).toEqual(['stop a']);
   });
 
-  it('is hurried by a second request, and does not begin again', () => {
+  it('stops waiting for jobs after a forced second request, and does not begin again', () => {
     const h = new SteppedHost(['a']);
     h.stop();
     expect(h.stop('none')).toEqual(['stop a']);
   });
 
-  it('hurries a restart that is under way', () => {
+  it('applies its stop policy to a restart that is under way', () => {
     const h = new SteppedHost(['a']);
     h.restart('a');
     h.snapshot({ a: [ONCE] });
@@ -346,20 +346,20 @@ describe('a stop', () => {
     expect(h.state.waitsFor.get('a')).toEqual([]);
   });
 
-  it('hurries an executor that serves a removed bridge', () => {
+  it('applies its stop policy to an executor that serves a removed bridge', () => {
     const h = new SteppedHost(['a', 'bridge']);
     h.reload({ restarted: ['a'], stopped: ['bridge'] });
     expect(h.stop('none')).toEqual(['stop a']);
   });
 
-  it('does not stop a part twice', () => {
+  it('does not stop a component twice', () => {
     const h = new SteppedHost(['a']);
     h.restart('a');
     h.snapshot();
     expect(h.stop('none')).toEqual([]);
   });
 
-  it('is not hurried by a restart', () => {
+  it('keeps its stop policy when a restart is forced', () => {
     const h = new SteppedHost(['a']);
     h.stop();
     h.restart('a', 'none');
@@ -488,7 +488,7 @@ describe('a successor during a stop', () => {
     expect(h.exit('b')).toEqual([]);
   });
 
-  it('does not start for a removed part', () => {
+  it('does not start for a removed component', () => {
     const h = new SteppedHost(['a', 'b']);
     h.reload({ stopped: ['b'] });
     h.stop();
@@ -496,7 +496,7 @@ describe('a successor during a stop', () => {
     expect(h.exit('b')).toEqual([]);
   });
 
-  it('starts for the broker, which must tell when the jobs have ended', () => {
+  it('starts for the broker, which must report when the jobs have ended', () => {
     const h = new SteppedHost(['a']);
     h.restart('broker');
     h.stop();

@@ -1,10 +1,11 @@
 /**
- * Decides about a host's reloads, restarts and its stop. Pure: up/host/host-parts.ts carries out the effects, and
- * up/host/host-policy.ts derives the broker's policy from the state. docs/architecture.md, Inside the supervisor.
+ * Decides about a host's reloads, restarts and its stop. This module is pure: up/host/host-parts.ts carries out the
+ * effects, and up/host/host-policy.ts derives the broker's policy from the state. See docs/architecture.md, Inside the
+ * supervisor.
  *
- * A step notes its input, and then moves the host and each part that leaves through as many phases as it can.
+ * A step records its input, and then moves the host and each departing component through as many phases as it can.
  * The host: running → stoppingProducers → finishing → closing → stopped. See `nextHostPhase`.
- * A part: serving → draining → withdrawing → stopping → releasing → awaitingSuccessor. See `nextDeparture`.
+ * A component: serving → draining → withdrawing → stopping → releasing → awaitingSuccessor. See `nextDeparture`.
  */
 import {
   byName,
@@ -39,7 +40,7 @@ interface Step {
 /** A phase that waits for jobs. */
 type Wait = { readonly patience: Patience; readonly since: Revision };
 
-/** One step. `parts` are those that the supervisor has now. */
+/** Applies one input, and returns the new state and its effects. `parts` are the supervisor's current components. */
 export function stepHost(
   before: HostState,
   input: HostInput,
@@ -84,7 +85,7 @@ function noteInput(step: Step): void {
   }
 }
 
-/** Moves everything on by one phase, if it can. Returns whether anything has moved. */
+/** Advances the host and each departure by one phase where possible. Returns whether any has advanced. */
 function advance(step: Step): boolean {
   const { host } = step;
   const phase = nextHostPhase(step);
@@ -122,7 +123,7 @@ function nextHostPhase(step: Step): HostPhase {
   }
 }
 
-/** Undefined: the part has left, and its successor, if any, has started. */
+/** Returns a departing component's next phase, or undefined once it has left and its successor, if any, is started. */
 function nextDeparture(step: Step, name: string, departure: Departure): Departure | undefined {
   const { host, input, effects } = step;
   const part = step.parts.get(name);
@@ -139,7 +140,8 @@ function nextDeparture(step: Step, name: string, departure: Departure): Departur
       return host.tried < departure.since ? departure : stop(step, name);
     case 'stopping':
       if (input.type !== 'partsStopped' || !input.names.has(name)) return departure;
-      // A resident executor's tasks stay offered until now, and would pass for those of a successor that has loaded.
+      // A resident executor's tasks stay registered until its hold is released, and would make its successor look
+      // loaded.
       return part?.resident === undefined ? { phase: 'awaitingSuccessor' } : { phase: 'releasing', since: ask(host) };
     case 'releasing':
       return host.tried < departure.since ? departure : { phase: 'awaitingSuccessor' };
@@ -162,16 +164,16 @@ function isDrained(step: Step, part: PresentPart, wait: Wait): boolean {
   return input.snapshot.isInForce || host.phase.name !== 'running';
 }
 
-/** A stop starts only those successors that the jobs which it waits for may need. */
+/** Whether the successor may start now. During a stop it starts only if the awaited jobs may need it. */
 function mayBeReplaced(step: Step, successor: PlannedPart | undefined): boolean {
   const { phase, hasSeenSteps, hasSeenStall } = step.host;
   if (phase.name === 'running') return true;
-  // Only the broker can tell that the executors have no jobs left.
+  // Restart the broker, because only it knows when the executors have no jobs left.
   if (successor?.kind === 'broker') return phase.patience !== 'none' && !haveExited(step, 'executor');
   return successor !== undefined && mayStart(step.host, successor) && (hasSeenSteps || hasSeenStall);
 }
 
-/** A part whose process would be the same is not among the changes, and so is never touched. */
+/** Starts and stops components for an accepted plan. One whose process would be the same keeps running. */
 function followPlan(step: Step, { restarted, stopped }: PartChanges): void {
   const { host, parts, effects } = step;
   host.isPlanOnTrial = false;
@@ -193,7 +195,7 @@ function beginStop({ host, effects }: Step, patience: Patience): void {
   effects.push({ type: 'publishStatus' });
 }
 
-/** Shows what each wait is for, and gets the awaited jobs the executors that they need. */
+/** Publishes the jobs that each wait is for, and makes sure that those jobs get the executors which they need. */
 function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
   const { host, parts, effects } = step;
   for (const [name, departure] of host.departures) {
@@ -222,7 +224,10 @@ function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
   effects.push({ type: 'checkSteps', jobs });
 }
 
-/** Undefined unless the input is a snapshot that was asked for during this wait, so an old one never permits a change. */
+/**
+ * Returns the components' jobs that this wait is for. Returns undefined unless the input is a snapshot that was
+ * requested during the wait, so that an outdated snapshot never ends it.
+ */
 function awaitedJobs(
   { host, input }: Step,
   parts: readonly { readonly name: string }[],
@@ -235,7 +240,7 @@ function awaitedJobs(
   return jobs && parts.flatMap(({ name }) => jobs.get(name) ?? []).filter(isAwaited);
 }
 
-/** Has all parts of a kind leave. Returns whether they have exited. */
+/** Begins the departure of all components of a kind. Returns whether they have all exited. */
 function stopAll(step: Step, kind: PartKind): boolean {
   for (const part of step.parts.values())
     if (part.kind === kind && !step.host.departures.has(part.name)) leave(step, part.name, 'all');
@@ -247,7 +252,7 @@ function haveExited({ host, parts }: Step, kind: PartKind): boolean {
   return [...parts.values()].every((part) => part.kind !== kind || hasExited(part));
 }
 
-/** Begins a departure, or changes its patience. `bridges`: the removed ones, whose jobs the part serves first. */
+/** Begins a departure, or changes its stop policy. The component first serves the jobs of the removed `bridges`. */
 function leave({ host, effects }: Step, name: string, patience: Patience, bridges: readonly string[] = []): void {
   const departure = host.departures.get(name);
   if (departure === undefined || takesJobs(departure))
@@ -259,7 +264,7 @@ function leave({ host, effects }: Step, name: string, patience: Patience, bridge
   effects.push({ type: 'publishStatus' });
 }
 
-/** The patience of a stop overrides that of a restart. */
+/** Returns a new draining phase. The stop policy of a stopping host overrides that of a restart. */
 function drain(host: HostState, patience: Patience): Departure {
   const { phase } = host;
   return { phase: 'draining', patience: phase.name === 'running' ? patience : phase.patience, since: ask(host) };
@@ -284,7 +289,7 @@ function showWait({ host, effects }: Step, name: string, awaited: readonly Runni
   effects.push({ type: 'publishStatus' });
 }
 
-/** Has the driver put the policy in force at the end of this step. */
+/** Makes the driver put the policy in force at the end of this step. Returns the revision of that query. */
 function ask(host: HostState): Revision {
   return ++host.asked;
 }
@@ -301,7 +306,7 @@ function liveExecutors({ host, parts }: Step): PresentPart[] {
   return [...parts.values()].filter((part) => isLiveExecutor(host, part));
 }
 
-/** Whether our broker may have jobs for it: running ones, or those that wait for the end of its standby. */
+/** Whether our broker may have jobs for this component: running ones, or ones that wait for it to leave standby. */
 function isLiveExecutor({ ownsBroker }: HostState, { kind, state }: PresentPart): boolean {
   return ownsBroker && kind === 'executor' && !['waiting', 'failed', 'stopped'].includes(state.phase);
 }

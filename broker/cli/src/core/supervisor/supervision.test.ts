@@ -27,12 +27,12 @@ function play(inputs: readonly [number, PartInput][], by: RestartPolicy = policy
 }
 const names = (step: PartStep): string[] => step.effects.map((effect) => effect.type);
 
-describe('a part of up', () => {
-  it('is spawned first of all', () => {
+describe('a component of up', () => {
+  it('is spawned as soon as it begins', () => {
     expect(beginPart(0, policy)).toMatchObject({ state: { phase: 'starting' }, effects: [{ type: 'spawn' }] });
   });
 
-  it('that dies has its group ended and is started again after the first pause', () => {
+  it('that dies has its process group killed and restarts after the first backoff', () => {
     const dead = play([
       [10, started],
       [1_000, killed],
@@ -101,7 +101,7 @@ describe('a part of up', () => {
     expect(hourly(started, died, connected, elapsed, started, elapsed)).toBe(true);
   });
 
-  it('is not started before its pause is over', () => {
+  it('is not started before its backoff is over', () => {
     const early = play([
       [10, started],
       [1_000, died],
@@ -110,7 +110,7 @@ describe('a part of up', () => {
     expect(early).toMatchObject({ state: { phase: 'waiting' }, effects: [{ type: 'wakeAt', at: 1_500 }] });
   });
 
-  it('waits twice as long after each death, up to the most', () => {
+  it('doubles its backoff after each crash, up to the maximum', () => {
     const generous: RestartPolicy = { ...policy, maxDeaths: 100, maxPauseMs: 3_000 };
     let step = beginPart(0, generous);
     let now = 0;
@@ -126,7 +126,7 @@ describe('a part of up', () => {
     expect(pauses).toEqual([500, 1_000, 2_000, 3_000, 3_000]);
   });
 
-  it('that ran steadily begins with the first pause again', () => {
+  it('that ran steadily has its backoff reset', () => {
     const step = play([
       [0, started],
       [0, died],
@@ -156,7 +156,7 @@ describe('a part of up', () => {
     expect(step.state.phase).toBe('failed');
   });
 
-  it('that is an executor without what it needs is tried again every half minute, and that counts as no death', () => {
+  it('that is an executor and cannot work yet is retried every 30 s, without counting as a crash', () => {
     const executor = policyForExecutors(policy);
     let step = beginPart(0, executor);
     for (let n = 0; n < 10; n += 1) {
@@ -265,7 +265,7 @@ describe('a resident executor that was given up', () => {
     expect(names(play([...givenUp, ...at(120_500, elapsed, needed)], resident))).toEqual(['spawn']);
   });
 
-  it('stays given up during a try, and after one that fails', () => {
+  it('stays given up during a retry, and after a retry that fails', () => {
     expect(isGivenUp(play(tried, resident).state)).toBe(true);
     const { state } = play([...tried, ...at(900_000, died)], resident);
     expect(state).toMatchObject({ phase: 'failed', restarts: 2, retry: { at: 1_020_000 } });

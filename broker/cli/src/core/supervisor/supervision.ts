@@ -1,36 +1,35 @@
 /**
- * Decides when a part of `reelhost up` is started again and when it is given up. Pure: the time is an argument, and
- * up/components/supervisor.ts carries out the effects. It never starts a part twice, and never after a stop was
- * requested.
+ * Decides when a component of `reelhost up` is restarted and when it is given up. This module is pure: the time is an
+ * argument, and up/components/supervisor.ts carries out the effects. A component never runs twice at once, and never
+ * starts after its stop was requested.
  *
- * Order of events: begin → spawn → started → exited → (pause) → timeElapsed → spawn …
+ * Order of events: begin → spawn → started → exited → (backoff) → timeElapsed → spawn …
  * After finished jobs: exited with code 0 → spawn …
  * Without work: idle → stopping → exited → standby → needed → spawn …
- * A resident executor that keeps dying: failed → timeElapsed → needed → spawn → exited → failed …, until it has connected.
+ * A resident executor that keeps dying: failed → timeElapsed → needed → spawn → exited → failed …, until it connects.
  * At the end: stopRequested → stopping → exited → stopped.
  */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 
-/** How patient the supervisor is. Durations in milliseconds. */
+/** When the supervisor restarts a component, and when it gives up. Durations are in milliseconds. */
 export interface RestartPolicy {
-  /** Pause before the first restart; doubles with every death up to `maxPauseMs`. */
+  /** The backoff before the first restart. It doubles with every crash, up to `maxPauseMs`. */
   readonly firstPauseMs: number;
   readonly maxPauseMs: number;
-  /** A part that ran this long is healthy again: its next pause is the first one. */
+  /** A component that has run this long counts as healthy again, so its backoff is reset. */
   readonly steadyAfterMs: number;
-  /** More deaths than this within `windowMs`, and the part is given up. */
+  /** A component that crashes more often than this within `windowMs` is given up. */
   readonly maxDeaths: number;
   readonly windowMs: number;
   /** Exit codes that another start would not change: wrong usage, lock held, not paired, wrong configuration. */
   readonly finalCodes: readonly number[];
-  /** Exit codes whose cause may disappear, such as a missing folder. The part is tried again every `slowPauseMs`. */
+  /** Exit codes whose cause may disappear, such as a missing folder. The component is retried every `slowPauseMs`. */
   readonly slowCodes: readonly number[];
   readonly slowPauseMs: number;
-  /** It never starts by itself, but waits on standby until it is needed. */
+  /** The component never starts by itself, but waits on standby until it is needed. */
   readonly awaitsTurn?: boolean;
 }
 
-/** The policy without a configuration. */
 export const DEFAULT_RESTART_POLICY: RestartPolicy = {
   firstPauseMs: 500,
   maxPauseMs: 30_000,
@@ -42,16 +41,19 @@ export const DEFAULT_RESTART_POLICY: RestartPolicy = {
   slowPauseMs: 30_000,
 };
 
-/** The longest pause before a resident executor that was given up may try again. A shorter `windowMs` replaces it. */
+/** The longest backoff before a resident executor that was given up may try again. A shorter `windowMs` replaces it. */
 const RETRY_GIVEN_UP_MS = 120_000;
 
-/** A watch or a user's executor that cannot work yet (exit code 78) is tried again later. Built-in ones report a fault. */
+/**
+ * Adapts a policy so that a watch or a user's executor that cannot work yet (exit code 78) is retried later. Built-in
+ * executors report a fault instead of exiting.
+ */
 export function policyForExecutors(policy: RestartPolicy): RestartPolicy {
   const { badConfig } = ExitCode;
   return { ...policy, finalCodes: policy.finalCodes.filter((code) => code !== badConfig), slowCodes: [badConfig] };
 }
 
-/** How a process ended; exactly one of the two is not null. */
+/** How a process ended. Exactly one of `code` and `signal` is null. */
 export interface PartExit {
   readonly code: number | null;
   readonly signal: string | null;
@@ -60,11 +62,11 @@ export interface PartExit {
 
 /** What is known about an executor's process that has exited. */
 export interface WorkAtExit {
-  /** It had a job at that moment. */
+  /** The process had a job when it exited. */
   readonly inJob?: boolean;
-  /** It has finished a job. */
+  /** The process had finished at least one job. */
   readonly hasWorked?: boolean;
-  /** It is the process of all tasks, and has had a stop signal, which the job of any task may have sent. */
+  /** The shared process of all tasks has received a stop signal, which the job of any task may have sent. */
   readonly isSignalled?: boolean;
 }
 
@@ -74,19 +76,19 @@ interface History {
   readonly pauseMs: number;
   readonly restarts: number;
   readonly lastExit: PartExit | null;
-  /** Its last process has died, and no later one has connected to the broker. */
+  /** The component's last process has crashed, and no later one has connected to the broker. */
   readonly hasCrashed: boolean;
-  /** Why it was given up, if it is tried again all the same. It stays given up during those tries, until one connects. */
+  /** Why the component was given up, if it is still retried. It counts as given up until a retry connects. */
   readonly givenUpFor?: string | undefined;
 }
 
-/** The next try of a part that was given up. Once that is due, it starts when it is needed. */
+/** The next retry of a component that was given up. Once the retry is due, the component starts when it is needed. */
 interface Retry {
   readonly at: number;
   readonly isDue: boolean;
 }
 
-/** The state of a part. `since` is the time of the last change. */
+/** The state of a component. `since` is the time of the last change. */
 export type PartState = History & { readonly since: number } & (
     | { readonly phase: 'starting' }
     | { readonly phase: 'running'; readonly pid: number }
@@ -97,16 +99,16 @@ export type PartState = History & { readonly since: number } & (
     | { readonly phase: 'stopped' }
   );
 
-/** What can happen to a part. */
+/** What can happen to a component. */
 export type PartInput =
   | { readonly type: 'started'; readonly pid: number }
   | { readonly type: 'connected' }
   | ({ readonly type: 'exited'; readonly code: number | null; readonly signal: string | null } & WorkAtExit)
   | { readonly type: 'spawnFailed'; readonly message: string }
   | { readonly type: 'timeElapsed' }
-  /** It runs, but does not answer any more. */
+  /** The process runs, but no longer answers. */
   | { readonly type: 'fellSilent' }
-  /** Stop it until it is needed. */
+  /** The component is to be stopped until it is needed. */
   | { readonly type: 'idle' }
   | { readonly type: 'needed' }
   | { readonly type: 'stopRequested' };
@@ -129,7 +131,7 @@ export interface PartStep {
   readonly effects: readonly PartEffect[];
 }
 
-/** A part that has never run. `onStandby`: it starts when it is needed, instead of now. */
+/** Returns the first state of a component. With `onStandby` it starts when it is needed, instead of now. */
 export function beginPart(now: number, policy: RestartPolicy, onStandby = false): PartStep {
   const history = { deaths: [], pauseMs: policy.firstPauseMs, restarts: 0, lastExit: null, hasCrashed: false };
   if (onStandby) return unchanged({ ...history, phase: 'standby', since: now });
@@ -141,7 +143,7 @@ function starting(history: History, now: number, policy: RestartPolicy, before: 
   return { state: { ...history, phase: 'starting', since: now }, effects: [...before, { type: 'spawn' }] };
 }
 
-/** One step. An input that does not apply to a state leaves it unchanged. */
+/** Applies one input to a component. An input that does not apply to its state leaves that unchanged. */
 export function stepPart(state: PartState, input: PartInput, now: number, policy: RestartPolicy): PartStep {
   switch (input.type) {
     case 'started':
@@ -192,12 +194,12 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
   }
 }
 
-/** Whether it has no process, and the input `needed` would start one. */
+/** Whether the component has no process, and the input `needed` would start one. */
 export function startsWhenNeeded(state: PartState): boolean {
   return state.phase === 'standby' || (state.phase === 'failed' && state.retry?.isDue === true);
 }
 
-/** Whether nothing should wait for it. That also holds while a resident executor is tried again. */
+/** Whether the component was given up, so that nothing should wait for it. This also holds during its retries. */
 export function isGivenUp(state: PartState): boolean {
   return state.phase === 'failed' || state.givenUpFor !== undefined;
 }
@@ -222,7 +224,7 @@ function exited(state: PartState, exit: PartExit, work: WorkAtExit, policy: Rest
     const history = { ...before, pauseMs: policy.firstPauseMs, restarts: state.restarts + 1 };
     return starting(history, now, policy, [reap]);
   }
-  // The job is to blame, and the broker limits how often it runs. Other jobs need the executor back soon.
+  // A job may have caused the exit, and the broker limits its attempts. Other jobs need the executor back soon.
   if (work.inJob === true || work.isSignalled === true) return waiting(before, now + policy.firstPauseMs, now, reap);
   if (exit.code !== null && policy.finalCodes.includes(exit.code)) {
     return failed(before, `ended with exit code ${exit.code}, which a restart would not fix`, now, [reap]);
@@ -275,7 +277,9 @@ function failed(history: History, reason: string, now: number, before: readonly 
   };
 }
 
-/** A model often fails only for as long as another program fills the GPU. */
+/**
+ * Gives a resident executor up, but schedules a retry: a model often fails only while another program fills the GPU.
+ */
 function failedForNow(
   history: History,
   reason: string,

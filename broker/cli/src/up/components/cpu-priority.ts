@@ -8,24 +8,27 @@ import { NICENESS } from '@reelhost/daemon/platform';
 import type { PartPlan } from '../../config/part.js';
 import { missingProgram } from '../plan/part-check.js';
 
-/** Linux lets a user change one session's priority in this time. */
+/** The delay before a retry, because Linux limits how often a user may change a session's priority. */
 const SESSION_RETRY_MS = 110;
 
-/** The command to spawn. */
+/** Returns the command to spawn, wrapped so that it runs at the plan's CPU priority. */
 export function commandOf(plan: PartPlan): [file: string, args: readonly string[]] {
   const { file, args, cpuPriority = 'normal' } = plan;
-  // A missing program must fail the spawn itself, which names it.
+  // Do not wrap a missing program, so that the spawn itself fails with an error that names it.
   return cpuPriority === 'normal' || missingProgram(plan) !== null ? [file, args] : niced(file, args, cpuPriority);
 }
 
-/** Lowers its session too: Linux shares the CPU between sessions first, and each part has its own. */
+/**
+ * Lowers the priority of a child and of its session. Linux divides the CPU between sessions first, and each component
+ * has its own session.
+ */
 export function lowerPriority(child: ChildProcess, priority: PartPlan['cpuPriority'] = 'normal'): void {
   if (priority === 'normal' || child.pid === undefined || (child.exitCode ?? child.signalCode) !== null) return;
   try {
     if (NICE === undefined) setPriority(child.pid, NICENESS[priority]);
     writeFileSync(`/proc/${child.pid}/autogroup`, String(NICENESS[priority]));
   } catch (error) {
-    // Otherwise it has exited, or the kernel has no such groups.
+    // Retry only after EAGAIN. Other errors mean that the child has exited, or that the kernel has no autogroups.
     if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') return;
     setTimeout(() => lowerPriority(child, priority), SESSION_RETRY_MS).unref();
   }

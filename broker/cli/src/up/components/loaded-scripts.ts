@@ -5,7 +5,7 @@ import type { PartView } from '../../config/part.js';
 import { scriptPaths } from '../plan/script-paths.js';
 
 export class LoadedScripts {
-  /** By process id. The value is null while the script is being read, and if there is none. */
+  /** The scripts by process id. A value is null while the script is being read, and if there is none. */
   #scripts = new Map<number, LoadedScript | null>();
 
   /** @param onRead is called when {@link update} has another script to return */

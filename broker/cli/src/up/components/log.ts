@@ -1,6 +1,6 @@
 /**
- * The output of `up`: everything that it and its parts say passes through here. The host's log keeps all lines. On a
- * terminal a person reads sentences. Elsewhere standard error gets the lines as they are.
+ * Handles all output of `up` and its components. The host's log file keeps every line. On a terminal, events are shown
+ * as sentences. Otherwise standard error receives the lines unchanged.
  */
 import type { Readable } from 'node:stream';
 import { createLog, stderrOutput } from '@reelhost/daemon';
@@ -8,29 +8,32 @@ import { HostLog, type UpLog } from '../../client/state-dir/host-log.js';
 import { eventLines, LEVELS, readLine } from '../../client/state-dir/log-line.js';
 import { SHARED_PART } from '../../config/part.js';
 import { textOf } from '../../core/json-fields.js';
-import type { LoggedEvent } from '../../core/narration.js';
+import type { LoggedEvent } from '../../core/log-format.js';
 import { colorsFor, fitted } from '../../terminal/terminal.js';
 
-/** The log of `up`, and the reader of its parts. */
+/** The logger of `up`, and the reader of its components' output. */
 export interface UpOutput {
   readonly log: UpLog;
   readonly follow: (from: LogSource, output: Readable, onEvent?: (event: LoggedEvent) => void) => void;
-  /** Why a part failed last, in its own words. */
+  /** Returns the last error that a component has logged. */
   readonly lastErrorOf: (part: string) => string | null;
 }
 
-/** The name of a part, or the process that serves several. Its lines name their own part, if they concern only one. */
+/**
+ * A component's name, or the process that serves several. That process names the component in a line about only one.
+ */
 export type LogSource = string | { readonly served: () => readonly string[] };
 
 const DETAILED: Readonly<Record<string, number>> = { trace: 10, debug: 20 };
-/** A longer line of a part is taken in pieces of this length. */
+/** An unfinished line of a component's output is logged as soon as it exceeds this length. */
 const MAX_LINE_CHARS = 65_536;
 
 type Show = (event: LoggedEvent, line: string) => void;
 
 /**
- * @param stream standard error, or null when the host's log is enough
- * @param logLevel debug and trace show every event on a terminal
+ * Creates the output of `up`.
+ * @param stream standard error, or null if the host's log is enough
+ * @param logLevel with debug and trace, a terminal shows every event
  */
 export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, logLevel: string): UpOutput {
   const hostLog = new HostLog(stateDir);
@@ -42,7 +45,7 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
     const event = readLine(line, part);
     hostLog.write(JSON.stringify(isShared && part === SHARED_PART ? { ...event, parts: from.served() } : event));
     const reason = ownErrorOf(event);
-    // No earlier error explains a SIGKILL.
+    // Forget the last error after a SIGKILL, because that error does not explain the exit.
     const isKilled = event.event === 'up.part_died' && event['signal'] === 'SIGKILL';
     if (event.event === 'up.part_stopped' || isKilled) lastErrors.delete(String(event['part']));
     if (part !== undefined && reason !== null) lastErrors.set(part, reason);
@@ -57,7 +60,7 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
   };
 }
 
-/** The text of an error that a part has logged. A job's error is not its executor's. */
+/** Returns the text of an error that a component has logged. A job's error does not count as its executor's. */
 export function ownErrorOf(event: LoggedEvent): string | null {
   return event.level >= LEVELS.error && event.event !== 'job.log' ? textOf(event['reason'] ?? event['msg']) : null;
 }

@@ -88,7 +88,7 @@ describe.concurrent('tasks in one process', () => {
     expect(await owner.ok('logs')).not.toContain('Debugger');
   });
 
-  test('do not repeat a job that ran while the broker was away', async ({ owner }) => {
+  test('do not repeat a job that ran while the broker was unavailable', async ({ owner }) => {
     const low = 'cpu_priority = "low"\nstop_sec = 1';
     await owner.up(`[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n${task('a', low)}${task('b', low)}`);
     const id = await owner.enqueue('a', until('never'), { cwd: owner.dir });

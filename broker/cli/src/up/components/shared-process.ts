@@ -1,9 +1,9 @@
 /**
- * The one process that serves all tasks. To the supervisor and the broker each task is a part of its own, which starts
- * and stops by a message. The process starts with its first task and ends with its last.
+ * Manages the one process that serves all tasks. To the supervisor and the broker each task is a component of its own,
+ * which a message starts and stops. The process starts with its first task and ends with its last.
  *
- * It has the highest CPU priority of its tasks, which their programs inherit without a `nice` each. No process can raise
- * its priority again, so a task that a reload brings with a higher one starts a second process.
+ * The process has the highest CPU priority of its tasks, which their programs inherit without a `nice` each. No process
+ * can raise its priority again, so a second process starts if a reload adds a task with a higher one.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { niced, SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/internal';
@@ -15,9 +15,9 @@ import type { PartExit } from '../../core/supervisor/supervision.js';
 import { ownNode } from '../os/own-node.js';
 import { isForExecutors } from '../plan/executor-plan.js';
 
-/** What the arguments of every shared part begin with. */
+/** The leading arguments of every task that runs in the shared process. */
 const COMMAND = [COMMAND_FILE, 'executor', 'command'];
-/** Each job forks the process, in a time that grows with its memory. */
+/** These flags keep the process small, because each job forks it, and a fork takes longer with more memory. */
 const NODE_FLAGS = ['--max-semi-space-size=1'];
 
 /** Called when one task ends while the process goes on. */
@@ -25,11 +25,11 @@ type OnTaskEnd = (name: string, exit: Omit<PartExit, 'at'>) => void;
 
 export class SharedProcess {
   readonly child: ChildProcess;
-  /** The names of the parts that end when the process does. */
+  /** The names of the components that end when the process does. */
   readonly members = new Set<string>();
-  /** That of the last task, if it has ended before the process. */
+  /** The exit code of the last task, if that task has ended before the process. */
   exitCode: number | undefined;
-  /** It ends because of a stop signal that did not come from `up`. */
+  /** The process is ending because of a stop signal that did not come from `up`. */
   isSignalled = false;
   readonly #niceness: number;
   #isClosing = false;
@@ -40,7 +40,7 @@ export class SharedProcess {
     const args = [...NODE_FLAGS, ...COMMAND, SHARED_FLAG];
     const [file, argv] = cpuPriority === 'normal' ? [ownNode(), args] : niced(ownNode(), args, cpuPriority);
     this.#niceness = nicenessOf({ cpuPriority });
-    // No variable of a task: those travel in its message.
+    // Pass only the common variables. A task's own variables are sent in its start message.
     const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => isForExecutors(name)));
     this.child = spawn(file, argv, {
       cwd: '/',
@@ -69,12 +69,12 @@ export class SharedProcess {
     this.#send({ type: 'start', part: name, argv: args.slice(COMMAND.length), env, cwd: workingDir });
   }
 
-  /** Acts as SIGTERM does on a process of its own. */
+  /** Stops one task, as SIGTERM would stop a separate process. */
   stop(name: string): void {
     this.#send({ type: 'stop', part: name });
   }
 
-  /** The last task stays a member, so it counts as stopped only when no process is left. */
+  /** Ends the process after its last task. That task stays a member, so it counts as stopped only after the exit. */
   #close(exitCode: number): void {
     this.exitCode = exitCode;
     this.#isClosing = true;
@@ -82,7 +82,7 @@ export class SharedProcess {
   }
 
   #send(order: TaskOrder): void {
-    // If it fails, the process is gone, and its exit follows.
+    // Ignore a failed send: the process is then gone, and its exit event follows.
     if (this.child.connected) this.child.send(order, () => undefined);
   }
 }

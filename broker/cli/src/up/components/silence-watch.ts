@@ -1,27 +1,27 @@
 /**
- * Notices parts that run but do not answer: a stuck broker, and executors whose last message to the broker is too old.
- * A part counts as silent only after two looks in a row, because everything is silent while the computer sleeps.
+ * Detects components that run but do not answer: a stuck broker, and executors whose last message to the broker is too
+ * old. A component must be silent in two polls in a row, because all are silent while the computer sleeps.
  */
 import { type BrokerStatus, readConnected } from '../../client/health/broker-status.js';
 import type { Supervisor } from './supervisor.js';
 
-/** Starts to look. Returns a function that ends the watch. */
+/** Starts polling, and restarts silent components. Returns a function that stops the polling. */
 export function watchSilence(socket: string, limitMs: number, supervisor: Supervisor): () => void {
-  let isLooking = false;
-  let brokerHeardAt = Date.now();
+  let isPolling = false;
+  let brokerAnsweredAt = Date.now();
   let before = new Map<string, number>();
-  const look = async (): Promise<void> => {
-    if (isLooking) return;
-    isLooking = true;
+  const poll = async (): Promise<void> => {
+    if (isPolling) return;
+    isPolling = true;
     // With a busy CPU or a slow disk, an answer may take long.
     const broker = await readConnected(socket, limitMs);
-    isLooking = false;
-    if (broker.code !== 'broker_stuck') brokerHeardAt = Date.now();
-    const silent = silentParts(supervisor, broker, Date.now() - brokerHeardAt, limitMs);
+    isPolling = false;
+    if (broker.code !== 'broker_stuck') brokerAnsweredAt = Date.now();
+    const silent = silentParts(supervisor, broker, Date.now() - brokerAnsweredAt, limitMs);
     for (const [name, silentMs] of silent) if (before.has(name)) supervisor.restartSilent(name, silentMs);
     before = silent;
   };
-  const timer = setInterval(() => void look(), limitMs / 5);
+  const timer = setInterval(() => void poll(), limitMs / 5);
   return () => clearInterval(timer);
 }
 

@@ -17,10 +17,11 @@ export function followStandby(standby: StandbyWatch, plan: HostPlan, supervisor:
     if (state.phase === 'running' && state.hasCrashed && standby.isConnected(executor, state.pid))
       supervisor.noteConnected(name);
     if (!isOurs) continue;
-    const wish = standby.wishFor(part, offers);
-    if (wish === 'run') needed.push(name);
-    if (wish !== 'stop') continue;
-    // A sandbox that breaks meanwhile must be a fault, as it is for a running executor.
+    const request = standby.wishFor(part, offers);
+    if (request === 'run') needed.push(name);
+    if (request !== 'stop') continue;
+    // Require the same sandbox strength at the next start, so that a sandbox which breaks during standby is a fault, as
+    // it is for a running executor.
     const strength = standby.sandboxStrengthOf(executor);
     supervisor.standBy(name, strength > 0 ? { [MIN_SANDBOX_VARIABLE]: String(strength) } : {});
   }

@@ -1,6 +1,6 @@
 /**
- * Stops the executors that the broker finds idle, and starts those that it asks for. The broker pushes its registry.
- * Each update has the whole state, so a lost one, or a restart of the broker, leaves no executor stopped for good.
+ * Tracks which executors the broker finds idle, and which it needs again. The broker pushes its registry. Each update
+ * has the whole state, so neither a lost update nor a restart of the broker leaves an executor stopped for good.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { sandboxStrength } from '@reelhost/daemon/executor-fault';
@@ -11,15 +11,17 @@ import { connect, inspect } from '../../client/connect/connection.js';
 import { OFFER_PARTS, type PartView } from '../../config/part.js';
 import type { LoadView } from '../os/resident-process.js';
 
-/** The first job may already wait, so this is shorter than the backoff of the SDK. It doubles. */
+/**
+ * The first reconnect delay, which then doubles. It is shorter than the SDK's, because a job may already be waiting.
+ */
 const FIRST_RETRY_MS = 50;
 const MAX_RETRY_MS = 1_000;
 
 /** What an executor should do, by the broker's last update. */
-type Wish = 'stop' | 'stay' | 'run';
+type StandbyRequest = 'stop' | 'stay' | 'run';
 
 /** What the watch needs from the host. */
-interface WatchSurroundings {
+interface WatchDependencies {
   readonly onUpdate: () => void;
   readonly hasResidents: () => boolean;
   readonly parts: () => readonly PartView[];
@@ -34,11 +36,11 @@ export class StandbyWatch {
   /** The holds of resident executors, by the broker's last update. */
   loads: readonly LoadView[] = [];
 
-  constructor(socket: string, around: WatchSurroundings) {
-    void this.#follow(socket, around);
+  constructor(socket: string, deps: WatchDependencies) {
+    void this.#follow(socket, deps);
   }
 
-  wishFor(part: PartView, offers: readonly Offer[]): Wish {
+  wishFor(part: PartView, offers: readonly Offer[]): StandbyRequest {
     const { executor } = part;
     if (executor === undefined || this.#runtimes === undefined) return 'stay';
     const standby = placeholderOf(executor, this.#runtimes)?.standby;
@@ -52,7 +54,7 @@ export class StandbyWatch {
     return this.#runtimes?.some((each) => each.standby === undefined && isIt(each)) === true;
   }
 
-  /** Of the sandbox that the executor has declared. */
+  /** Returns the strength of the sandbox that the executor has declared. */
   sandboxStrengthOf(executor: string): number {
     const tasks = Object.values(this.#runtimes?.find(({ name }) => name === executor)?.tasks ?? {});
     const strengths = tasks.map(({ attributes: { sandbox: name = 'none', sandboxNetwork: network } }) =>
@@ -66,7 +68,7 @@ export class StandbyWatch {
     void this.#client?.close();
   }
 
-  async #follow(socket: string, { onUpdate, hasResidents, parts }: WatchSurroundings): Promise<void> {
+  async #follow(socket: string, { onUpdate, hasResidents, parts }: WatchDependencies): Promise<void> {
     for (let retryMs = FIRST_RETRY_MS; !this.#hasEnded; retryMs = Math.min(retryMs * 2, MAX_RETRY_MS)) {
       let client: BrokerClient | undefined;
       try {
@@ -94,8 +96,9 @@ export class StandbyWatch {
 }
 
 /**
- * An update names only the executor, and may be so old that a successor has taken a job since. So the broker is asked
- * again, and its answer counts only for the starts that preceded the question. A later start gets an update of its own.
+ * Returns the starts (see {@link startOf}) that are really idle. An update names only the executor, and may be so old
+ * that a successor has taken a job since. So the broker is queried again, and its reply counts only for the starts that
+ * preceded the query. A later start gets an update of its own.
  */
 async function confirmIdle(
   client: BrokerClient,
@@ -110,7 +113,7 @@ async function confirmIdle(
   return asked.filter((part) => isIdleIn(data, part)).map(startOf);
 }
 
-/** Tells a running part from its successors. A pid would not, because tasks share a process. */
+/** Identifies one start of a running component. A pid would not do, because tasks share a process. */
 function startOf({ name, state }: PartView): string {
   return `${name} ${state.since}`;
 }
@@ -120,8 +123,9 @@ function placeholderOf(executor: string, runtimes: readonly RuntimeInfo[]): Runt
 }
 
 /**
- * The broker does not know how `offers` and the offered tasks belong together. They start at the same time, and `offers`
- * also starts when what it has declared no longer holds, for example because an offered executor has died.
+ * Whether an executor on standby must start for the offered tasks. The broker does not know that the `offers` component
+ * and those tasks belong together. They start at the same time, and `offers` also starts when what it has declared no
+ * longer holds, for example because an offered executor has died.
  */
 function isNeededForOffers(executor: string, offers: readonly Offer[], runtimes: readonly RuntimeInfo[]): boolean {
   const server = placeholderOf(OFFER_PARTS.offers, runtimes);

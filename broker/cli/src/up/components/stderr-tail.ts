@@ -3,13 +3,15 @@ import type { Readable } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { redactLine } from '@reelhost/protocol';
 import { MAX_EXIT_STDERR_BYTES } from '@reelhost/protocol/internal';
-import type { LoggedEvent } from '../../core/narration.js';
+import type { LoggedEvent } from '../../core/log-format.js';
 import { ownErrorOf } from './log.js';
 
 export interface LastOutput {
   /** The last lines, within {@link MAX_EXIT_STDERR_BYTES}. */
   readonly text: string;
-  /** The last line that states an error, or else the very last one. A killed process has announced nothing. */
+  /**
+   * The last line that states an error, or else the very last one. Undefined after a SIGKILL, which no line explains.
+   */
   readonly headline: string | undefined;
 }
 
@@ -17,23 +19,26 @@ export interface LastOutput {
 const SEARCHED_LINES = 200;
 const SHOWN_LINES = 18;
 const MAX_LINE_CHARS = 400;
-/** A process that has left the executor's group may keep the pipe open. The broker waits 2 s for the report. */
+/**
+ * How long to wait for the pipe to close. A process that has left the executor's group may keep it open, and the broker
+ * waits only 2 s for the report of the exit.
+ */
 const CLOSE_WITHIN_MS = 250;
-/** How Node, Java, Go and most other programs begin that line. */
+/** Matches the start of an error message of Node, Java, Go and most other programs. */
 const ERROR_LINE = /^(?:[\w.$]*(?:error|exception)|panic|fatal)\b/i;
 
 export class StderrTail {
   readonly #lines: { readonly text: string; readonly isError: boolean }[] = [];
   #isInTraceback = false;
 
-  /** Of the log's events only the executor's own errors count: the lines of a job belong to that job. */
+  /** Adds a line of output. Of log events it keeps only the executor's own errors, not the lines of its jobs. */
   add(event: LoggedEvent): void {
     const error = ownErrorOf(event);
     const printed = error ?? (event.event === 'output' ? String(event['msg']) : '');
-    // A progress bar draws its line again and again.
+    // Keep only the last version of a line that a progress bar has redrawn.
     const drawn = printed.trimEnd().split('\r').at(-1) ?? '';
     const clean = redactLine(stripVTControlCharacters(drawn));
-    // The broker refuses NUL, and half a surrogate pair.
+    // The broker rejects NUL and lone surrogates.
     const text = clean.slice(0, MAX_LINE_CHARS).replace(/[\0\p{Cs}]/gu, '');
     if (text === '') return;
     // Python states the error, whatever its name, in the first line after the indented frames.
@@ -43,7 +48,7 @@ export class StderrTail {
     if (this.#lines.length > SEARCHED_LINES) this.#lines.shift();
   }
 
-  /** Null if it has printed nothing. */
+  /** Returns the last output, or null if the process has printed nothing. */
   read(signal: NodeJS.Signals | null = null): LastOutput | null {
     const last = this.#lines.findLast(({ isError }) => isError) ?? this.#lines.at(-1);
     if (last === undefined) return null;
@@ -56,11 +61,11 @@ export class StderrTail {
   }
 }
 
-/** Resolves when the rest of a dead process's output has been read. */
+/** Resolves when the rest of a dead process's output has been read, or after `CLOSE_WITHIN_MS`. */
 export function untilRead(pipe: Readable | null): Promise<void> {
   return new Promise((resolve) => {
     if (pipe === null || pipe.closed) return resolve();
-    // After a stall timers fire before pipes are polled.
+    // Wait one more turn, because after a stall of the event loop, timers fire before pipes are read.
     const timer = setTimeout(() => setImmediate(resolve), CLOSE_WITHIN_MS);
     pipe.once('close', () => {
       clearTimeout(timer);

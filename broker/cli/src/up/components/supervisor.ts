@@ -1,6 +1,7 @@
 /**
- * Carries out the decisions of core/supervisor/supervision.ts. Starts each part in a process group of its own, ends the
- * processes that a dead part left in its group, and wakes up for restarts. Tasks share one process, see shared-process.ts.
+ * Carries out the decisions of core/supervisor/supervision.ts. Starts each component in a process group of its own,
+ * kills the processes that a dead component has left in its group, and sets the timers for restarts. Tasks share one
+ * process; see shared-process.ts.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -32,20 +33,19 @@ import type { LogSource, UpOutput } from './log.js';
 import { SharedProcess } from './shared-process.js';
 import { type LastOutput, StderrTail, untilRead } from './stderr-tail.js';
 
-/** What the supervisor needs from outside. */
-export interface SupervisorSurroundings extends UpOutput {
+export interface SupervisorDependencies extends UpOutput {
   readonly stateDir: string;
   readonly clock: () => number;
   readonly policy: () => RestartPolicy;
-  /** The parts of the configuration in force. */
+  /** The components of the configuration in force. */
   readonly plans: () => readonly PartPlan[];
   /** Called when an executor has exited, unless it was idle. Never rejects. */
   readonly onExecutorExit: (executor: string, exit: Exit, stderr?: string) => Promise<WorkAtExit>;
-  /** Called when an idle part has exited. It may be needed again already. */
+  /** Called when an idle component has exited. It may be needed again already. */
   readonly onStandby: () => void;
   /** Called after every change. */
   readonly onChange: () => void;
-  /** Called when a part is given up. */
+  /** Called when a component is given up. */
   readonly onGivenUp: (part: PartView) => void;
 }
 
@@ -58,82 +58,82 @@ interface Part {
   timer: NodeJS.Timeout | undefined;
   resident?: ResidentProcess;
   container?: ExecutorContainer | undefined;
-  /** What the broker has decided while its start waited for an earlier container. */
+  /** The broker's decision about the hold, if it arrived while the start was waiting for an earlier container. */
   pendingLoad?: LoadView | undefined;
   socket?: string | undefined;
   isHurried?: boolean;
-  /** The process that serves it now, if it is a task. */
+  /** The process that serves the component now, if the component is a task. */
   shared?: SharedProcess | undefined;
-  /** The standard input of its latest process, unless it is a task. */
+  /** The standard input of the component's latest process, unless the component is a task. */
   input?: Writable | null;
-  /** What its last process printed before it crashed. */
+  /** The headline of what the component's last process printed before it crashed. */
   lastLine?: string | undefined;
-  /** Its time to stop is over. */
+  /** The component has exceeded its time to stop. */
   isOverdue?: boolean;
   readonly stopped: Promise<void>;
   readonly resolveStopped: () => void;
 }
 
-/** Longest stop of a part after a second signal, in milliseconds. */
-const HURRY_MS = 3_000;
-/** Two signals that come together would merge into one. */
+/** How long a component may take to exit in a forced stop, in milliseconds. */
+const FORCED_STOP_MS = 3_000;
+/** The delay before a second signal, because two signals that arrive together would merge into one. */
 const SECOND_SIGNAL_MS = 250;
-/** A task without grace ends within 4 s. If it does not, its process is stuck for all tasks. */
+/** A task whose grace period is over ends within 4 s. If it still runs after this time, the shared process is stuck. */
 const OVERDUE_TASK_MS = 10_000;
 
-/** Keeps parts running until it is stopped. */
+/** Keeps components running until they are stopped. */
 export class Supervisor {
   readonly #parts = new Map<string, Part>();
-  readonly #around: SupervisorSurroundings;
+  readonly #deps: SupervisorDependencies;
   #shared: SharedProcess | undefined;
   #isHostStopping = false;
 
-  constructor(around: SupervisorSurroundings) {
-    this.#around = around;
+  constructor(deps: SupervisorDependencies) {
+    this.#deps = deps;
   }
 
-  /** Starts a part, with no history. An earlier one of that name must have stopped. */
+  /** Starts a component without any restart history. An earlier one of that name must have stopped. */
   start(plan: PartPlan, onStandby = false): void {
-    const first = beginPart(this.#around.clock(), this.#policyFor(plan), onStandby);
+    const first = beginPart(this.#deps.clock(), this.#policyFor(plan), onStandby);
     let resolveStopped = (): void => {};
     const stopped = new Promise<void>((resolve) => {
       resolveStopped = resolve;
     });
     const part: Part = { plan, state: first.state, timer: undefined, stopped, resolveStopped };
-    if (plan.resident !== undefined) part.resident = new ResidentProcess(this.#around.stateDir);
+    if (plan.resident !== undefined) part.resident = new ResidentProcess(this.#deps.stateDir);
     this.#parts.set(plan.name, part);
     this.#carryOut(part, first.effects);
     this.#changed();
   }
 
-  /** All parts and their states. */
+  /** All components and their states. */
   get parts(): PartView[] {
     return [...this.#parts.values()].map(viewOf);
   }
 
-  /** One of {@link parts}. */
+  /** Returns the component of that name. */
   part(name: string): PartView | undefined {
     const found = this.#parts.get(name);
     return found && viewOf(found);
   }
 
-  /** Why a part failed last. Our programs log that, and others only print it. */
+  /** Returns why a component failed last. Our programs log the reason; for others it is taken from their stderr. */
   lastErrorOf(name: string): string | null {
     const overdueMs = this.#parts.get(name)?.resident?.lastOverdueMs;
     if (overdueMs !== undefined) return overdueText(overdueMs);
-    const logged = this.#around.lastErrorOf(name);
+    const logged = this.#deps.lastErrorOf(name);
     const { plan, state, lastLine } = this.#parts.get(name) ?? {};
     if (lastLine === undefined || !state?.lastExit || lastLine === logged || (plan?.isOurs && logged)) return logged;
     return `it ended with ${state.lastExit.signal ?? `exit code ${state.lastExit.code}`} after printing: ${lastLine}`;
   }
 
-  /** An executor that the broker lists has recovered from its last crash. */
+  /** Records that the broker lists this executor, which has therefore recovered from its last crash. */
   noteConnected(name: string): void {
     const part = this.#parts.get(name);
     if (part !== undefined) this.#input(part, { type: 'connected' });
   }
 
-  /** Stops a part. Resolves when its process is gone. */
+  /** Stops a component. Resolves when its process has exited. */
   async stop(name: string): Promise<void> {
     const part = this.#parts.get(name);
     if (part === undefined) return;
@@ -142,22 +142,22 @@ export class Supervisor {
     await part.stopped;
   }
 
-  /** A host that stops keeps its time limits, so a part that leaves no longer waits for its container. */
+  /** Records that the host is stopping. To keep its time limits, stopping components no longer wait for containers. */
   noteHostStop(): void {
     this.#isHostStopping = true;
     for (const part of this.#parts.values()) detachIfLeaving(part);
   }
 
-  /** Stops a running part until {@link wake} is called. `env`: further variables for its later processes. */
+  /** Stops a running component until {@link wake} is called. `env` adds variables for its later processes. */
   standBy(name: string, env: PartPlan['env']): void {
     const part = this.#parts.get(name);
     if (part?.state.phase !== 'running') return;
-    this.#around.log('info', 'up.part_idle', { part: name });
+    this.#deps.log('info', 'up.part_idle', { part: name });
     part.plan = { ...part.plan, env: { ...part.plan.env, ...env } };
     this.#input(part, { type: 'idle' });
   }
 
-  /** Starts a part that is on standby, unless it needs a hold for that. */
+  /** Starts a component that is on standby, unless it is a resident executor, which needs a hold first. */
   wake(name: string): void {
     const part = this.#parts.get(name);
     if (part !== undefined && part.resident === undefined) this.#wake(part);
@@ -189,7 +189,7 @@ export class Supervisor {
       return this.#wake(part);
     }
     if (startsWhenNeeded(part.state)) {
-      // The hold was never used.
+      // No process has started under this hold, so release it.
       resident.giveUpHold();
       this.#changed();
     } else if (part.state.phase === 'starting') {
@@ -204,43 +204,43 @@ export class Supervisor {
     }
   }
 
-  /** Has a built-in executor retry its fault now, if it has one. */
+  /** Makes a built-in executor recheck its fault now, if it has one. */
   retryFault(name: string): void {
     const part = this.#parts.get(name);
     if (part?.state.phase === 'running' && RETRY_FAULTS_VARIABLE in part.plan.env) part.input?.write('\n');
   }
 
-  /** Drops a part that has stopped. */
+  /** Drops a component that has stopped. */
   forget(name: string): void {
     this.#parts.delete(name);
     this.#changed();
   }
 
-  /** Starts a part again that runs but does not answer. */
+  /** Kills a component that runs but does not answer, so that it is restarted. */
   restartSilent(name: string, silentMs: number): void {
     const part = this.#parts.get(name);
     if (part?.state.phase !== 'running') return;
-    this.#around.log('warn', 'up.part_silent', { part: name, silentMs });
+    this.#deps.log('warn', 'up.part_silent', { part: name, silentMs });
     this.#input(part, { type: 'fellSilent' });
   }
 
-  /** Shortens the stop of a part: asks it again if it is stopping, and kills it soon after. */
+  /** Forces the stop of a component. If it is stopping already, it is signalled again and killed soon after. */
   hurry(name: string): void {
     const part = this.#parts.get(name);
     if (part === undefined || part.isHurried === true || part.isOverdue === true) return;
     part.isHurried = true;
     if (part.state.phase !== 'stopping' || part.state.pid === null || part.container?.hasClientExited) return;
     terminate(part, part.state.pid);
-    this.#endLater(part, part.state.pid, HURRY_MS);
+    this.#endLater(part, part.state.pid, FORCED_STOP_MS);
   }
 
   #policyFor(plan: PartPlan): RestartPolicy {
-    const policy = { ...this.#around.policy(), awaitsTurn: plan.resident !== undefined };
+    const policy = { ...this.#deps.policy(), awaitsTurn: plan.resident !== undefined };
     return plan.kind === 'executor' || plan.kind === 'watch' ? policyForExecutors(policy) : policy;
   }
 
   #input(part: Part, input: PartInput): void {
-    const step = stepPart(part.state, input, this.#around.clock(), this.#policyFor(part.plan));
+    const step = stepPart(part.state, input, this.#deps.clock(), this.#policyFor(part.plan));
     part.state = step.state;
     this.#carryOut(part, step.effects);
     this.#changed();
@@ -255,13 +255,13 @@ export class Supervisor {
           break;
         case 'wakeAt':
           clearTimeout(part.timer);
-          part.timer = setTimeout(() => this.#input(part, { type: 'timeElapsed' }), effect.at - this.#around.clock());
+          part.timer = setTimeout(() => this.#input(part, { type: 'timeElapsed' }), effect.at - this.#deps.clock());
           break;
         case 'terminate':
           terminate(part, effect.pid);
           if (part.isHurried === true && (part.plan.executor !== undefined || part.plan.kind === 'bridge'))
             this.#endGrace(part, effect.pid);
-          else this.#endLater(part, effect.pid, part.isHurried === true ? HURRY_MS : part.plan.stopWithinMs);
+          else this.#endLater(part, effect.pid, part.isHurried === true ? FORCED_STOP_MS : part.plan.stopWithinMs);
           break;
         case 'kill':
           endGroup(effect.pid);
@@ -281,7 +281,7 @@ export class Supervisor {
   #spawn(part: Part): void {
     const plan = part.resident?.fill(part.plan) ?? part.plan;
     const isLeftAlone = part.container?.isLeftAlone === true;
-    const container = ExecutorContainer.of(plan, this.#around.stateDir, this.#around.log);
+    const container = ExecutorContainer.of(plan, this.#deps.stateDir, this.#deps.log);
     part.container = container;
     part.pendingLoad = undefined;
     if (container === undefined) return this.#launch(part, plan);
@@ -300,8 +300,8 @@ export class Supervisor {
       child.once('error', ({ message }) => this.#input(part, { type: 'spawnFailed', message }));
       return;
     }
-    this.#around.log('info', 'up.part_started', { part: plan.name, pid });
-    // Its state is complete only after this turn.
+    this.#deps.log('info', 'up.part_started', { part: plan.name, pid });
+    // Defer the input, because the component's state is complete only after the current call has returned.
     queueMicrotask(() => {
       this.#input(part, { type: 'started', pid });
       if (part.pendingLoad !== undefined) this.followLoad(part.pendingLoad);
@@ -309,7 +309,7 @@ export class Supervisor {
   }
 
   #spawnOwn(part: Part, plan: PartPlan): ChildProcess {
-    // A built-in executor has absolute paths, and works in any folder.
+    // A built-in executor has absolute paths, so it can start in `/` if its folder is gone.
     const isFolderGone = RETRY_FAULTS_VARIABLE in plan.env && !isFolder(plan.workingDir ?? '.');
     part.socket = chooseSocket(plan);
     const child = spawn(...commandOf(plan.isOurs ? { ...plan, file: ownNode() } : plan), {
@@ -325,7 +325,7 @@ export class Supervisor {
       const report = (): void => this.#ended([part], child.pid, exit, output);
       if (part.container === undefined) return report();
       clearTimeout(part.timer);
-      // The report frees the executor's resources.
+      // Report the exit only after the container has been dealt with, because the report frees the resources.
       void part.container.clientExited(exit.code, part.state.phase === 'stopping').then(report);
     });
     return child;
@@ -337,8 +337,8 @@ export class Supervisor {
         const parts = [...names].flatMap((name) => this.#parts.get(name) ?? []);
         this.#ended(parts, shared.child.pid, exit, output);
       };
-      const shared = new SharedProcess([part.plan, ...this.#around.plans()], (name, exit) => end([name], exit));
-      // The last lines of a crash may be read after the exit.
+      const shared = new SharedProcess([part.plan, ...this.#deps.plans()], (name, exit) => end([name], exit));
+      // Remember the members at the exit, because the last lines of a crash may be read after it.
       let atExit: string[] | undefined;
       this.#attend(shared.child, { served: () => atExit ?? [...shared.members] }, true, (exit, output) => {
         atExit = [...shared.members];
@@ -354,14 +354,14 @@ export class Supervisor {
 
   #attend(child: ChildProcess, source: LogSource, isExecutor: boolean, onExit: OnExit): void {
     const tail = isExecutor ? new StderrTail() : undefined;
-    if (child.stdout) this.#around.follow(source, child.stdout);
-    if (child.stderr) this.#around.follow(source, child.stderr, (event) => tail?.add(event));
+    if (child.stdout) this.#deps.follow(source, child.stdout);
+    if (child.stderr) this.#deps.follow(source, child.stderr, (event) => tail?.add(event));
     // A process that has left the group may keep a pipe open. That must not keep `up` alive.
     for (const pipe of child.stdio) if (pipe instanceof Socket) pipe.unref();
     child.on('error', () => {});
     child.stdin?.on('error', () => {});
     child.once('exit', (code, signalName) => {
-      // Its children must be gone before the broker hands its resources on.
+      // Kill the executor's children before the broker gives its resources to another job.
       if (isExecutor && child.pid !== undefined) signal(-child.pid, 'SIGKILL');
       onExit(
         { code, signal: signalName },
@@ -370,14 +370,17 @@ export class Supervisor {
     });
   }
 
-  /** Parts that end together share the excuse of a job: one task's jobs must not get the idle tasks given up. */
+  /**
+   * Handles components that have ended with one process. If any had a job, all count as having had one, so that the
+   * crashes of one task's jobs do not get the idle tasks given up.
+   */
   #ended(parts: readonly Part[], pid: number | undefined, exit: Exit, output?: Promise<LastOutput | null>): void {
     const isIdle = (state: PartState): boolean => state.phase === 'stopping' && state.isIdle === true;
     const reports = parts.map(
       async ({ plan, state }): Promise<WorkAtExit> =>
         plan.executor === undefined || isIdle(state)
           ? {}
-          : this.#around.onExecutorExit(plan.executor, exit, (await output)?.text),
+          : this.#deps.onExecutorExit(plan.executor, exit, (await output)?.text),
     );
     const shared = parts[0]?.shared;
     const facts = Promise.all(reports).then(async (all) => ({
@@ -396,7 +399,7 @@ export class Supervisor {
     facts: Promise<WorkAtExit & Pick<Part, 'lastLine'>>,
   ): Promise<void> {
     const { name } = part.plan;
-    const { log, clock } = this.#around;
+    const { log, clock } = this.#deps;
     const wasAsked = part.state.phase === 'stopping';
     clearTimeout(part.timer);
     part.shared = undefined;
@@ -410,9 +413,9 @@ export class Supervisor {
     if (isCrash) log('warn', 'up.part_died', { part: name, pid, ...exit, inJob: work.inJob });
     else if (!wasAsked) log('info', 'up.part_renews', { part: name, pid });
     this.#input(part, { type: 'exited', ...exit, ...work });
-    // By then its last words have been read.
+    // Publish the status again once the process's last output has been read.
     setImmediate(() => this.#changed());
-    if (part.state.phase === 'standby') this.#around.onStandby();
+    if (part.state.phase === 'standby') this.#deps.onStandby();
     if (part.state.phase === 'waiting') {
       const pauseMs = part.state.until - clock();
       log('info', 'up.part_restarts', { part: name, pauseMs, restarts: part.state.restarts + 1 });
@@ -421,30 +424,30 @@ export class Supervisor {
 
   #settled(part: Part, outcome: 'failed' | 'stopped'): void {
     if (outcome === 'stopped') {
-      this.#around.log('info', 'up.part_stopped', { part: part.plan.name });
+      this.#deps.log('info', 'up.part_stopped', { part: part.plan.name });
     } else if (part.state.phase === 'failed') {
       const { reason, retry, since } = part.state;
-      this.#around.log('error', 'up.part_given_up', {
+      this.#deps.log('error', 'up.part_given_up', {
         part: part.plan.name,
         reason,
         retryMs: retry && retry.at - since,
       });
       const view = { ...part.plan, state: part.state };
-      queueMicrotask(() => this.#around.onGivenUp(view));
+      queueMicrotask(() => this.#deps.onGivenUp(view));
       return; // A stop turns it into "stopped".
     }
     part.resolveStopped();
   }
 
   /**
-   * Only a second request makes a bridge hand its jobs back, and an executor cancel its jobs, whose programs must get
-   * SIGTERM before it is killed.
+   * Sends a second stop signal shortly after the first. Only that makes a bridge hand its jobs back, and an executor
+   * cancel its jobs, whose programs must get SIGTERM before the executor is killed.
    */
   #endGrace(part: Part, pid: number): void {
     clearTimeout(part.timer);
     part.timer = setTimeout(() => {
       terminate(part, pid);
-      this.#endLater(part, pid, HURRY_MS);
+      this.#endLater(part, pid, FORCED_STOP_MS);
     }, SECOND_SIGNAL_MS);
   }
 
@@ -460,13 +463,13 @@ export class Supervisor {
         terminate(part, pid);
         return this.#endLater(part, pid, OVERDUE_TASK_MS);
       }
-      this.#around.log('warn', 'up.part_ended_by_force', { part: plan.name, pid, afterMs });
+      this.#deps.log('warn', 'up.part_ended_by_force', { part: plan.name, pid, afterMs });
       endGroup(pid);
     }, afterMs);
   }
 
   #changed(): void {
-    this.#around.onChange();
+    this.#deps.onChange();
   }
 }
 
@@ -474,7 +477,10 @@ function viewOf({ plan, state, socket, resident }: Part): PartView {
   return { ...plan, state, socket, ...(resident && { ids: resident.idsIn(state) }) };
 }
 
-/** An unload still waits, because the jobs that a stop awaits may need its resources. */
+/**
+ * Stops waiting for a stopping component's container. The unload of an idle one still waits, because the jobs that the
+ * host's stop awaits may need its resources.
+ */
 function detachIfLeaving({ state, container }: Part): void {
   if (state.phase === 'stopping' && state.isIdle !== true) container?.detach();
 }

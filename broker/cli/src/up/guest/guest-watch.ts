@@ -1,6 +1,6 @@
 /**
- * Applies the `[guest]` rules of `reelhost up`: asks the computer every few seconds, and tells all others in
- * `guest.status.json`. Broker, bridges and executors read it through @reelhost/daemon/work-gate.
+ * Applies the `[guest]` rules of `reelhost up`. It polls the computer's state every few seconds, and writes the result
+ * to `guest.status.json`. Broker, bridges and executors read that through @reelhost/daemon/work-gate.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,40 +15,39 @@ import { keepsAwake, NO_GUEST, whyClosed } from '../../core/guest.js';
 import { isOnBattery, WakeHold } from './power.js';
 import { Presence } from './presence.js';
 
-const LOOK_EVERY_MS = 5_000;
+const POLL_MS = 5_000;
 
-/** A running watch. */
 export interface GuestWatch {
-  /** Resolves when the rules are in force. The gate does not open in between. */
+  /** Replaces the rules, and resolves when the new ones are in force. The work gate does not open in between. */
   readonly setRules: (rules: GuestRules) => Promise<void>;
   readonly end: () => void;
 }
 
-/** Resolves after the first look. */
+/** Starts applying the rules. Resolves after the first poll. */
 export async function watchGuest(config: UpConfig, log: UpLog): Promise<GuestWatch> {
   const file = join(config.stateDir, HOST_FILES.guestStatus);
   let current: GuestRules | undefined;
-  let endLooks = (): void => {};
+  let endPolling = (): void => {};
   let hasEnded = false;
   const hasWork = workProbe(config);
   const end = (): void => {
     hasEnded = true;
-    endLooks();
+    endPolling();
     rmSync(file, { force: true });
   };
   const setRules = async (rules: GuestRules): Promise<void> => {
     if (isDeepStrictEqual(rules, current)) return;
     current = rules;
-    endLooks();
+    endPolling();
     if (isDeepStrictEqual(rules, NO_GUEST)) rmSync(file, { force: true });
-    else endLooks = await keepLooking(rules, config.stateDir, hasWork, log);
+    else endPolling = await keepPolling(rules, config.stateDir, hasWork, log);
     if (hasEnded) end();
   };
   await setRules(config.guest);
   return { setRules, end };
 }
 
-async function keepLooking(
+async function keepPolling(
   rules: GuestRules,
   stateDir: string,
   hasWork: () => Promise<boolean>,
@@ -62,7 +61,7 @@ async function keepLooking(
   let hasEnded = false;
   let timer: NodeJS.Timeout | undefined;
 
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const [idleMs, onBattery, isBusy, isLeaseHeld] = await Promise.all([
       rules.away_min > 0 ? presence.idleMs() : Number.POSITIVE_INFINITY,
       isOnBattery(),
@@ -70,7 +69,7 @@ async function keepLooking(
       rules.stay_awake ? holdsLease(stateDir) : false,
     ]);
     if (hasEnded) return;
-    // Without a name, Intl still follows a rule in TZ.
+    // If the host's zone has no name, Intl still follows a rule in TZ.
     const timeZone = hostTimeZone() ?? Intl.DateTimeFormat().resolvedOptions().timeZone;
     const closed = whyClosed(rules, { wallMs: Date.now(), timeZone, idleMs, onBattery });
     const status: GuestStatusFile = {
@@ -85,7 +84,7 @@ async function keepLooking(
     refusal = wake.refusal;
     const text = JSON.stringify(status);
     if (text !== written) {
-      // A full disk must not end the host. The next look tries again.
+      // A full disk must not end the host. The next poll tries again.
       try {
         writeHostFile(stateDir, 'guestStatus', status);
         written = text;
@@ -96,9 +95,9 @@ async function keepLooking(
       if (closed === null) log('info', 'guest.works');
       else log('info', 'guest.pauses', { code, reason: closed.reason, until: closed.until });
     }
-    timer = setTimeout(() => void look(), LOOK_EVERY_MS);
+    timer = setTimeout(() => void poll(), POLL_MS);
   };
-  await look();
+  await poll();
   return () => {
     hasEnded = true;
     clearTimeout(timer);
@@ -112,7 +111,9 @@ async function holdsLease(stateDir: string): Promise<boolean> {
   return bridge.jobs.some((job) => isLeased(bridge, job));
 }
 
-/** Jobs go on while the broker is away, so its last answer holds until the next. */
+/**
+ * Returns a check for running work. Jobs go on while the broker is unavailable, so its last reply applies meanwhile.
+ */
 function workProbe({ socket, stateDir }: UpConfig): () => Promise<boolean> {
   let hasJobs = false;
   return async () => {

@@ -55,7 +55,7 @@ describe.runIf(requires('linux'))('how long nobody has used this computer', () =
     expect(await presence().idleMs(1_060_000)).toBe(60_000);
   });
 
-  it('GNOME is asked first; a film that plays counts as somebody', async () => {
+  it('GNOME is queried first, and a playing video counts as user activity', async () => {
     files({ 'user/wayland-0': '' });
     const answer = (isInhibited: boolean): void =>
       program(
@@ -68,7 +68,7 @@ describe.runIf(requires('linux'))('how long nobody has used this computer', () =
     expect(await presence().idleMs()).toBe(0);
   });
 
-  it('keeping GNOME awake does not count as somebody', async () => {
+  it('keeping GNOME awake does not count as user activity', async () => {
     files({ 'user/wayland-0': '' });
     const flags = join(dir, 'inhibited');
     program('gnome-session-inhibit', `echo "$2" > '${flags}'; exec cat`);
@@ -83,7 +83,7 @@ describe.runIf(requires('linux'))('how long nobody has used this computer', () =
     }
   });
 
-  it('an X server is asked on its own display, and a desktop that answers nobody is unknown', async () => {
+  it('an X server is queried on its own display, and idleness is unknown if no source answers', async () => {
     files({ 'x11/X7': '' });
     expect(await presence().idleMs()).toBeNull();
     program('xprintidle', '[ "$DISPLAY" = :7 ] && echo 61000');
@@ -99,7 +99,7 @@ describe.runIf(requires('linux'))('how long nobody has used this computer', () =
     await vi.waitFor(() => expect(isGone(Number(readFileSync(join(dir, 'pid'), 'utf8')))).toBe(true), 5_000);
   });
 
-  it('of logind only a yes counts', async () => {
+  it('logind counts only if it reports that the user is idle', async () => {
     files({ 'x11/X0': '' });
     program('busctl', '[ "$1" = get-property ] && printf "b false\\nt 5000000\\n"');
     expect(await presence().idleMs(65_000)).toBeNull();

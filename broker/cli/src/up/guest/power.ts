@@ -6,7 +6,7 @@ import { askProgram } from './ask-program.js';
 
 const SUPPLIES = '/sys/class/power_supply';
 
-/** Null without a battery. */
+/** Whether the computer runs on battery. Null if it has no battery, or that is unknown. */
 export async function isOnBattery(supplies: string = SUPPLIES): Promise<boolean | null> {
   if (process.platform === 'darwin') {
     const source = /drawing from '(.+?)'/.exec((await askProgram('pmset', '-g', 'batt')) ?? '')?.[1];
@@ -23,9 +23,9 @@ export async function isOnBattery(supplies: string = SUPPLIES): Promise<boolean 
   try {
     names = readdirSync(supplies);
   } catch {
-    // No such folder in most containers.
+    // Most containers lack this folder.
   }
-  // A mouse has a battery of its own, and its scope is `Device`.
+  // Ignore the batteries of peripherals such as a mouse, whose scope is `Device`.
   const batteries = names.filter(
     (name) => /^(Battery|UPS)$/.test(read(name, 'type')) && read(name, 'scope') !== 'Device',
   );
@@ -35,15 +35,16 @@ export async function isOnBattery(supplies: string = SUPPLIES): Promise<boolean 
 const MAX_REFUSAL_CHARS = 200;
 const WHY = 'video work is running';
 /**
- * `cat` ends with its standard input, so the host may sleep again as soon as this process is gone. Never inhibit `idle`:
- * the screen would not lock, and GNOME, logind and swayidle would report our own inhibitor as a person at work.
+ * The commands that inhibit sleep on Linux. `cat` ends with its standard input, so the host may sleep again as soon as
+ * this process is gone. Never inhibit `idle`: the screen would not lock, and GNOME, logind and swayidle would report
+ * our own inhibitor as user activity.
  */
 const LINUX = [
   ['gnome-session-inhibit', '--inhibit', 'suspend', '--reason', WHY, 'cat'],
   ['systemd-inhibit', '--what=sleep', '--who=reelhost', `--why=${WHY}`, 'cat'],
 ];
 
-/** Keeps the computer awake while `set(true)` was the last word. */
+/** Keeps the computer awake from `set(true)` until `set(false)`. */
 export class WakeHold {
   #holder: ChildProcess | undefined;
   #isWanted = false;
@@ -54,7 +55,7 @@ export class WakeHold {
     return this.#refusal;
   }
 
-  /** @returns whether it is kept awake now */
+  /** Starts or stops inhibiting sleep. Returns whether an inhibitor runs now. */
   set(isWanted: boolean): boolean {
     const isNew = isWanted !== this.#isWanted;
     if (isNew) {
@@ -67,7 +68,7 @@ export class WakeHold {
     return this.#holder !== undefined;
   }
 
-  /** Starts the first command that stays. */
+  /** Starts the first of the commands, and falls back to the next one if it exits. */
   #hold([command, ...others]: readonly (readonly string[])[], refusal?: string): void {
     const [program, ...args] = command ?? [];
     if (program === undefined) {

@@ -1,16 +1,14 @@
 /**
- * Finds out how long nobody has used this computer.
- *
- * A desktop is asked in this order: GNOME, the X server, swayidle (Wayland), logind. Of logind only a yes counts, because
- * some desktops never tell it. Terminals count too, so a person who works by ssh is somebody. A desktop that answers
- * nobody makes the answer unknown.
+ * Finds out how long ago somebody last used this computer. For a desktop it queries GNOME, the X server, swayidle
+ * (Wayland) and logind, in this order. Only an "idle" from logind counts, because some desktops never report to it.
+ * Input on terminals counts too, including ssh sessions. If no source knows about a desktop, the result is unknown.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { askProgram } from './ask-program.js';
 
-/** Where the system shows desktops and terminals. */
+/** The folders in which desktops and terminals can be found. */
 export interface PresencePlaces {
   readonly x11: string;
   readonly runtime: string;
@@ -24,20 +22,20 @@ const PLACES: PresencePlaces = {
 };
 
 const GNOME_IDLE = 'org.gnome.Mutter.IdleMonitor /org/gnome/Mutter/IdleMonitor/Core org.gnome.Mutter.IdleMonitor';
-/** 8: a program keeps the session from being idle, such as a film or a call. */
+/** Asks GNOME whether a program, such as a video player or a call, inhibits idleness (flag 8). */
 const GNOME_BUSY = 'org.gnome.SessionManager /org/gnome/SessionManager org.gnome.SessionManager IsInhibited u 8';
 const LOGIND = 'org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager IdleHint IdleSinceHint';
 /** swayidle reports idleness after this time. */
 const SWAY_SEC = 10;
 
-/** Answers one question after the other, until it is closed. */
+/** Measures the user's idle time. Call `close` at the end, because it may start a swayidle process. */
 export class Presence {
   #sway: ChildProcess | undefined;
   #swayIdleSince: number | null = null;
 
   constructor(private readonly places: PresencePlaces = PLACES) {}
 
-  /** Milliseconds since the last input; infinite where nobody can be. Null: a desktop is there and cannot be asked. */
+  /** Milliseconds since the last input. Infinite without a desktop or terminal; null if a desktop cannot be queried. */
   async idleMs(now: number = Date.now()): Promise<number | null> {
     if (process.platform === 'darwin') {
       const idle = /"HIDIdleTime" = (\d+)/.exec((await askProgram('ioreg', '-c', 'IOHIDSystem')) ?? '')?.[1];
@@ -55,7 +53,7 @@ export class Presence {
     return desktop === null ? null : Math.min(desktop, typed);
   }
 
-  /** Ends what still watches. */
+  /** Ends the swayidle process, if one runs. */
   close(): void {
     this.#sway?.kill();
   }
@@ -79,7 +77,7 @@ export class Presence {
         this.#swayIdleSince = line.toString().trimEnd().endsWith('idle') ? Date.now() - SWAY_SEC * 1_000 : null;
       });
       started.on('error', () => undefined);
-      // It is started again with the next question.
+      // The next query starts swayidle again.
       started.on('close', () => {
         this.#sway = undefined;
       });

@@ -1,4 +1,4 @@
-/** What `reelhost up` tells its broker: the policy for sharing the host, and how executors have exited. */
+/** Sends the broker of `reelhost up` the policy for sharing the host, and reports the exits of executors. */
 import { join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { writeWhole } from '@reelhost/daemon/whole-file';
@@ -10,7 +10,7 @@ import type { PartExit, WorkAtExit } from '../../core/supervisor/supervision.js'
 
 const ANSWER_WITHIN_MS = 3_000;
 
-/** A broker that `up` has not started gets no policy. */
+/** The supervisor's link to the broker. A broker that `up` has not started gets no policy. */
 export class BrokerLink {
   readonly #config: UpConfig;
   #written: string | undefined;
@@ -29,7 +29,10 @@ export class BrokerLink {
     this.#confirmed = undefined;
   }
 
-  /** Puts the policy in force. False: no answer, try again. @throws if it cannot be written, or is refused */
+  /**
+   * Puts the policy in force. Returns false if the broker did not confirm it, so that the caller should retry.
+   * @throws if the policy cannot be written, or the broker refuses it
+   */
   async apply(policy: HostPolicy): Promise<boolean> {
     this.write(policy);
     const text = this.#written;
@@ -44,7 +47,7 @@ export class BrokerLink {
     return true;
   }
 
-  /** Gives the executor's jobs their reason: its exit, or the `limit` for which it was killed. */
+  /** Reports an executor's exit to the broker. Its jobs get the exit as their reason, or the `limit` that killed it. */
   async reportExit(
     executor: string,
     { code, signal }: Omit<PartExit, 'at'>,
@@ -56,7 +59,7 @@ export class BrokerLink {
       client.executorExited(executor, limit ?? reason, stderr),
     ).then(
       ({ jobs, finished = 0 }) => ({ inJob: jobs > 0, hasWorked: finished > 0 }),
-      // Without a broker it counts as an ordinary crash.
+      // Without the broker's reply, the exit counts as an ordinary crash.
       () => ({}),
     );
   }

@@ -121,13 +121,16 @@ time.sleep(1)
 open("runs", "w").write("command")
 while not os.path.exists("go"): time.sleep(0.1)`;
 
-  test.for(['resident = true', 'max_memory_gib = 0.25'])('is none of its programs, with %s', async (key, { owner }) => {
-    await start(owner, GPU + key);
-    const argv = [process.execPath, CLI, 'submit', '--', 'python3', '-c', program];
-    const { result: id } = await run(owner, 'call', { argv });
-    await eventually(async () => expect(owner.runs()[0] ?? (await owner.inspect(id)).completed_at).not.toBeNull());
-    await owner.ok('restart', 'unruly', '--wait');
-    owner.write('go');
-    expect(await owner.ended(id)).toMatchObject({ state: 'completed', attempt: 1 });
-  });
+  test.for(['resident = true', 'max_memory_gib = 0.25'])(
+    'does not count as one of its programs, with %s',
+    async (key, { owner }) => {
+      await start(owner, GPU + key);
+      const argv = [process.execPath, CLI, 'submit', '--', 'python3', '-c', program];
+      const { result: id } = await run(owner, 'call', { argv });
+      await eventually(async () => expect(owner.runs()[0] ?? (await owner.inspect(id)).completed_at).not.toBeNull());
+      await owner.ok('restart', 'unruly', '--wait');
+      owner.write('go');
+      expect(await owner.ended(id)).toMatchObject({ state: 'completed', attempt: 1 });
+    },
+  );
 });

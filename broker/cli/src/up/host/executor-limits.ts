@@ -1,6 +1,7 @@
 /**
- * Enforces `timeout_sec` and `max_memory_gib` of `[[executor]]`. An executor whose work the broker calls overdue finishes
- * its other jobs, and is replaced. One above its memory is killed at once, and the supervisor sees a crash.
+ * Enforces `timeout_sec` and `max_memory_gib` of `[[executor]]`. An executor whose work the broker reports as overdue
+ * finishes its other jobs, and is replaced. One that exceeds its memory limit is killed at once, which the supervisor
+ * treats as a crash.
  */
 import { describeExcess } from '@reelhost/daemon/internal';
 import { inspect } from '../../client/connect/connection.js';
@@ -12,23 +13,25 @@ import type { Supervisor } from '../components/supervisor.js';
 import { ExecutorMemory, MEASURED_VARIABLE } from '../os/executor-memory.js';
 import type { HostParts } from './host-parts.js';
 
-const MEMORY_LOOK_MS = 250;
-const TIME_LOOK_MS = 1_000;
+const MEMORY_POLL_MS = 250;
+const TIME_POLL_MS = 1_000;
 const ANSWER_WITHIN_MS = 5_000;
-/** Enough for a broker to start, and for an executor to reconnect. */
+/** How long memory limits are not enforced after the broker changes, so that executors can reconnect and report. */
 const DELIVERS_WITHIN_MS = 15_000;
 
 export class ExecutorLimits {
-  /** By executor: its latest process, and why that was killed. */
+  /** The memory gauge of each executor's latest process, and why that process was killed, if it was. */
   readonly #memories = new Map<string, { readonly memory: ExecutorMemory; cause?: string }>();
-  /** By executor: the limit that has caused its last exit. */
+  /** The limit that has caused each executor's last exit, if any. */
   readonly #lastCauses = new Map<string, string | undefined>();
-  /** By overdue execution: the process that is replaced for it. Work that survives must not cost the successor too. */
+  /**
+   * The pid that is replaced for each overdue execution, so that surviving work does not get the successor replaced.
+   */
   #blamed = new Map<string, number | null>();
   #timers: NodeJS.Timeout[] = [];
   #isAsking = false;
   #lastBrokerPid: number | null = null;
-  #sparedUntil = 0;
+  #graceUntil = 0;
 
   constructor(
     private readonly host: HostParts,
@@ -36,13 +39,16 @@ export class ExecutorLimits {
     private readonly log: UpLog,
   ) {}
 
-  /** Call it for each new plan. It watches from the first limit on, because running work keeps a limit that was removed. */
+  /**
+   * Starts polling once a plan has a limit; call it for each new plan. A later plan without limits does not stop the
+   * polling, because running work keeps a limit that was removed.
+   */
   review(): void {
     const hasLimits = this.host.plan.parts.some(({ maxMemoryGib, rules }) => maxMemoryGib ?? rules?.timeout_ms);
     if (!hasLimits || this.#timers.length > 0) return;
     this.#timers = [
-      setInterval(() => this.#checkMemory(), MEMORY_LOOK_MS).unref(),
-      setInterval(() => void this.#checkTime(), TIME_LOOK_MS).unref(),
+      setInterval(() => this.#checkMemory(), MEMORY_POLL_MS).unref(),
+      setInterval(() => void this.#checkTime(), TIME_POLL_MS).unref(),
     ];
   }
 
@@ -50,7 +56,7 @@ export class ExecutorLimits {
     for (const timer of this.#timers) clearInterval(timer);
   }
 
-  /** Call it when an executor has exited. Returns the limit that has ended it, in words that continue its name. */
+  /** Call it when an executor has exited. If a limit has ended it, returns a phrase such as "needed …" that says so. */
   noteExit(executor: string): string | undefined {
     this.#lastCauses.set(executor, this.#memories.get(executor)?.cause);
     this.#memories.delete(executor);
@@ -63,12 +69,12 @@ export class ExecutorLimits {
   }
 
   #checkMemory(): void {
-    // Until the next broker has them, the results of finished jobs exist only in their executors.
+    // Kill nothing around a broker's restart, because the results of finished jobs then exist only in their executors.
     const brokerPid = pidOf(this.supervisor.part('broker'));
     if (this.#lastBrokerPid !== null && brokerPid !== this.#lastBrokerPid)
-      this.#sparedUntil = performance.now() + DELIVERS_WITHIN_MS;
+      this.#graceUntil = performance.now() + DELIVERS_WITHIN_MS;
     this.#lastBrokerPid = brokerPid ?? this.#lastBrokerPid;
-    if (performance.now() < this.#sparedUntil) return;
+    if (performance.now() < this.#graceUntil) return;
     for (const part of this.supervisor.parts) {
       const { name, executor, maxMemoryGib, env } = part;
       const pid = pidOf(part);
@@ -113,7 +119,8 @@ export class ExecutorLimits {
         if (!host.isStopping && host.leavesAfter(part.name) === null) host.replace(part.name, 'all');
         continue;
       }
-      // A job that still waits for its overdue work does not count. Its next attempt does.
+      // Let the executor finish its other jobs. A job that still waits for its overdue work does not count among them,
+      // but its next attempt does.
       const jobs = awaitedJobs(status, [executor], 'all');
       if (!jobs?.every(({ jobId }) => overdue.some((work) => work.job_id === jobId && !work.detached))) continue;
       // The overdue work has had its `stop_sec` already.

@@ -1,4 +1,6 @@
-/** A host from its first process to its last. It connects the supervisor, the host's core, its watches and its requests. */
+/**
+ * Runs a host from its first process to its last, and connects the supervisor, the core, the watches and the requests.
+ */
 
 import { serveRequests } from '../../client/host/requests.js';
 import { removeUpStatus } from '../../client/state-dir/status-file.js';
@@ -20,10 +22,9 @@ import { HostStop } from './host-stop.js';
 import { HostWatches } from './host-watches.js';
 
 /**
- * Runs until stopped.
+ * Runs the host until it is stopped, and returns the exit code.
  * @param reread reads the configuration again
  * @param isLazy the ffmpeg executor starts with its first job
- * @returns the exit code
  */
 export async function runHost(
   first: HostPlan,
@@ -34,7 +35,7 @@ export async function runHost(
 ): Promise<number> {
   const { log } = output;
   const { file, stateDir, socket, loginSocket } = first.config;
-  // Before the signals are caught, and before a part could begin to work.
+  // Apply the `[guest]` rules before the signals are caught, and before a component could begin to work.
   const guest = await watchGuest(first.config, log);
   const broker = new BrokerLink(first.config);
   const supervisor: Supervisor = new Supervisor({
@@ -67,7 +68,7 @@ export async function runHost(
   const watches: HostWatches = new HostWatches(pieces, guest);
   const requested = { ...pieces, status, stop, watches, planOf, reread };
   try {
-    // A command reads the status as soon as it has its reply.
+    // Publish the status before replying, because a command reads it as soon as it has the reply.
     serveRequests(stateDir, log, (request) => answerRequest(request, requested).finally(() => status.publish()));
     log('info', 'up.starts', { version, config: file, stateDir, socket: loginSocket ?? socket });
     for (const task of first.config.task)
@@ -76,7 +77,7 @@ export async function runHost(
     watches.start();
     host.start(isLazy);
     status.publish();
-    // A command that was queued before this status has found no supervisor to ask for its executor.
+    // Plan again, because a command that was queued before this status found no supervisor to ask for its executor.
     const plan = replan();
     if (plan.parts.length > first.parts.length) await host.change(plan).catch(() => undefined);
     await stop.finished;

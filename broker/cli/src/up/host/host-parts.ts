@@ -28,42 +28,41 @@ import { UnservedSteps } from './unserved-steps.js';
 const RETRY_POLICY_MS = 250;
 const ANSWER_WITHIN_MS = 5_000;
 
-/** What {@link HostParts} needs from outside. */
-export interface HostSurroundings {
+export interface HostDependencies {
   readonly supervisor: Supervisor;
   readonly broker: BrokerLink;
   readonly log: UpLog;
   readonly onChange: () => void;
-  /** Plans the configuration in force again. The first queued command adds parts. */
+  /** Plans the configuration in force again, because the host's first queued command adds components. */
   readonly replan: () => HostPlan;
 }
 
-/** The parts of one host. */
+/** Starts, replaces and stops the components of one host. */
 export class HostParts {
-  readonly #around: HostSurroundings;
+  readonly #deps: HostDependencies;
   readonly #unserved: UnservedSteps;
   #plan: HostPlan;
   #state: HostState;
-  /** The last one that it has tried to put in force. */
+  /** The last policy that this object has tried to put in force, as JSON. */
   #policyText: string | undefined;
   #status: BrokerStatus | undefined;
   #isCheckingSteps = false;
   #question: NodeJS.Timeout | undefined;
   #retry: NodeJS.Timeout | undefined;
   readonly #onStopped: (() => void)[] = [];
-  /** The parts that have stopped since the core was last told. */
+  /** The components that have stopped since the core was last notified. */
   #gone = new Set<string>();
-  /** For the parts that leave together. */
+  /** These run once per turn of the event loop, so that components that stop together share the work. */
   readonly #reportGoneSoon = oncePerTurn(() => this.#reportGone());
   readonly #askSoon = oncePerTurn(() => this.#askBroker());
   readonly #updateSoon = oncePerTurn(() => this.updatePolicy());
 
-  constructor(plan: HostPlan, around: HostSurroundings) {
+  constructor(plan: HostPlan, deps: HostDependencies) {
     const { socket, broker } = plan.config;
     this.#plan = plan;
-    this.#around = around;
+    this.#deps = deps;
     this.#state = beginHost(plan.parts, broker.enabled, []);
-    this.#unserved = new UnservedSteps(socket, around.log, (jobId) => this.#take({ type: 'waitAbandoned', jobId }));
+    this.#unserved = new UnservedSteps(socket, deps.log, (jobId) => this.#take({ type: 'waitAbandoned', jobId }));
   }
 
   get plan(): HostPlan {
@@ -71,27 +70,27 @@ export class HostParts {
   }
 
   get hasResidents(): boolean {
-    return this.#around.supervisor.parts.some(({ resident }) => resident !== undefined);
+    return this.#deps.supervisor.parts.some(({ resident }) => resident !== undefined);
   }
 
   get isStopping(): boolean {
     return this.#state.phase.name !== 'running';
   }
 
-  /** The jobs that a part finishes before it stops or restarts; null if it stays. */
+  /** Returns the jobs that a component finishes before it stops or restarts, or null if it is not going to. */
   leavesAfter(name: string): readonly string[] | null {
     return this.#state.waitsFor.get(name) ?? null;
   }
 
-  /** Starts every part. `isLazy`: except the executors that can wait for their first job. */
+  /** Starts every component. With `isLazy`, executors that can wait for their first job begin on standby. */
   start(isLazy: boolean): void {
-    const { supervisor, broker } = this.#around;
+    const { supervisor, broker } = this.#deps;
     const { config, parts } = this.#plan;
     const unstarted = parts
       .filter((part) => isLazy && part.knownTasks && standbyRules(config, part).idle_stop_ms !== undefined)
       .map(({ name }) => name);
     this.#state = beginHost(parts, config.broker.enabled, unstarted);
-    // They get no process yet, but the first policy needs their ids.
+    // Add the resident executors first. They get no process yet, but the first policy needs their ids.
     for (const part of parts) if (part.resident !== undefined) supervisor.start(part);
     const policy = policyOf(this.#state, this.#plan, supervisor.parts);
     this.#policyText = JSON.stringify(policy);
@@ -99,12 +98,12 @@ export class HostParts {
     for (const part of parts) if (part.resident === undefined) supervisor.start(part, unstarted.includes(part.name));
   }
 
-  /** Starts those of the parts that are on standby, unless they are leaving. */
+  /** Starts those of the components that are on standby, unless they are draining. */
   wake(names: readonly string[]): void {
     this.#take({ type: 'partsNeeded', names });
   }
 
-  /** Changes to another plan without interrupting a job. @throws if its policy is refused; the old plan stays then */
+  /** Changes to another plan without interrupting a job. @throws if its policy is refused, and keeps the old plan */
   async change(next: HostPlan): Promise<void> {
     const before = this.#plan;
     this.#plan = next;
@@ -121,12 +120,12 @@ export class HostParts {
     await this.#keepPolicyInForce();
   }
 
-  /** Stops a part, then starts what the plan has under its name. A second call changes the patience. */
+  /** Stops a component, and then starts what the plan has under its name. A second call changes the stop policy. */
   replace(name: string, patience: Patience): void {
     this.#take({ type: 'restartRequested', name, patience });
   }
 
-  /** Resolves when the last process is gone. A second call changes the patience. */
+  /** Stops the host, and resolves when the last process has exited. A second call changes the stop policy. */
   stop(patience: Patience): Promise<void> {
     return new Promise((resolve) => {
       this.#onStopped.push(resolve);
@@ -134,15 +133,18 @@ export class HostParts {
     });
   }
 
-  /** Call it when a part is given up, so that its ops no longer wait for it, and when a resident one may have exited. */
+  /**
+   * Sends the policy to the broker if it has changed. Call it when a component is given up, so that its ops no longer
+   * wait for it, and when a resident executor may have exited.
+   */
   updatePolicy(): void {
     if (this.#state.phase.name === 'stopped') return;
-    const policy = policyOf(this.#state, this.#plan, this.#around.supervisor.parts);
+    const policy = policyOf(this.#state, this.#plan, this.#deps.supervisor.parts);
     if (JSON.stringify(policy) !== this.#policyText) void this.#keepPolicyInForce();
   }
 
   #take(input: HostInput): void {
-    const { state, effects } = stepHost(this.#state, input, this.#around.supervisor.parts);
+    const { state, effects } = stepHost(this.#state, input, this.#deps.supervisor.parts);
     this.#state = state;
     for (const effect of effects) this.#carryOut(effect);
     if (state.phase.name !== 'stopped') return void this.#updateSoon();
@@ -152,7 +154,7 @@ export class HostParts {
   }
 
   #carryOut(effect: HostEffect): void {
-    const { supervisor, log, onChange } = this.#around;
+    const { supervisor, log, onChange } = this.#deps;
     switch (effect.type) {
       case 'start':
         for (const part of this.#plan.parts) if (part.name === effect.name) supervisor.start(part);
@@ -178,10 +180,10 @@ export class HostParts {
   }
 
   async #stopPart(name: string): Promise<void> {
-    await this.#around.supervisor.stop(name);
+    await this.#deps.supervisor.stop(name);
     this.#gone.add(name);
-    // A step looks at every part, so one for each exit would make a stop quadratic. A restart does not wait for the
-    // next turn, or the status would show its part as stopped.
+    // Batch the exits of a stop: a step visits every component, so one step per exit would take quadratic time. A
+    // restart does not wait for the next turn, or the status would show its component as stopped.
     if (this.isStopping) void this.#reportGoneSoon();
     else this.#reportGone();
   }
@@ -198,21 +200,21 @@ export class HostParts {
     this.#take({ type: 'policyTried', revision });
     if (!wantsSnapshot(this.#state)) return;
     this.#status = await readBrokerStatus(this.#plan.config.socket, ANSWER_WITHIN_MS);
-    const snapshot = { revision, isInForce, ...jobsIn(this.#status, this.#around.supervisor.parts) };
+    const snapshot = { revision, isInForce, ...jobsIn(this.#status, this.#deps.supervisor.parts) };
     this.#take({ type: 'snapshotTaken', snapshot });
   }
 
   async #checkSteps(jobs: readonly RunningJob[]): Promise<void> {
-    const { supervisor, replan } = this.#around;
+    const { supervisor, replan } = this.#deps;
     if (this.#isCheckingSteps || this.#status === undefined) return;
     this.#isCheckingSteps = true;
     const executors = supervisor.parts.filter(({ kind }) => kind === 'executor');
-    // The step may be the host's first command.
+    // Plan again, because the unserved step may be the host's first queued command, which adds components.
     if (await this.#unserved.check(jobs, executors, this.#status)) await this.change(replan()).catch(() => undefined);
     this.#isCheckingSteps = false;
   }
 
-  /** Keeps trying in the background: a lost update would leave an executor draining for ever. */
+  /** Applies the policy, and retries in the background: a lost update would leave an executor draining for ever. */
   async #keepPolicyInForce(): Promise<boolean> {
     if (this.#state.phase.name === 'stopped') return false;
     if (await this.#applyPolicy().catch(() => false)) return true;
@@ -222,9 +224,9 @@ export class HostParts {
   }
 
   #applyPolicy(): Promise<boolean> {
-    const policy = policyOf(this.#state, this.#plan, this.#around.supervisor.parts);
+    const policy = policyOf(this.#state, this.#plan, this.#deps.supervisor.parts);
     this.#policyText = JSON.stringify(policy);
-    return this.#around.broker.apply(policy);
+    return this.#deps.broker.apply(policy);
   }
 }
 

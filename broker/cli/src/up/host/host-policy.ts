@@ -1,4 +1,4 @@
-/** The policy that `up` gives its broker. It is a function of the host's state, so no change of that can forget it. */
+/** Derives the policy that `up` gives its broker from the host's state, so that no change of state can be missed. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ExecutorPolicy, HostPolicy } from '@reelhost/protocol';
 import type { UpConfig } from '../../config/config.js';
@@ -9,7 +9,7 @@ import { isGivenUp } from '../../core/supervisor/supervision.js';
 import type { HostPlan } from '../plan/host-plan.js';
 import { standbyRules } from '../plan/standby-rules.js';
 
-/** `present`: the parts that the supervisor has now. */
+/** Returns the broker's policy. `present` lists the components that the supervisor has now. */
 export function policyOf(host: HostState, { config, parts }: HostPlan, present: readonly PartView[]): HostPolicy {
   const planned = new Set(parts.map(({ name }) => name));
   const byName = new Map(present.map((part) => [part.name, part]));
@@ -32,7 +32,7 @@ export function policyOf(host: HostState, { config, parts }: HostPlan, present: 
   };
 }
 
-/** A removed executor keeps its socket until it exits. Its rules may name resources that are gone. */
+/** Reduces a removed executor's rules to what it needs until it exits. The others may name removed resources. */
 function withLastRules({ departures }: HostState, part: PartView): PartPlan {
   const { socket, private_socket, max_silence_ms } = part.rules ?? {};
   const draining = departures.get(part.name)?.phase !== 'serving';
@@ -40,7 +40,7 @@ function withLastRules({ departures }: HostState, part: PartView): PartPlan {
 }
 
 function rulesOf(host: HostState, config: UpConfig, part: PartPlan, present: PartView | undefined): ExecutorPolicy {
-  // Its old command must not start with the new resources.
+  // Drain a resident executor whose resources have changed, so that its old command does not start with the new ones.
   const isOutdated = present?.resident !== undefined && !isDeepStrictEqual(present.resident, part.resident);
   const keepsOps = !part.isOurs && (present === undefined || !isGivenUp(present.state));
   return {

@@ -10,7 +10,7 @@ import type { HostStop } from './host-stop.js';
 import type { HostWatches } from './host-watches.js';
 
 /** What a request may act on. */
-export interface RequestSurroundings extends HostPieces {
+export interface RequestDependencies extends HostPieces {
   readonly status: HostStatus;
   readonly stop: HostStop;
   readonly watches: HostWatches;
@@ -19,9 +19,9 @@ export interface RequestSurroundings extends HostPieces {
   readonly reread: (() => Promise<UpConfig>) | undefined;
 }
 
-/** Resolves with what the request has set in motion. @throws CommandError */
-export async function answerRequest(request: UpRequest, around: RequestSurroundings): Promise<UpChanges> {
-  const { host, supervisor, stop, log, planOf } = around;
+/** Carries out a request, and resolves with the changes that it has begun. @throws CommandError */
+export async function answerRequest(request: UpRequest, deps: RequestDependencies): Promise<UpChanges> {
+  const { host, supervisor, stop, log, planOf } = deps;
   const isForStep = request.type === 'wake' || request.type === 'replan';
   if (host.isStopping && !isForStep) throw new CommandError(ExitCode.notRunning, 'the host is stopping');
   switch (request.type) {
@@ -48,11 +48,11 @@ export async function answerRequest(request: UpRequest, around: RequestSurroundi
       await host.change(planOf(host.plan.config));
       return NO_CHANGES;
     case 'reload':
-      return reload(around);
+      return reload(deps);
   }
 }
 
-async function reload({ host, status, watches, log, planOf, reread }: RequestSurroundings): Promise<UpChanges> {
+async function reload({ host, status, watches, log, planOf, reread }: RequestDependencies): Promise<UpChanges> {
   const { file, source } = host.plan.config;
   if (reread === undefined || source === undefined)
     throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);

@@ -5,7 +5,9 @@ import type { HostPieces } from './host-pieces.js';
 import { oncePerTurn } from './once-per-turn.js';
 
 export class HostStatus {
-  /** The status lists every part, so writing it for each change of each part would take quadratic time. */
+  /**
+   * Publishes once per turn. The status lists every component, so a write for each change would take quadratic time.
+   */
   readonly publishSoon: () => Promise<void> = oncePerTurn(() => this.publish());
   readonly #pieces: HostPieces;
   readonly #file: string;
@@ -48,7 +50,7 @@ export class HostStatus {
     }
   }
 
-  /** It writes nothing after this. */
+  /** Makes later calls of {@link publish} do nothing. */
   end(): void {
     this.#hasEnded = true;
   }

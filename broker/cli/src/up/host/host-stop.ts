@@ -1,7 +1,7 @@
 /**
- * What makes a host stop, and what it logs meanwhile. SIGINT waits for jobs that cannot run again. SIGTERM and SIGHUP do
- * not, because their sender has a deadline. A second signal waits for nothing. If the broker or a bridge is given up, the
- * host ends with that part's exit code.
+ * Begins a host's stop, and logs its progress. SIGINT waits for jobs that cannot run again. SIGTERM and SIGHUP do not,
+ * because their sender has a deadline. A second signal waits for nothing. If the broker or a bridge is given up, the
+ * host ends with that component's exit code.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { readClaims } from '@reelhost/daemon/internal';
@@ -20,7 +20,7 @@ import { watchIdle } from './host-idle.js';
 import type { HostPieces } from './host-pieces.js';
 
 /** Interval between two lines about the remote jobs that a stop waits for. */
-const TELL_EVERY_MS = 15_000;
+const LOG_EVERY_MS = 15_000;
 const ANSWER_WITHIN_MS = 200;
 
 export class HostStop {
@@ -32,7 +32,7 @@ export class HostStop {
   });
   readonly #pieces: HostPieces;
   readonly #endSignals: () => void;
-  /** They end the watches that would restart a part or ask for a second stop. */
+  /** These functions end the watches that would restart a component or request a second stop. */
   readonly #endWatches: readonly (() => void)[];
 
   /** Catches the signals until {@link end}. */
@@ -53,7 +53,7 @@ export class HostStop {
     ];
   }
 
-  /** A second call hurries the stop. */
+  /** Begins the stop. A second call forces it. */
   begin(why: string, patience: Patience): void {
     const { host, supervisor, log } = this.#pieces;
     if (host.isStopping) {
@@ -64,11 +64,14 @@ export class HostStop {
     }
     for (const end of this.#endWatches) end();
     supervisor.noteHostStop();
-    // It returns once all have stopped, so "stopping" is never logged after "stopped".
-    void tellWaits(host.plan, { why, patience }, log, host.stop(patience)).then(this.#finish);
+    // Finish only after the logging has returned, so that "stopping" is never logged after "stopped".
+    void logWaits(host.plan, { why, patience }, log, host.stop(patience)).then(this.#finish);
   }
 
-  /** For a vital part that was given up. `after` delays the stop, which would change what it still reads. */
+  /**
+   * Stops the host because a vital component was given up. The stop first waits for `after`, which reads the host's
+   * state from before the stop.
+   */
   beginAfterFailure({ name, state }: PartView, after?: Promise<void>): void {
     this.exitCode = state.lastExit?.code ?? ExitCode.unexpected;
     const begin = (): void => this.begin(`${name} failed and was not restarted`, 'none');
@@ -82,7 +85,7 @@ export class HostStop {
 }
 
 /** Logs the local jobs that a stop may interrupt, and the remote ones that it waits for. */
-async function tellWaits(
+async function logWaits(
   { config, parts }: HostPlan,
   { why, patience }: { readonly why: string; readonly patience: Patience },
   log: UpLog,
@@ -105,7 +108,7 @@ async function tellWaits(
     .map(({ what }) => what);
   log('info', 'up.stops', { why, jobs, limitMs, cutOff });
   for (;;) {
-    if (await Promise.race([end.then(() => true), wait(TELL_EVERY_MS, false, { ref: false })])) return;
+    if (await Promise.race([end.then(() => true), wait(LOG_EVERY_MS, false, { ref: false })])) return;
     const jobs = await heldJobs();
     if (jobs.length > 0) log('info', 'up.waits', { jobs, leftMs: Math.max(0, until - Date.now()) });
   }

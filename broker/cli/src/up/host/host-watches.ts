@@ -1,4 +1,4 @@
-/** The watches that last as long as the host, also through its stop, and that a reload configures anew. */
+/** Runs the watches that last as long as the host, also through its stop, and reconfigures them after a reload. */
 import { rereadGate } from '../../client/health/broker-status.js';
 import type { UpConfig } from '../../config/config.js';
 import { watchSilence } from '../components/silence-watch.js';
@@ -10,7 +10,9 @@ import type { HostPieces } from './host-pieces.js';
 import { oncePerTurn } from './once-per-turn.js';
 
 export class HostWatches {
-  /** Call it when a part has changed. If that was the exit of a resident executor, the broker can end its hold. */
+  /**
+   * Call it when a component has changed, so that the broker can end the hold of a resident executor that has exited.
+   */
   readonly reportResidentsSoon: () => Promise<void> = oncePerTurn(() => this.#reportResidents());
   readonly #pieces: HostPieces;
   readonly #guest: GuestWatch;
@@ -22,7 +24,7 @@ export class HostWatches {
   constructor(pieces: HostPieces, guest: GuestWatch) {
     const { host, supervisor, log } = pieces;
     const { socket, stateDir, broker } = host.plan.config;
-    const around = {
+    const deps = {
       onUpdate: () => this.followBroker(),
       hasResidents: () => host.hasResidents,
       parts: () => supervisor.parts,
@@ -30,7 +32,7 @@ export class HostWatches {
     this.#pieces = pieces;
     this.#guest = guest;
     this.#notifier = new Notifier({ socket, stateDir, log, isStopping: () => host.isStopping });
-    this.#standby = broker.enabled ? new StandbyWatch(socket, around) : undefined;
+    this.#standby = broker.enabled ? new StandbyWatch(socket, deps) : undefined;
   }
 
   start(): void {
@@ -40,7 +42,7 @@ export class HostWatches {
     limits.review();
   }
 
-  /** Call it after a reload. `applied`: the settings that have changed. */
+  /** Call it after a reload. `applied` names the settings that have changed. */
   async follow(config: UpConfig, applied: readonly string[]): Promise<void> {
     this.#pieces.limits.review();
     await this.#guest.setRules(config.guest);
@@ -55,7 +57,7 @@ export class HostWatches {
     if (this.#standby !== undefined) host.wake(followStandby(this.#standby, host.plan, supervisor));
   }
 
-  /** Call it when a vital part is given up. If it returns a promise, the stop must not begin before that resolves. */
+  /** Call it when a vital component is given up. If it returns a promise, the stop must wait until that resolves. */
   noteGivenUp(name: string): Promise<void> | undefined {
     return this.#notifier.noteGivenUp(name);
   }
@@ -76,7 +78,7 @@ export class HostWatches {
     this.followBroker();
   }
 
-  /** A stop must not wait for ever for the job of a frozen executor. */
+  /** Restarts the silence watch. It also runs during a stop, which must not wait for ever for a frozen executor. */
   #watchSilence({ socket, restart }: UpConfig): void {
     this.#endSilenceWatch();
     this.#endSilenceWatch = watchSilence(socket, restart.silent_sec * 1_000, this.#pieces.supervisor);

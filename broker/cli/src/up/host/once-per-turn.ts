@@ -1,4 +1,4 @@
-/** Lets many parts that change together share work whose cost grows with the number of parts. */
+/** Batches work whose cost grows with the number of components, so that many simultaneous changes share one run. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
 /** Calls within one turn of the event loop share one run of `work`, which begins after the last of them. */

@@ -12,16 +12,16 @@ import type { PartView } from '../../config/part.js';
 import { isGivenUp } from '../../core/supervisor/supervision.js';
 
 const ANSWER_WITHIN_MS = 5_000;
-/** For an executor that was started by hand, and reconnects. */
+/** How long an executor that was started by hand gets to reconnect. */
 const RECONNECT_WITHIN_MS = 10_000;
-/** A script may give up its wait for a queued job by itself. */
+/** How long a script may wait for a job that the stop keeps queued, because it may end that wait by itself. */
 const BRIEF_WAIT_MS = 10_000;
 
 export class UnservedSteps {
   readonly #socket: string;
   readonly #log: UpLog;
   readonly #abandon: (jobId: string) => void;
-  /** By job id, in monotonic ms: since when each has had no executor. */
+  /** Since when each job or step has been unable to go on, by id, in monotonic milliseconds. */
   #since = new Map<string, number>();
 
   constructor(socket: string, log: UpLog, abandon: (jobId: string) => void) {
@@ -30,7 +30,10 @@ export class UnservedSteps {
     this.#abandon = abandon;
   }
 
-  /** Cancels those steps of `jobs` that have waited too long. Resolves with whether any work has no executor. */
+  /**
+   * Abandons those of `jobs`, and cancels those of their steps, that have waited too long for work to start. Resolves
+   * with whether any job or step was found waiting.
+   */
   async check(jobs: readonly HeldJob[], parts: readonly PartView[], { executors }: BrokerStatus): Promise<boolean> {
     const mayBeServed = parts.some(
       ({ executor, state }) =>
@@ -49,7 +52,7 @@ export class UnservedSteps {
       this.#abandon(jobId);
       this.#log('warn', 'up.wait_abandoned', { jobId, task });
     }
-    // If the broker is away, the waits begin anew.
+    // If the broker is unavailable, the steps' waiting times start again from zero.
     await askBroker(this.#socket, ANSWER_WITHIN_MS, async (client) => {
       const answers = await Promise.all(jobs.map(({ jobId }) => inspect(client, 'job', { id: jobId })));
       for (const { id, step_path: path, waiting } of answers.flatMap(({ data }) => data.steps ?? [])) {

@@ -8,15 +8,15 @@ import { END_STATES, type WantedSince } from '../../core/notices.js';
 const FILE = 'notify.json';
 
 export interface AnnouncedEnds {
-  /** UTC ms. All ends up to then are announced, were left out by `on`, or came before `[notify]`. */
+  /** All ends up to this time (Unix ms) are announced, were left out by `on`, or came before `[notify]`. */
   readonly through: number;
   /** The keys of later ends that are announced too. */
   readonly later: readonly string[];
-  /** Tells which later ends were left out. Releases up to 0.14.0 lack it, and wanted every end. */
+  /** Determines which later ends were left out. Releases up to 0.14.0 do not store it, and wanted every end. */
   readonly wantedSince: WantedSince;
 }
 
-/** Undefined if the file is missing or damaged. */
+/** Reads the stored record, or returns undefined if the file is missing or damaged. */
 export function readAnnounced(stateDir: string): AnnouncedEnds | undefined {
   try {
     const stored = fieldsOf(JSON.parse(readFileSync(join(stateDir, FILE), 'utf8')));
@@ -33,7 +33,7 @@ export function readAnnounced(stateDir: string): AnnouncedEnds | undefined {
   }
 }
 
-/** Undefined removes the file. @throws the error of the file system */
+/** Stores the record, or removes its file if it is undefined. @throws the file system's error */
 export function storeAnnounced(stateDir: string, announced: AnnouncedEnds | undefined): void {
   if (announced === undefined) rmSync(join(stateDir, FILE), { force: true });
   else writeWhole(join(stateDir, FILE), JSON.stringify(announced));

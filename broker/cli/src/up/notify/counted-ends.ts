@@ -8,11 +8,11 @@ import { countsOf, type EndTally } from '../../core/notices.js';
 const FILE = 'notify-idle.json';
 
 export interface CountedEnds extends EndTally {
-  /** UTC ms. The broker reports later ends again at the next start. */
+  /** The ends are counted up to this time (Unix ms). The broker reports later ones again at the next start. */
   readonly through: number;
 }
 
-/** Undefined if the file is missing or damaged. */
+/** Reads the stored counts, or returns undefined if the file is missing or damaged. */
 export function readCounted(stateDir: string): CountedEnds | undefined {
   try {
     const stored = fieldsOf(JSON.parse(readFileSync(join(stateDir, FILE), 'utf8')));
@@ -26,7 +26,7 @@ export function readCounted(stateDir: string): CountedEnds | undefined {
   }
 }
 
-/** Undefined removes the file. @throws the error of the file system */
+/** Stores the counts, or removes their file if they are undefined. @throws the file system's error */
 export function storeCounted(stateDir: string, counted: CountedEnds | undefined): void {
   if (counted === undefined) rmSync(join(stateDir, FILE), { force: true });
   else writeWhole(join(stateDir, FILE), JSON.stringify(counted));

@@ -12,12 +12,14 @@ const MAX_CONNECT_AGAIN_MS = 10_000;
 
 export class EndFeed {
   readonly #closed = new AbortController();
-  /** Set while it is subscribed. */
+  /** The connection to the broker, while the feed is subscribed. */
   #client: BrokerClient | undefined;
-  /** In the order of the pushes, so that `through` passes no end that is still being read. */
+  /** Handles the pushes one after another, so that `through` never passes an end that is still being read. */
   #reading = Promise.resolve();
 
-  /** @param through UTC ms of the latest end that it has received. It never follows a clock that is set back. */
+  /**
+   * @param through the time (Unix ms) of the latest end received. It never decreases, even if the clock is set back.
+   */
   constructor(
     private readonly host: NotifyHost,
     public through: number,
@@ -26,7 +28,7 @@ export class EndFeed {
     void this.#subscribe(this.#closed.signal);
   }
 
-  /** Never rejects. Undefined if the broker is away, or if an end has come meanwhile and outdates the answer. */
+  /** Queries the broker, and never rejects. Returns undefined if the query fails, or a newer end outdates its reply. */
   async ask<Answer>(question: (client: BrokerClient) => Promise<Answer>): Promise<Answer | undefined> {
     const reading = this.#reading;
     await reading;

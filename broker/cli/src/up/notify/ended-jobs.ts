@@ -7,7 +7,9 @@ import { discreetName } from '../../client/jobs/discreet-name.js';
 import { findEntries, inBatches, type JobEntry, readSession } from '../../client/jobs/history.js';
 import type { EndNotice, Ends } from '../../core/notices.js';
 
-/** Never rejects. Jobs that cannot be looked up are only counted. */
+/**
+ * Looks up the ended jobs, and returns their notices. Jobs that cannot be looked up are only counted. Never rejects.
+ */
 export async function readNotices(
   client: BrokerClient,
   { done, failed, cancelled, skipped, job_ids, session_ids }: EndedJobs,
@@ -22,7 +24,7 @@ export async function readNotices(
   const isCounted = new Set(jobs.flat());
   for (const job of [...isCounted, ...sessions.flat()]) {
     const { id, state, endedAt, ops } = job;
-    // It has been retried meanwhile, or it is a session without work.
+    // Skip a job that has been retried meanwhile, and a session without work.
     if (state === 'waiting' || state === 'running' || ops.length === 0) continue;
     // Only a broker of 0.4.0 leaves skipped jobs in the count.
     const isSubtracted = skipped !== undefined && ops[0]?.skipped === true;

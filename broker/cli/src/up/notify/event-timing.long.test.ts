@@ -34,7 +34,7 @@ test('no later `on` announces the ends that were left out, also after a crash', 
   );
 });
 
-test('idle sums up all ends once, across restarts, and only a start time does not hold it back', async ({
+test('idle sums up all ends once, across restarts, and is not delayed by a job that waits for its start time', async ({
   owner,
   time,
 }) => {

@@ -1,11 +1,11 @@
-/** Finds the moment for `unhealthy`, by asking regularly what `reelhost health` asks. */
+/** Detects when `unhealthy` is due, by running the checks of `reelhost health` regularly. */
 import { redactLine } from '@reelhost/sdk';
 import type { Trouble } from '../../client/health/trouble.js';
 import { HealthRule, unhealthyNotice } from '../../core/host-notices.js';
 import type { Notice } from '../../core/notices.js';
 import type { NotifyHost } from './notify-host.js';
 
-const LOOK_EVERY_MS = 5_000;
+const POLL_MS = 5_000;
 
 export class HealthWatch {
   readonly #rule = new HealthRule();
@@ -15,10 +15,10 @@ export class HealthWatch {
     private readonly host: NotifyHost,
     private readonly announce: (notice: Notice) => void,
   ) {
-    this.#timer = setTimeout(() => void this.#look(), 0);
+    this.#timer = setTimeout(() => void this.#poll(), 0);
   }
 
-  /** Never rejects. The notice for a part with which the host ends, unless `unhealthy` is announced already. */
+  /** Returns the notice for a component whose failure ends the host, unless `unhealthy` is announced. Never rejects. */
   async lastNotice(givenUp: string): Promise<Notice | undefined> {
     return this.#rule.failedForGood()
       ? unhealthyNotice((await this.#readHealth())?.troubles ?? [], givenUp)
@@ -30,16 +30,16 @@ export class HealthWatch {
     this.#timer = undefined;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const health = await this.#readHealth();
-    // `health` can fail during a drain, and a host that has begun to stop never goes on.
+    // Stop polling once the host is stopping: `health` can fail during a drain, and a stop is never undone.
     if (this.#timer === undefined || this.host.isStopping()) return;
     if (health !== undefined && this.#rule.looked(health.troubles.length === 0, performance.now(), health.hasCrash))
       this.announce(unhealthyNotice(health.troubles));
-    this.#timer = setTimeout(() => void this.#look(), LOOK_EVERY_MS);
+    this.#timer = setTimeout(() => void this.#poll(), POLL_MS);
   }
 
-  /** Undefined if it cannot be read. */
+  /** Reads the host's problems, or returns undefined if that fails. */
   async #readHealth(): Promise<{ troubles: Trouble[]; hasCrash: boolean } | undefined> {
     const { socket, stateDir, log } = this.host;
     try {

@@ -1,6 +1,6 @@
 /**
- * Finds the moment for `idle`. It has its own feed of ends, because after a crash the broker reports ends again, and
- * those that are not counted yet differ from those that are not announced yet. No timer runs until a job has ended.
+ * Detects when `idle` is due. This watch has its own feed of ends, because after a crash the broker reports ends again,
+ * and those that are not counted yet differ from those that are not announced yet. No timer runs until a job has ended.
  */
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect, inspectPages } from '../../client/connect/connection.js';
@@ -11,7 +11,9 @@ import { readCounted, storeCounted } from './counted-ends.js';
 import { EndFeed } from './end-feed.js';
 import { type NotifyHost, tryToStore } from './notify-host.js';
 
-/** The broker reports only its latest ends again, so a long batch is stored as it goes. */
+/**
+ * How often the counts are stored during a long batch, because after a crash the broker repeats only its latest ends.
+ */
 const STORE_EVERY_MS = 5_000;
 
 export class IdleWatch {
@@ -51,13 +53,13 @@ export class IdleWatch {
   #schedule(): void {
     clearTimeout(this.#timer);
     const dueInMs = this.#rule.dueIn(performance.now());
-    this.#timer = dueInMs === null ? undefined : setTimeout(() => void this.#look(), Math.ceil(dueInMs));
+    this.#timer = dueInMs === null ? undefined : setTimeout(() => void this.#poll(), Math.ceil(dueInMs));
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const timer = this.#timer;
     const isEmpty = await this.#feed.ask(isQueueEmpty);
-    // A newer end has scheduled its own look.
+    // If the timer has changed, a newer end has scheduled its own poll.
     if (this.#hasEnded || this.#timer !== timer) return;
     const notice = this.#rule.looked(isEmpty, performance.now());
     if (notice !== undefined || this.#hasUnstored) this.#store();
@@ -76,7 +78,7 @@ export class IdleWatch {
 async function isQueueEmpty(client: BrokerClient): Promise<boolean> {
   const { jobs } = (await inspect(client, 'stats')).data.journal;
   if (['available', 'executing', 'retryable'].some((state) => jobs[state])) return false;
-  // A job that waits for another job has this state too.
+  // A job that waits for another job is `scheduled` too, so check the reason.
   for await (const page of newestUntitledJobs(client, () => jobs['scheduled'] || 1, { state: 'scheduled' })) {
     if (page.some(({ waiting }) => waiting?.reason !== 'time')) return false;
   }

@@ -16,14 +16,14 @@ import { runNotifyProgram } from './notify-program.js';
 
 /** How long the last notifications may delay the end of the host. */
 const LAST_NOTICE_MS = 2_000;
-/** The same for the notice of a part that was given up, which no later start repeats. */
+/** How long the notice about a component that was given up may delay it. No later start repeats that notice. */
 const GIVEN_UP_NOTICE_MS = 10_000;
-/** Only a queue that never empties collects so many. */
+/** The maximum number of keys in `AnnouncedEnds.later`. Only a queue of notices that never empties collects so many. */
 const MAX_LATER_KEYS = 1_000;
 
 export class Notifier {
   readonly #queue = new NoticeQueue({ burst: 1, intervalMs: 1 });
-  /** `idle` and `unhealthy`, which wait only for a command that runs. */
+  /** The notices of `idle` and `unhealthy`. They bypass the rate limit, and wait only for a running command. */
   #urgent: Notice[] = [];
   #givenUp: Promise<Notice | undefined> | undefined;
   readonly #stop = new AbortController();
@@ -37,7 +37,7 @@ export class Notifier {
 
   constructor(private readonly host: NotifyHost) {}
 
-  /** Call it at the start and after each reload. Jobs that ended before it had a table are not announced. */
+  /** Call it at the start and after each reload. Jobs that ended before `[notify]` was configured are not announced. */
   configure(config: NotifyConfig | undefined): void {
     const on = config?.on ?? [];
     this.#config = config;
@@ -48,13 +48,13 @@ export class Notifier {
     this.#advance();
   }
 
-  /** Reads the troubles of a host that is about to end because of this part. Undefined: there is nothing to read. */
+  /** Reads the problems of a host that is about to end because of this component. Undefined if no notice is wanted. */
   noteGivenUp(name: string): Promise<void> | undefined {
     if (!this.host.isStopping()) this.#givenUp ??= this.#health?.lastNotice(name);
     return this.#givenUp?.then(() => undefined);
   }
 
-  /** Announces what still waits, the ends as one summary. */
+  /** Stops watching, and announces the waiting notices. The waiting ends are combined into one summary. */
   async end(): Promise<void> {
     this.#feed?.close();
     this.#idle?.end();
@@ -68,7 +68,7 @@ export class Notifier {
     while (config !== undefined && !this.#stop.signal.aborted && this.#dueIn() !== null) await this.#announce(config);
     clearTimeout(deadline);
     if (config === undefined) return;
-    // Otherwise each start would read the ends that were left out again.
+    // Store the latest time, or each start would again read the ends that were left out.
     if (this.#feed?.through !== this.#announced.through) this.#store();
     const givenUp = await this.#givenUp;
     if (givenUp !== undefined) await this.#run(config, givenUp, AbortSignal.timeout(GIVEN_UP_NOTICE_MS));
@@ -152,7 +152,7 @@ export class Notifier {
     if (reason !== undefined) this.host.log('warn', 'notify.failed', { reason });
   }
 
-  /** While no end waits, one time stands for all the ends that were received. */
+  /** Stores what has been announced. If no end is waiting, `through` advances and replaces the list of keys. */
   #store(): void {
     const through = this.#feed?.through ?? 0;
     if (this.#queue.dueIn(performance.now()) === null && through > this.#announced.through)

@@ -1,4 +1,4 @@
-/** What the parts of `[notify]` need from their host. */
+/** Declares what the modules of `[notify]` need from their host. */
 import type { UpLog } from '../../client/state-dir/host-log.js';
 
 export interface NotifyHost {
@@ -8,7 +8,9 @@ export interface NotifyHost {
   readonly isStopping: () => boolean;
 }
 
-/** Only logs a failure, because a full disk must not silence the notifications, which may be about just that. */
+/**
+ * Runs `store`, and only logs a failure: a full disk must not silence the notifications, which may be about the disk.
+ */
 export function tryToStore({ log }: NotifyHost, store: () => void): void {
   try {
     store();

@@ -5,14 +5,14 @@ import { redactLine } from '@reelhost/sdk';
 
 const MAX_ERROR_CHARS = 200;
 
-/** Never rejects. `stop` kills it early. @returns why it failed, if it did */
+/** Runs the command, and resolves with why it failed, if it did. `stop` kills it early. Never rejects. */
 export function runNotifyProgram(
   [program = '', ...args]: readonly string[],
   timeoutMs: number,
   stop: AbortSignal,
 ): Promise<string | undefined> {
   return new Promise<string | undefined>((resolve) => {
-    // In a process group of its own, so that a timeout ends its children too.
+    // Start the command in a process group of its own, so that a timeout ends its children too.
     const child = spawn(program, args, {
       env: desktopEnvironment(),
       detached: true,
@@ -33,7 +33,7 @@ export function runNotifyProgram(
       try {
         if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
       } catch {
-        // It has just ended.
+        // The process group has just ended.
       }
       end(`${program} was killed, because ${stop.aborted ? 'the host stopped' : 'it ran longer than timeout_sec'}`);
     };
@@ -42,7 +42,7 @@ export function runNotifyProgram(
     child.once('error', ({ code, message }: NodeJS.ErrnoException) =>
       end(code === 'ENOENT' ? `${program} was not found` : message),
     );
-    // Not `close`: a process that it leaves behind may keep the pipe open.
+    // Wait for `exit` instead of `close`, because a process that the command leaves behind may keep the pipe open.
     child.once('exit', (code, signal) =>
       setImmediate(() => {
         const [line = ''] = redactLine(said.trim()).split('\n');
@@ -53,7 +53,7 @@ export function runNotifyProgram(
   }).catch((error: Error) => error.message);
 }
 
-/** A host that cron or ssh has started lacks the address of the desktop's bus, which has a standard place. */
+/** Adds the standard address of the desktop's D-Bus, which a host lacks if cron or ssh has started it. */
 function desktopEnvironment(): NodeJS.ProcessEnv {
   const bus = `${process.env['XDG_RUNTIME_DIR'] || `/run/user/${process.getuid?.()}`}/bus`;
   return { ...(existsSync(bus) && { DBUS_SESSION_BUS_ADDRESS: `unix:path=${bus}` }), ...process.env };

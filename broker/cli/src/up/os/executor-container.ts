@@ -1,5 +1,6 @@
 /**
- * The container of one process of an executor whose command is `docker run` or `podman run`.
+ * Manages the container of one process of an executor whose command is `docker run` or `podman run`.
+ *
  * Order of events: stop an earlier container → the client runs → it exits → stop its container → the exit is reported.
  */
 import { type ContainerRun, containerRunOf, stopContainer } from '@reelhost/daemon/internal';
@@ -11,7 +12,7 @@ import { MARK_VARIABLE } from './resident-process.js';
 const HANDOVER_MS = 600;
 
 export class ExecutorContainer {
-  /** Its pid must then get no more signals: a container can take so long to stop that the pid is reused. */
+  /** Once this is set, the client's pid must get no signals: a container can take so long to stop that it is reused. */
   hasClientExited = false;
   /** The client has ended by itself, as with `-d`. The executor's next start does not stop this container either. */
   isLeftAlone = false;
@@ -23,9 +24,9 @@ export class ExecutorContainer {
     private readonly log: UpLog,
   ) {}
 
-  /** Undefined for any other command. */
+  /** Returns the container of a plan, or undefined if its command does not run one. */
   static of(plan: PartPlan, stateDir: string, log: UpLog): ExecutorContainer | undefined {
-    // With the mark, the client that stops the container would be killed as a leftover of the executor.
+    // Drop the marker, or the client that stops the container would be killed as a leftover of the executor.
     const { [MARK_VARIABLE]: _mark, ...env } = plan.env;
     const command = { program: plan.file, argv: plan.args, cwd: plan.workingDir, env };
     const run = containerRunOf(command, { stateDir, kind: 'executor', id: plan.name });

@@ -3,43 +3,46 @@ import { MemoryGauge, processesWithVariable, walkProcessTree } from '@reelhost/d
 import { processTable } from '@reelhost/daemon/platform';
 import { endGroup } from './signals.js';
 
-/** Marks an executor that has a limit. Its programs inherit this, also those that leave their group and parent. */
+/** Marks an executor that has a memory limit. Its programs inherit it, even those that leave their group and parent. */
 export const MEASURED_VARIABLE = 'REELHOST_MEASURED';
 
-/** In looks. The others skip the processes that were unrelated twice, although their pids may have been reused. */
+/**
+ * Every so many polls, all processes are scanned. Other polls skip the pids that were found unrelated twice, although
+ * such a pid may have been reused.
+ */
 const FULL_SCAN_EVERY = 240;
 
 export class ExecutorMemory {
   readonly #gauge = new MemoryGauge();
   readonly #seen = new Map<number, string>();
   readonly #unrelated = new Set<number>();
-  /** Unrelated at the last look. A process shows no environment while it starts a program. */
+  /** The pids found unrelated at the last poll. They are checked again, as a process shows no variables during exec. */
   #doubtful = new Set<number>();
-  #looks = 0;
+  #polls = 0;
 
-  /** @param mark its value of {@link MEASURED_VARIABLE} */
+  /** @param mark the executor's value of {@link MEASURED_VARIABLE} */
   constructor(
     readonly pid: number,
     private readonly mark: string | undefined,
   ) {}
 
-  /** The size in bytes, if that is above the limit. */
+  /** Measures the memory in bytes, and returns it if it exceeds the limit. */
   above(limitBytes: number): number | undefined {
     this.#gauge.poll(this.#members());
     const bytes = this.#gauge.atMost > limitBytes ? this.#gauge.confirm(limitBytes) : 0;
     return bytes > limitBytes ? bytes : undefined;
   }
 
-  /** The executor goes first, so that it cannot report the death of a program as the job's own failure. */
+  /** Kills the executor before its programs, so that it cannot report a program's death as the job's own failure. */
   kill(): void {
     for (const pid of [this.pid, ...this.#members()]) endGroup(pid);
   }
 
   #members(): number[] {
-    if (++this.#looks % FULL_SCAN_EVERY === 0) this.#unrelated.clear();
+    if (++this.#polls % FULL_SCAN_EVERY === 0) this.#unrelated.clear();
     const table = processTable(this.#unrelated);
     const own = table.get(this.pid);
-    // It has exited, or /proc shows the pids of another namespace.
+    // The executor has exited, or /proc shows the pids of another namespace.
     if (own?.parent !== process.pid) return [];
     const isSkipped = (pid: number): boolean =>
       this.#seen.has(pid) || Number(table.get(pid)?.start) < Number(own.start);

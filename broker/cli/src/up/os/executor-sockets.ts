@@ -1,6 +1,6 @@
 /**
- * The `TAY_SOCKET_PATH` of an executor that is not ours. Its wrapper may hide `/tmp`, so it gets its socket in the runtime
- * directory whenever that exists, and the lasting one otherwise. docs/adr/0028-a-lasting-socket.md
+ * Chooses the `TAY_SOCKET_PATH` of a third-party executor. Its wrapper may hide `/tmp`, so it gets its socket in the
+ * runtime directory whenever that exists, and the persistent one otherwise. See docs/adr/0028-a-lasting-socket.md.
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,13 +10,13 @@ import { isConnected, LOADS_WITHIN_MS } from '../../client/health/part-troubles.
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { PartPlan, PartView } from '../../config/part.js';
 
-const LOOK_EVERY_MS = 5_000;
+const POLL_MS = 5_000;
 
-/** The path for a process that starts now. Undefined for a part that has only one. */
+/** Returns the socket for a process that starts now, or undefined if the component has no choice of sockets. */
 export function chooseSocket({ loginSocket, rules }: PartPlan): string | undefined {
   if (loginSocket === undefined) return undefined;
   try {
-    // A wrapper may mount the folder before the broker listens.
+    // Create the folder now, because a wrapper may mount it before the broker listens.
     makePrivateFolder(dirname(loginSocket), { flush: false });
     return loginSocket;
   } catch {
@@ -31,7 +31,10 @@ export function watchExecutorSockets(
   restart: (name: string) => void,
   log: UpLog,
 ): () => void {
-  /** Each gets one such restart until it connects, so that frequent logins cannot keep a slow one from loading. */
+  /**
+   * The executors that were restarted to use the login's socket. Each gets only one such restart until it connects, so
+   * that frequent logins cannot keep a slow one from loading.
+   */
   const movedBack = new Set<string>();
   const hasBetterSocket = ({ name, socket, loginSocket, state }: PartView): boolean => {
     if (loginSocket === undefined || state.phase !== 'running') return false;
@@ -39,21 +42,21 @@ export function watchExecutorSockets(
     return socket !== loginSocket && !movedBack.has(name) && Date.now() - state.since > LOADS_WITHIN_MS;
   };
   let suspects = new Set<number | null>();
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const before = suspects;
     suspects = new Set();
     if (movedBack.size === 0 && !parts().some(hasBetterSocket)) return;
-    const broker = await readBrokerStatus(brokerSocket, LOOK_EVERY_MS);
+    const broker = await readBrokerStatus(brokerSocket, POLL_MS);
     for (const part of parts()) {
       const { name, executor, state } = part;
       if (broker.stats === null || executor === undefined || state.phase !== 'running') continue;
-      // One that is away with a job may still deliver its result.
+      // A disconnected executor that has a job may still deliver its result.
       const owesReport = broker.stats.held_slots?.some(
         (slot) => slot.executor === executor && slot.reason !== 'starting',
       );
       if (isConnected({ executor, pid: state.pid }, broker)) movedBack.delete(name);
       else if (owesReport || !hasBetterSocket(part)) continue;
-      // The first look may have met a broker that has just restarted.
+      // Wait for a second poll, because the first may have met a broker that had just restarted.
       else if (!before.has(state.pid)) suspects.add(state.pid);
       else {
         if (part.socket !== part.loginSocket) movedBack.add(name);
@@ -62,6 +65,6 @@ export function watchExecutorSockets(
       }
     }
   };
-  const timer = setInterval(() => void look(), LOOK_EVERY_MS).unref();
+  const timer = setInterval(() => void poll(), POLL_MS).unref();
   return () => clearInterval(timer);
 }

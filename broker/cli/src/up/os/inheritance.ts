@@ -1,6 +1,6 @@
 /**
- * A host that starts on demand serves all later commands, so it drops what it has inherited from the first one. Each
- * step may fail: `inherited-limits.ts` tells later users what is left.
+ * Drops the descriptors, priorities and CPU affinity that an on-demand host has inherited from the command that started
+ * it, because it serves all later commands too. Each step may fail; `inherited-limits.ts` reports what is left.
  */
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -10,21 +10,21 @@ import { cpuMask, readLimits } from '../../client/caller/inherited-limits.js';
 
 const O_CLOEXEC = 0o2000000;
 const TOOL_TIMEOUT_MS = 5_000;
-/** The kernel leaves out the CPUs that do not exist. */
+/** A mask of all CPUs. The kernel ignores those that do not exist. */
 const ALL_CPUS = 'f'.repeat(256);
 
 /** Call it before the first child starts. Without Linux's `/proc` it does nothing. */
 export function dropInheritance(): void {
   if (!existsSync('/proc/self/fdinfo')) return;
   for (const fd of readdirSync('/proc/self/fd').map(Number)) if (fd > 2) attempt(() => closeIfInherited(fd));
-  // Linux keeps these for each thread.
+  // Linux keeps the CPU and I/O priorities for each thread.
   const threads = readdirSync('/proc/self/task');
   for (const thread of threads) attempt(() => setPriority(Number(thread), 0));
   runTool('ionice', '-c', '0', '-p', ...threads);
   // BusyBox changes only the main thread, from which children inherit. Its chrt has no `-a` and no long options.
   const policy = ['-o', '-p', '0', String(process.pid)];
   if (!runTool('chrt', '-a', ...policy)) runTool('chrt', ...policy);
-  // The set of process 1 leaves out the CPUs that the administrator has isolated.
+  // Add the CPUs of process 1 instead of all, which leaves out those that the administrator has isolated.
   const cpus = attempt(() => (cpuMask(readLimits(1)) | cpuMask(readLimits(process.pid))).toString(16));
   runTool('taskset', '-a', '-p', cpus ?? ALL_CPUS, String(process.pid));
   attempt(() => {
@@ -32,13 +32,16 @@ export function dropInheritance(): void {
   });
 }
 
-/** Node sets close-on-exec on all descriptors that it opens, but only on the lowest of those that it inherits. */
+/**
+ * Closes a descriptor that lacks close-on-exec. Node sets that flag on all descriptors that it opens, but only on the
+ * lowest of those that it inherits.
+ */
 function closeIfInherited(fd: number): void {
   const flags = /^flags:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8'))?.[1];
   if (flags !== undefined && (Number.parseInt(flags, 8) & O_CLOEXEC) === 0) closeSync(fd);
 }
 
-/** For system calls that Node lacks. @returns whether it succeeded */
+/** Runs a tool for a system call that Node lacks. Returns whether it succeeded. */
 function runTool(tool: string, ...args: string[]): boolean {
   const program = systemProgram(tool);
   if (program === undefined) return false;

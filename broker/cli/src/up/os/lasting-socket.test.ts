@@ -18,7 +18,7 @@ function host() {
   return { stateDir, runtime, socket, lasting, note };
 }
 
-test('only the default socket of a login gets a lasting one', () => {
+test('only the default socket of a login gets a persistent socket', () => {
   const { stateDir, runtime, socket } = host();
   const sockets = [socket, join(runtime, 'own.sock'), '/run/tay/tay.sock', '/mistyped/tay/tay.sock'];
   const env = { XDG_RUNTIME_DIR: runtime };
@@ -34,7 +34,7 @@ test("cron recognises that socket by the last host's note, also by one of 0.8.0 
   expect(belongsToLogin({ socket, stateDir }, {})).toBe(true);
 });
 
-test('a command uses the lasting socket only while it can see that socket and its broker', () => {
+test('a command uses the persistent socket only while it can see that socket and its broker', () => {
   const { stateDir, socket, lasting, note } = host();
   note({ lasting });
   expect(runningHost({ stateDir }, {}).socket).toBe(socket);

@@ -11,13 +11,16 @@ import { digestOf } from '../../config/config-source.js';
 import { notedAddress } from '../../config/paths.js';
 import { isGranted } from '../../config/task-sandbox.js';
 
-/** Makes its folder. Undefined if the configured socket lasts, or `/tmp` is no place for one. */
+/**
+ * Returns the path of the persistent socket, and creates its folder. Returns undefined if the configured socket needs
+ * no replacement, or if `/tmp` is unsuitable.
+ */
 export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string | undefined {
   if (!config.broker.enabled || !belongsToLogin(config, env)) return undefined;
   const usual = lastingSocketFolder();
-  // A running sandbox would see the sockets that the broker makes again after somebody has emptied `/tmp`.
+  // Avoid a folder granted to a sandbox, which would see the sockets that the broker recreates after `/tmp` is emptied.
   if (!hasRoom(dirname(usual)) || isGranted(usual, config)) return undefined;
-  // If another user has taken the usual name, the last host's folder is where waiting commands reconnect.
+  // If another user has taken the usual name, use the last host's folder, where waiting commands reconnect.
   const last = notedAddress(config.stateDir)?.lasting?.socket;
   const folders = last === undefined ? [usual] : [usual, dirname(last)];
   try {
@@ -31,7 +34,7 @@ export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string 
 /** Whether the configured socket is the default one in a login's runtime directory. */
 export function belongsToLogin({ socket, stateDir }: UpConfig, env: NodeJS.ProcessEnv): boolean {
   const runtimeDirs = [env['XDG_RUNTIME_DIR'], `/run/user/${ownUser()}`];
-  // cron has no such variable, and takes the socket from the last host's note.
+  // Under cron `XDG_RUNTIME_DIR` is unset, and the socket comes from the last host's address file.
   const noted = notedAddress(stateDir);
   const base = dirname(dirname(socket));
   if (noted?.socket === socket && (noted.lasting !== undefined || !existsSync(base))) runtimeDirs.push(base);

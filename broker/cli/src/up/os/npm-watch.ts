@@ -1,10 +1,10 @@
 /**
- * npm passes no signal on to the programs it runs. So an `up` started with npx watches the npm process above it, and
- * stops when npm has ended.
+ * Detects the end of the npm process above an `up` that npx has started. `up` must then stop by itself, because npm
+ * passes no signal on to the programs that it runs.
  */
 import { hasProcessEnded, type ProcessIdentity, readProcess } from '@reelhost/daemon/processes';
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_MS = 2_000;
 
 /** Calls `onGone` once when npm has ended. Returns a function that ends the watch. */
 export function watchNpm(onGone: () => void): () => void {
@@ -14,11 +14,11 @@ export function watchNpm(onGone: () => void): () => void {
     if (!hasProcessEnded(npm.pid, npm.mark)) return;
     clearInterval(timer);
     onGone();
-  }, LOOK_EVERY_MS);
+  }, POLL_MS);
   return () => clearInterval(timer);
 }
 
-/** npm names its process after its command line; a shell may stand between. */
+/** Finds the nearest npm ancestor by its process name, which npm sets to its command line. A shell may be between. */
 function npmAbove(pid: number): ProcessIdentity | null {
   const found = readProcess(pid);
   if (found === null || pid <= 1) return null;

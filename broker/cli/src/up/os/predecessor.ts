@@ -1,8 +1,8 @@
 /**
- * Handles an earlier `reelhost up` on the same state directory. If it still runs, this one refuses to start. If it was
- * killed, its parts may still be stopping and hold the locks. They are asked to stop again, and then killed. No work is
- * lost, because every part keeps its state on disk. The host that `reelhost run` started makes way. A process that only
- * has the same id is never touched.
+ * Handles an earlier `reelhost up` on the same state directory. If it still runs, this one refuses to start, unless the
+ * earlier one is an on-demand host, which is stopped. If it was killed, its components may still be stopping and hold
+ * the locks. They are signalled again, and then killed. No work is lost, because every component keeps its state on
+ * disk. An unrelated process that has reused a pid is never touched.
  */
 
 import { join } from 'node:path';
@@ -20,11 +20,11 @@ import { defaultStateDir, notedSocket } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { endLeftResidents } from './resident-process.js';
 
-/** Longest time for the parts of a killed predecessor, in milliseconds. */
-const HURRY_MS = 5_000;
-/** Longest time from a host's lock to its status file. */
+/** How long the components of a killed predecessor get to stop before they are killed, in milliseconds. */
+const FORCED_STOP_MS = 5_000;
+/** How long to wait for the status file of a host that holds the lock. */
 const NAMED_WITHIN_MS = 30_000;
-const LOOK_EVERY_MS = 50;
+const POLL_MS = 50;
 
 /**
  * Takes the state directory for this process. Keep the lock until the end.
@@ -35,14 +35,15 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
   const open = await loadSqlite();
   const running = (pid: number | null): CommandError =>
     new CommandError(ExitCode.alreadyRunning, `reelhost up is already running on ${stateDir} (process ${pid})`);
-  for (let until = Date.now() + NAMED_WITHIN_MS; ; await wait(LOOK_EVERY_MS)) {
+  for (let until = Date.now() + NAMED_WITHIN_MS; ; await wait(POLL_MS)) {
     if (file !== LOCAL_HOST) {
       // A command that does not know of `state_dir` starts its host in the default one.
       const usual = defaultStateDir();
       if (usual !== stateDir && notedSocket(usual) === socket) await endOnDemandHost(usual, log);
       if (await endOnDemandHost(stateDir, log)) until = Date.now() + NAMED_WITHIN_MS;
     }
-    // Earlier releases take no lock. When in doubt the lock decides, so a stale file never prevents a start.
+    // Check the status file first, because earlier releases take no lock. If it does not identify a running process,
+    // the lock decides, so a stale file never prevents a start.
     const before = readUpStatus(stateDir);
     if (before !== null && isUpIdentified(before)) {
       if (before.config === LOCAL_HOST && file !== LOCAL_HOST) continue;
@@ -57,22 +58,22 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
       return lock;
     } catch (error) {
       if (!(error instanceof LockedError)) throw error;
-      // Another host is starting. Its status file will say whether it must make way.
+      // Another host is starting. Its status file will say whether it is an on-demand host, which must be stopped.
       if (file === LOCAL_HOST || Date.now() > until) throw running(error.pid);
     }
   }
 }
 
-/** Stops it as `reelhost stop` does, so no job is lost. False if none runs. */
+/** Stops an on-demand host as `reelhost stop` does, so that no job is lost. Returns false if none runs. */
 async function endOnDemandHost(stateDir: string, log: UpLog): Promise<boolean> {
   const host = readUpStatus(stateDir);
   if (host?.config !== LOCAL_HOST || !isUpIdentified(host)) return false;
   log('info', 'up.ends_predecessor', { parts: [LOCAL_HOST] });
   await askToStop(stateDir, host, { type: 'stop', by: 'reelhost up' });
-  for (let isTold = false; isUpAlive(host); await wait(LOOK_EVERY_MS)) {
+  for (let isLogged = false; isUpAlive(host); await wait(POLL_MS)) {
     const jobs = readUpStatus(stateDir)?.parts.flatMap(({ leavesAfter }) => leavesAfter ?? []) ?? [];
-    if (isTold || jobs.length === 0) continue;
-    isTold = true;
+    if (isLogged || jobs.length === 0) continue;
+    isLogged = true;
     log('info', 'up.awaits_predecessor', { jobs });
   }
   return true;
@@ -99,16 +100,16 @@ async function endParts<Part extends { readonly pid: number }>(
   lives: (part: Part) => boolean,
 ): Promise<void> {
   for (const part of parts.filter(lives)) signal(part.pid, 'SIGTERM');
-  const until = Date.now() + HURRY_MS;
-  while (parts.some(lives) && Date.now() < until) await wait(LOOK_EVERY_MS);
+  const until = Date.now() + FORCED_STOP_MS;
+  while (parts.some(lives) && Date.now() < until) await wait(POLL_MS);
   for (const part of parts.filter(lives)) signal(-part.pid, 'SIGKILL');
-  while (parts.some(lives) && Date.now() < until + HURRY_MS) await wait(LOOK_EVERY_MS);
+  while (parts.some(lives) && Date.now() < until + FORCED_STOP_MS) await wait(POLL_MS);
 }
 
 function signal(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name);
   } catch {
-    // It ended by itself in the meantime.
+    // The process has ended by itself in the meantime.
   }
 }

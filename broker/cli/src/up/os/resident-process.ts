@@ -1,6 +1,6 @@
 /**
- * The supervisor's half of a resident executor's hold. Each process has a start id, and the broker holds its resources for
- * as long as the policy names that id. So the id changes only when the process and its programs are gone.
+ * Tracks the supervisor's side of a resident executor's hold. Each process has a start id, and the broker holds its
+ * resources for as long as the policy names that id. So the id changes only when the process and its programs are gone.
  */
 import { randomUUID } from 'node:crypto';
 import { realpathSync } from 'node:fs';
@@ -18,44 +18,44 @@ import { signal } from './signals.js';
 
 export type LoadView = NonNullable<ResourcesView['loads']>[number];
 
-/** Why a start was killed after this time. */
+/** Explains that an executor was killed because it had not loaded within `limitMs`. */
 export function overdueText(limitMs: number): string {
   const sec = limitMs / 1_000;
   const next = `its next start gets more time if its timeout_sec is above ${sec}`;
   return `it registered no task within ${sec} s; ${next}; if it should load sooner, check that it connects to $TAY_SOCKET_PATH`;
 }
 
-/** Its programs inherit this, also those that leave its process group. */
+/** Marks a resident executor's process. Its programs inherit the variable, even those that leave its process group. */
 export const MARK_VARIABLE = 'REELHOST_RESIDENT';
-const LOOK_EVERY_MS = 50;
+const POLL_MS = 50;
 
 export class ResidentProcess {
   readonly #id = randomUUID();
   readonly #host: string;
   startId: string = randomUUID();
-  /** Those of its hold. */
+  /** The resource units of the executor's hold. */
   units: LoadView['units'] = {};
-  /** The limit on loading for which its process is being killed. */
+  /** The limit on loading time, if the current process is being killed for exceeding it. */
   overdueMs: number | undefined;
-  /** The same for the last process that has exited, until another one has loaded. */
+  /** The `overdueMs` of the last process that has exited, until another one has loaded. */
   lastOverdueMs: number | undefined;
 
   constructor(stateDir: string) {
     this.#host = hostMark(stateDir);
   }
 
-  /** Its rules in the policy. Without a start id it gets no hold. */
+  /** Returns the executor's ids for the policy. Without a start id it gets no hold. */
   idsIn(state: PartState): NonNullable<PartView['ids']> {
     const mayRun = startsWhenNeeded(state) || !['waiting', 'failed', 'stopped'].includes(state.phase);
     return { resident_id: this.#id, start_id: mayRun ? this.startId : undefined };
   }
 
-  /** Whether the broker still has the hold with which its process has started. */
+  /** Whether the broker still has the hold with which the executor's process has started. */
   isHeldBy(loads: readonly LoadView[]): boolean {
     return loads.some(({ start_id, units }) => start_id === this.startId && isDeepStrictEqual(units, this.units));
   }
 
-  /** The plan of its next process. */
+  /** Returns the plan for the next process, with the hold's units in its placeholders, and with the marker variable. */
   fill(plan: PartPlan): PartPlan {
     const unitsOf = (name: string): string => {
       const found = readJobPlaceholder(name);
@@ -74,7 +74,7 @@ export class ResidentProcess {
     return endMarked(this.#host + this.startId, pid);
   }
 
-  /** Call it when its process and programs are gone. */
+  /** Call it when the executor's process and programs are gone. */
   noteExit(): void {
     this.lastOverdueMs = this.overdueMs;
     this.overdueMs = undefined;
@@ -86,7 +86,10 @@ export class ResidentProcess {
   }
 }
 
-/** Call it before the first policy is written, which ends the holds of a killed supervisor's executors. */
+/**
+ * Kills the resident executors and programs that a killed supervisor has left. Call it before the first policy is
+ * written, because that ends their holds.
+ */
 export function endLeftResidents(stateDir: string): Promise<void> {
   return endMarked(hostMark(stateDir));
 }
@@ -95,7 +98,10 @@ function hostMark(stateDir: string): string {
   return `${digestOf(realpathSync(stateDir)).slice(0, 16)}:`;
 }
 
-/** Leaves out the group of this host, and that of any other, whose parts have a pipe from their parent. */
+/**
+ * Lists the process groups that marked processes lead, except those that contain this or another host. Another host is
+ * recognised as the parent of processes with `PARENT_PIPE_VARIABLE`.
+ */
 function groupsLedBy(marked: readonly number[], table: ReturnType<typeof processTable>): number[] {
   const leaders = marked.filter((pid) => table.get(pid)?.group === pid);
   if (leaders.length === 0) return [];
@@ -107,22 +113,22 @@ function groupsLedBy(marked: readonly number[], table: ReturnType<typeof process
 async function endMarked(mark: string, group?: number): Promise<void> {
   // A dying process loses its variables before it closes its devices, so each one is remembered with its start time.
   const seen = new Map<number, string>();
-  // `setproctitle` erases a worker's variables, so the groups that marked processes lead end with them.
+  // Also kill the groups that marked processes lead, because `setproctitle` erases a worker's variables.
   const groups = new Set(group === undefined ? [] : [group]);
-  for (; ; await wait(LOOK_EVERY_MS)) {
+  for (; ; await wait(POLL_MS)) {
     const marked = processesWithVariable(MARK_VARIABLE, mark).map(({ pid }) => pid);
     if (marked.length + seen.size === 0 && group === undefined) return;
     const table = processTable();
     for (const id of groupsLedBy(marked, table)) groups.add(id);
     const left = [...table].filter(
       ([pid, each]) =>
-        // A host that an executor's program has started inherits the mark.
+        // Spare this process, which has inherited the marker if an executor's program has started it.
         pid !== process.pid &&
         (each.isAlive || each.threads > 1) &&
         (marked.includes(pid) || groups.has(each.group) || seen.get(pid) === each.start),
     );
     if (left.length === 0) return;
-    // Another process may get the number of an empty group.
+    // Forget an empty group, because another process may get its id.
     for (const id of groups) if (!left.some(([, each]) => each.group === id)) groups.delete(id);
     for (const [pid, { start }] of left) {
       seen.set(pid, start);

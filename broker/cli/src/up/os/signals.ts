@@ -1,4 +1,4 @@
-/** Signals for the processes of parts and their groups. */
+/** Sends signals to the processes of components and to their groups. */
 
 export function endGroup(pid: number): void {
   signal(-pid, 'SIGKILL');

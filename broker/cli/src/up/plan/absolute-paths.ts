@@ -1,6 +1,6 @@
 /**
- * The folder in which a built-in executor starts may be gone later. These make the paths in its flags and variables
- * absolute, from that folder: `from`, or else that of `up`.
+ * Makes the paths in a built-in executor's flags and variables absolute, because the folder in which it starts may be
+ * gone later. Paths are resolved against `from`, or else against the working directory of `up`.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
@@ -25,7 +25,7 @@ const PATHS = [
   'TMPDIR',
 ];
 
-/** Takes both `--flag value` and `--flag=value`. */
+/** Makes the paths in flags absolute. It accepts both `--flag value` and `--flag=value`. */
 export function absoluteFlags(args: readonly string[], from: string | undefined): string[] {
   return args.map((word, at) => {
     if (!word.startsWith('-')) return absolute(args[at - 1] ?? '', word, from);
@@ -42,11 +42,12 @@ export function absoluteVariables(
 }
 
 function absolute(name: string, value: string, from: string | undefined): string {
-  // An engine may be named by a URL.
+  // A container engine may be named by a `unix://` URL.
   const [, scheme = '', path = ''] = /^(unix:\/\/)?(.*)$/s.exec(value) ?? [];
   const isPath = PATHS.includes(name) || (PROGRAMS.includes(name) && path.includes('/'));
   if (!isPath || path === '' || isAbsolute(path) || path.includes('://')) return value;
-  // `..` is the parent of a link's target. Any other path keeps the link, which may be changed before the next start.
+  // Resolve links in `from` only for a path with `..`, which means the parent of a link's target. Any other path keeps
+  // the link, which may be changed before the next start.
   const needsTarget = from !== undefined && path.split('/').includes('..') && existsSync(from);
   return scheme + expandHome(path, needsTarget ? realpathSync(from) : from);
 }

@@ -51,7 +51,7 @@ it('restarts an executor only after a removed bridge has drained', async () => {
   await expect.poll(() => steps.slice(1)).toEqual(['forget bridge', 'stop executor ffmpeg', 'start executor ffmpeg']);
 });
 
-it('finds the parts that a name stands for', () => {
+it('finds the components that a name stands for', () => {
   const { parts } = planOf(`${executor('stt')}count = 2\n${executor('both')}${task('both')}${task('sum')}`);
   expect(partsNamed('stt', parts)).toEqual(['executor stt 1', 'executor stt 2']);
   expect(partsNamed('stt.2', parts)).toEqual(['executor stt 2']);

@@ -1,4 +1,4 @@
-/** Decides what `reelhost reload` and `reelhost restart` touch, or refuses. Changes nothing. */
+/** Decides which components `reelhost reload` and `restart` affect, or refuses the request. It changes nothing. */
 import { isDeepStrictEqual } from 'node:util';
 import type { UpChanges } from '../../client/host/requests.js';
 import type { PartPlan } from '../../config/part.js';
@@ -7,12 +7,15 @@ import { CommandError, ExitCode } from '../../exit-codes.js';
 import { changesBetween, type HostPlan } from './host-plan.js';
 import { requireStartable } from './part-check.js';
 
-/** The command waits a minute for its reply, and later requests, such as `stop`, wait for it too. A check takes 20 s at most. */
+/**
+ * No check begins after this time. A check takes up to 20 s, and the command waits only a minute for its reply. Later
+ * requests, such as `stop`, wait for the checks too.
+ */
 const BEGIN_CHECKS_WITHIN_MS = 30_000;
 
 type Settings = Readonly<Record<string, unknown>>;
 
-/** What a change of plans would do. @throws CommandError badConfig if a running host cannot take it */
+/** Returns what a change of plans would do. @throws CommandError badConfig if a running host cannot apply it */
 export async function checkReload(
   before: HostPlan,
   after: HostPlan,
@@ -66,7 +69,7 @@ function differing(before: Settings, after: Settings): string[] {
   return Object.keys(after).filter((key) => !isDeepStrictEqual(before[key], after[key]));
 }
 
-/** The parts that a name stands for. @throws CommandError usage if it is unknown or ambiguous */
+/** Returns the components that a name stands for. @throws CommandError usage if it is unknown or ambiguous */
 export function partsNamed(wanted: string, parts: readonly PartPlan[]): string[] {
   const names = parts.map(({ name }) => name);
   const isWanted = findParts(wanted, names);

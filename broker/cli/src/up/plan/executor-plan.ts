@@ -31,9 +31,11 @@ import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfi
 import { MEASURED_VARIABLE } from '../os/executor-memory.js';
 import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
 
-/** After its grace an SDK needs 4 s at most to end its jobs and report them. */
+/**
+ * The time between the end of the grace period and the kill. An SDK needs up to 4 s to end its jobs and report them.
+ */
 const KILL_MARGIN_MS = 5_000;
-/** The most that a task can run at once. */
+/** The maximum number of jobs that a task can run at once. */
 const MAX_CONCURRENCY = 64;
 const FFMPEG_TASKS = ['reelbolt.video.compile.v1', 'reelbolt.video.analyze.extract.v1', LOCAL_RUN_TASK];
 
@@ -47,7 +49,7 @@ const EXECUTOR_ENVIRONMENT = [
   'TMPDIR',
   'XDG_RUNTIME_DIR',
   'XDG_CACHE_HOME',
-  // Where a shim finds its ffmpeg.
+  // The shims of mise and asdf need these to find ffmpeg.
   'MISE_DATA_DIR',
   'MISE_CONFIG_DIR',
   'ASDF_DATA_DIR',
@@ -76,7 +78,7 @@ interface Host {
   readonly env: NodeJS.ProcessEnv;
 }
 
-/** The executors, then the tasks. */
+/** Plans the executors, and then the tasks. */
 export function planExecutors(config: UpConfig, logLevel: string, env: NodeJS.ProcessEnv): PartPlan[] {
   const host = { config, logLevel, env };
   return [
@@ -121,7 +123,10 @@ export function offersOf(config: UpConfig): Offer[] {
   ];
 }
 
-/** The ffmpeg executor moves the files of a session. A host without it gets a process that does only that. */
+/**
+ * Plans the process that serves offered tasks. A host without an ffmpeg executor, which would transfer a session's
+ * files, also gets a process that does only that.
+ */
 function planOffers(host: Host): PartPlan[] {
   const { config } = host;
   const offers = offersOf(config).flatMap((offer) => flag('--offer', JSON.stringify(offer)));
@@ -186,7 +191,7 @@ function planFleetProcess(
   };
 }
 
-/** Two tasks without a command of their own. A host whose owner has never queued a command has neither. */
+/** Plans the two tasks that run queued commands. A host whose owner has never queued a command has neither. */
 function planCommands(host: Host): PartPlan[] {
   const { commands, stateDir } = host.config;
   if (!commands.enabled || !hasOrdersFolder(stateDir)) return [];
@@ -198,7 +203,7 @@ function planCommands(host: Host): PartPlan[] {
   });
 }
 
-/** `[bencher]` brings its executor. A block of that name adds to it. */
+/** Returns the executor blocks, including the one that `[bencher]` implies. A block of that name adds to it. */
 function executorBlocks({ executor, bencher }: UpConfig): readonly ExecutorConfig[] {
   if (bencher?.enabled !== true) return executor;
   const { name, args } = bencherExecutor(bencher);
@@ -213,7 +218,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   const base = planProcess(block, brokerName(name), host);
   const rules = {
     ...base.rules,
-    // Ours choose the private twin of a shared socket themselves.
+    // Built-in executors choose the owner's socket beside a shared one themselves.
     private_socket: block.private_socket ?? (command === undefined ? undefined : ('auto' as const)),
     uses,
     exclusive,
@@ -265,7 +270,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     env: absoluteVariables(env, block.working_dir),
     isOurs: true,
     knownTasks,
-    // It follows the container engine and the platform's runtime image, on which the host's offer depends.
+    // Remotion keeps track of the container engine and the platform's runtime image, on which the offer depends.
     ...(block.name === 'remotion' && { staysReady: true }),
   };
 }
@@ -286,7 +291,7 @@ export function ownArgs(
 function planTask(block: TaskConfig, host: Host): PartPlan {
   const base = planProcess(block, `task:${block.name}`, host);
   const sandbox = sandboxOf(block, host.config);
-  // Only their names, because a value may hold a secret.
+  // Pass only the names of the variables with placeholders, because a value may hold a secret.
   const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
   // The broker enforces the limit, so that a change needs no restart of the task. A foreign broker has no policy.
   const isInPolicy = host.config.broker.enabled;
@@ -367,13 +372,16 @@ function planProcess(
   };
 }
 
-/** Without one, the broker recognises the executor by the name that our SDKs announce. */
+/** Returns the executor's own socket, if it can have one. Otherwise the broker knows it by the name that SDKs send. */
 function socketOf(executor: string, { socket, loginSocket, broker }: UpConfig): string | undefined {
   const own = join(dirname(socket), digestOf(`${loginSocket ?? socket} ${executor}`).slice(0, 8));
   return broker.enabled && Buffer.byteLength(own) <= MAX_SOCKET_PATH_BYTES ? own : undefined;
 }
 
-/** Ours lower the priority of their programs, not their own, and suspend them by the gate in the state directory. */
+/**
+ * Returns a built-in executor's common arguments. Such an executor lowers the priority of its programs, not its own,
+ * and suspends them according to the work gate in the state directory.
+ */
 function builtIn(name: string, block: ProcessConfig, socket: string | undefined, { config, logLevel }: Host): string[] {
   const priority = block.cpu_priority ?? config.guest.priority;
   return [
@@ -396,7 +404,7 @@ function transferFlags(config: UpConfig): string[] {
   ];
 }
 
-/** A gateway on this computer, as developers run it, has its object store here as well. */
+/** Lists the allowed object stores. A development gateway on this computer has its store here too. */
 function storesOf({ allow_stores, bridge }: UpConfig): readonly string[] {
   const here = ['http://localhost:*', 'http://127.0.0.1:*', 'http://[::1]:*'];
   const { hostname, port } = new URL(bridge?.gateway ?? 'wss://none');
@@ -407,7 +415,7 @@ function storesOf({ allow_stores, bridge }: UpConfig): readonly string[] {
   ];
 }
 
-/** A gateway sends media and arguments of strangers. One on this computer is a developer's own. */
+/** A gateway sends other people's media and arguments, so it needs a sandbox, unless it is a developer's own. */
 function needsSandbox({ bridge }: UpConfig): boolean {
   return bridge?.enabled === true && !bridge.insecure_dev;
 }

@@ -1,4 +1,4 @@
-/** What a host should run, and how two such plans differ. */
+/** Defines the plan of what a host should run, and compares two such plans. */
 import { isDeepStrictEqual } from 'node:util';
 import type { UpConfig } from '../../config/config.js';
 import type { PartPlan } from '../../config/part.js';

@@ -14,7 +14,7 @@ const part = (name, script) => ({
   isOurs: true,
 });
 
-it('checks 24 parts four at a time, and lists the faults in their order', async () => {
+it('checks 24 components four at a time, and lists the faults in their order', async () => {
   mkdirSync(join(dir, 'running'));
   const script = `: >running/$0; sleep 0.05; set -- running/*; echo $# >>counts; rm running/$0
     case $0 in t3|t22) echo "error: bad $0" >&2; exit 2;; esac`;
@@ -25,7 +25,7 @@ it('checks 24 parts four at a time, and lists the faults in their order', async 
   expect(Math.max(...counts)).toBeLessThanOrEqual(4);
 });
 
-it('asks no further part after its time, but still finds a missing program', async () => {
+it('runs no further check after the deadline, but still finds a missing program', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => vi.useRealTimers());
   const parts = Array.from({ length: 6 }, (_, at) => part(`t${at}`, 'true'));
@@ -36,7 +36,7 @@ it('asks no further part after its time, but still finds a missing program', asy
   expect(warnings).toEqual([expect.stringMatching(/^t4: not checked/), expect.stringMatching(/^t5: not checked/)]);
 });
 
-it('warns of a part that does not answer in time, and finds no fault in it', async () => {
+it('warns of a component that does not answer in time, and finds no fault in it', async () => {
   // execa takes its timer from node:timers/promises, which fake timers do not replace.
   vi.resetModules();
   vi.doMock('../../short-program.js', async (original) => {

@@ -1,6 +1,6 @@
 /**
- * Asks each part whether it could start, and starts nothing. Our programs check their own flags and files (`--check`),
- * so the command has no copy of their rules.
+ * Checks whether each component could start, without starting it. Our programs check their own flags and files
+ * (`--check`), so the CLI needs no copy of their rules.
  */
 import { programProblem } from '@reelhost/daemon/internal';
 import type { PartPlan } from '../../config/part.js';
@@ -10,15 +10,16 @@ import { runShort } from '../../short-program.js';
 import { remark } from '../../terminal/terminal.js';
 
 const ANSWER_WITHIN_MS = 20_000;
-/** Each check is a Node process. */
+/** The number of parallel checks is limited, because each is a Node process. */
 const CHECKS_AT_ONCE = 4;
 
 /** The {@link Refusal.code} of a program that has not answered. That says nothing about its flags and files. */
 export const UNANSWERED = 'check_timeout';
 
 /**
- * One sentence for each part that could not start. `warn` gets one for each part that could not be checked.
- * @param beginWithinMs after this time no further program is asked
+ * Returns one sentence for each component that could not start.
+ * @param warn receives one sentence for each component that could not be checked
+ * @param beginWithinMs after this time no further program is run
  */
 export async function checkParts(
   plans: readonly PartPlan[],
@@ -26,7 +27,7 @@ export async function checkParts(
   beginWithinMs = Number.POSITIVE_INFINITY,
 ): Promise<string[]> {
   const until = performance.now() + beginWithinMs;
-  // The processes of one block are all the same.
+  // Check identical commands only once, such as the processes of one block.
   const kinds = new Map(
     plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.workingDir, plan.env['PATH']]), plan]),
   );
@@ -45,7 +46,7 @@ export async function checkParts(
   return faults;
 }
 
-/** @throws CommandError badConfig, which lists every part that could not start */
+/** @throws CommandError badConfig, which lists every component that could not start */
 export async function requireStartable(
   file: string,
   plans: readonly PartPlan[],
@@ -67,12 +68,12 @@ async function refusalOf(plan: PartPlan, isLate: boolean): Promise<Refusal | nul
 
 /** Why a program of ours cannot start. */
 export interface Refusal {
-  /** The code in its log; empty for a wrong flag. */
+  /** The error code in the program's log. Empty for a wrong flag. */
   readonly code: string;
   readonly reason: string;
 }
 
-/** Runs a program of ours with `--check`; null when it could start. */
+/** Runs a program of ours with `--check`. Returns null if it could start. */
 export async function askProgram(
   program: Pick<PartPlan, 'file' | 'args'> & { env: NodeJS.ProcessEnv; workingDir?: string | undefined },
 ): Promise<Refusal | null> {
@@ -100,7 +101,7 @@ function refusalIn(line: string): Refusal | null {
   }
 }
 
-/** Why the part's program cannot be started; null if it can. */
+/** Returns why the component's program cannot be started, or null if it can. */
 export function missingProgram({ file, env, workingDir }: PartPlan): string | null {
   return programProblem(file, env['PATH'], workingDir);
 }

@@ -55,7 +55,7 @@ it('an executor is killed 5 s after the grace of its jobs', () => {
   expect([limitFor(own), limitFor(`${own}stop_sec = 60`)]).toEqual([15_000, 65_000]);
 });
 
-it('two parts that would have the same name get two names', () => {
+it('two components that would have the same name get different names', () => {
   const watch = '[[watch]]\nfolder = "in"\npreset = "audio"\nout = ';
   const plans = planParts(checkConfig(`${watch}"/a"\n${watch}"/b"`, places), 'info', {});
   expect(plans.map(({ name }) => name)).toEqual(['broker', 'watch in', 'watch in 2']);

@@ -21,9 +21,9 @@ const STOP_WITHIN_MS = 15_000;
 /** Added to the bridge's drain limit, so that the bridge ends its drain itself. */
 const DRAIN_MARGIN_MS = 10_000;
 
-/** All parts, in the order in which they are started. */
+/** Plans all components, in the order in which they are started. */
 export function planParts(config: UpConfig, logLevel: string, env: NodeJS.ProcessEnv): PartPlan[] {
-  const places = ['--socket', config.socket];
+  const socketFlags = ['--socket', config.socket];
   const common = ['--log-level', logLevel];
   const everything: Record<string, string> = { ...defined(env), [PARENT_PIPE_VARIABLE]: '1' };
   const { BENCHER_RUNNER_KEY: _, ...inherited } = everything;
@@ -38,7 +38,7 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       args: [
         COMMAND_FILE,
         'broker',
-        ...places,
+        ...socketFlags,
         '--state-dir',
         config.stateDir,
         ...common,
@@ -57,7 +57,7 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       kind: 'watch',
       folder: watch.folder,
       env: { ...inherited, ...(watch.token_file !== undefined && { [TOKEN_FILE_VARIABLE]: watch.token_file }) },
-      args: [COMMAND_FILE, 'watch', ...places, '--state-dir', config.stateDir, '--attached', ...watchWords(watch)],
+      args: [COMMAND_FILE, 'watch', ...socketFlags, '--state-dir', config.stateDir, '--attached', ...watchWords(watch)],
       stopWithinMs: STOP_WITHIN_MS,
       vital: false,
       isOurs: false,
@@ -67,7 +67,7 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
     ...daemon,
     name,
     kind: 'bridge',
-    args: [COMMAND_FILE, 'bridge', ...places, '--state-dir', config.stateDir, ...common, ...flags],
+    args: [COMMAND_FILE, 'bridge', ...socketFlags, '--state-dir', config.stateDir, ...common, ...flags],
     stopWithinMs: drainLimitSec * 1_000 + DRAIN_MARGIN_MS,
   });
   const { bridge, bencher } = config;
@@ -80,7 +80,10 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
   return withOwnNames(parts);
 }
 
-/** A key that chooses files or identifies the watch also belongs in watch/configured-watches.ts. */
+/**
+ * Returns a watch's flags. A key that chooses files or identifies the watch also belongs in
+ * watch/configured-watches.ts.
+ */
 function watchWords(watch: WatchConfig): string[] {
   return [
     ...flag('--out', watch.out),
@@ -115,7 +118,7 @@ function bridgeFlags(bridge: NonNullable<UpConfig['bridge']>): string[] {
     ...(bridge.insecure_dev ? ['--insecure-dev'] : []),
     ...flag('--device-id', bridge.device_id),
     ...flag('--device-key', bridge.device_key),
-    // Containers that are started from one file have names of their own.
+    // A pool worker defaults to its hostname, so that containers which share one configuration have different names.
     ...flag(
       '--worker-name',
       bridge.worker_name ?? (bridge.pool_credential_file === undefined ? undefined : hostname()),

@@ -14,7 +14,7 @@ const SOURCE_FILE = /\.(?:py|[cm]?[jt]s|sh|rb|pl|php|lua|go|jar|exs|jl|R)$/;
 const NO_SCRIPT_OPTION = /^(?:-[a-z]?c|-e|--eval|--watch|--watch-path|--hot)(?:=|$)/;
 const OPTION_WITH_VALUE = /^(?:-[rWX]|--require|--import|--loader)$/;
 const OPTION_WITHOUT_VALUE = /^(?:-[BOeux]+|--|--[^=]+=.*)$/;
-/** An update of a launcher such as `nice` is no edit of the executor. */
+/** Matches system programs, because an update of a launcher such as `nice` is not an edit of the executor. */
 const SYSTEM_PROGRAM = /^\/(?:usr\/|snap\/)?s?bin\//;
 
 /** The absolute paths at which the script may be, in search order. Empty if the command names no script. */
@@ -46,7 +46,7 @@ function interpretedFiles([interpreter = '', ...args]: readonly string[]): strin
       return [`${module}/__main__.py`, `${module}.py`];
     }
     if (word.startsWith('-') || (word === 'run' && at === 0) || OPTION_WITH_VALUE.test(previous)) continue;
-    // As in `uv run python text.py`.
+    // A launcher may start another interpreter, as in `uv run python text.py`.
     if (isInterpreter(word)) return interpretedFiles(args.slice(at));
     const mayBeOptionValue = previous.startsWith('-') && !OPTION_WITHOUT_VALUE.test(previous);
     if (SOURCE_FILE.test(word)) return [word];

@@ -4,7 +4,7 @@ import type { UpConfig } from '../../config/config.js';
 import { IDLE_STOP_SEC } from '../../config/local-host-config.js';
 import type { PartPlan } from '../../config/part.js';
 
-/** The executor's rules for the broker's policy. Without `idle_stop_ms` it keeps running. */
+/** Returns the executor's standby rules for the broker's policy. Without `idle_stop_ms` it keeps running. */
 export function standbyRules(
   { idle_stop_sec: ownSec, broker, bridge, bencher }: UpConfig,
   { isOurs, staysReady, resident }: Pick<PartPlan, 'isOurs' | 'resident' | 'staysReady'>,

@@ -1,7 +1,7 @@
-/** Turns events of `reelhost up` and its parts into sentences for a person who watches. */
+/** Formats the log events of `reelhost up` and its components as sentences for people. */
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 
-/** One line of a log: the name of an event, its level, and whatever belongs to it. */
+/** One line of a log: the event's name, its level and its other fields. */
 export type LoggedEvent = Readonly<Record<string, unknown>> & {
   readonly event: string;
   /** As in pino: 30 is info, 40 a warning, 50 an error. */
@@ -87,12 +87,12 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     const what = op === undefined ? `job ${short(jobId)}` : `job ${short(jobId)}: ${op}`;
     if (level >= WARN) return `${what} failed: ${reason ?? code}`;
     if (code === 'cancelled') return `${what}: ${reason}`;
-    // A gateway's job has many ops, and one line at its end.
+    // A gateway's job has many ops, so show only one line, at the job's end.
     return op === undefined && code === 'ok' ? `${what} is done after ${seconds(ms)}` : null;
   },
 };
 
-/** What only `reelhost logs` tells, after the name of the part. `{field}` stands for a field of the event. */
+/** The texts of less important events, which follow the component's name. `{field}` stands for the event's field. */
 const DETAILS: Readonly<Record<string, string>> = {
   'up.part_started': 'started as process {pid}',
   'up.part_stopped': 'has ended',
@@ -145,7 +145,7 @@ function detailOf(event: LoggedEvent): string | undefined {
   const text = Object.hasOwn(DETAILS, event.event) ? DETAILS[event.event] : undefined;
   return text?.replace(/\{(\w+)\}/g, (_all, name: string) => {
     if (name === 'remote') return remoteOf(event['part']);
-    // Lines of earlier releases have no name.
+    // The log lines of earlier releases have no `name` field.
     const value = name === 'name' ? (event[name] ?? event['software'] ?? event['runtimeId']) : event[name];
     if (/^ms$|Ms$/.test(name)) return seconds(value);
     if (name === 'jobId' || name === 'opId') return short(value);
@@ -154,13 +154,13 @@ function detailOf(event: LoggedEvent): string | undefined {
 }
 
 /**
- * The sentence for an event of a part; `part` is its name. An event without a sentence is shown as it is, from the
- * level `shownFrom` on. Otherwise the answer is null.
+ * Returns the sentence for an event, whose field `part` names its component. An event without an entry in `SENTENCES`
+ * gives null below the level `shownFrom`. From that level on, it is shown with its message or its raw fields.
  */
 export function sentenceOf(event: LoggedEvent, shownFrom: number): string | null {
   const sentence = Object.hasOwn(SENTENCES, event.event) ? SENTENCES[event.event] : undefined;
-  const told = sentence?.(event) ?? null;
-  if (told !== null) return told;
+  const text = sentence?.(event) ?? null;
+  if (text !== null) return text;
   if (event.level < shownFrom) return null;
   const { level: _level, time: _time, daemon: _daemon, pid: _pid, event: name, part, reason, msg, ...fields } = event;
   const words = reason ?? msg ?? detailOf(event);
@@ -183,7 +183,7 @@ function seconds(ms: unknown): string {
     : `${value < 10 ? Math.round(value * 10) / 10 : Math.round(value)} s`;
 }
 
-/** The beginning of an id is enough to tell jobs apart. */
+/** Shortens an id to a prefix that is long enough to tell jobs apart. */
 function short(id: unknown): string {
   const text = String(id);
   // A UUIDv7, as Bencher uses, begins with 12 digits of time.
