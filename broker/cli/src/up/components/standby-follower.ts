@@ -17,7 +17,7 @@ export function followStandby(standby: StandbyWatch, plan: HostPlan, supervisor:
     if (state.phase === 'running' && state.hasCrashed && standby.isConnected(executor, state.pid))
       supervisor.noteConnected(name);
     if (!isOurs) continue;
-    const request = standby.wishFor(part, offers);
+    const request = standby.requestFor(part, offers);
     if (request === 'run') needed.push(name);
     if (request !== 'stop') continue;
     // Require the same sandbox strength at the next start, so that a sandbox which breaks during standby is a fault, as

@@ -40,7 +40,7 @@ export class StandbyWatch {
     void this.#follow(socket, deps);
   }
 
-  wishFor(part: PartView, offers: readonly Offer[]): StandbyRequest {
+  requestFor(part: PartView, offers: readonly Offer[]): StandbyRequest {
     const { executor } = part;
     if (executor === undefined || this.#runtimes === undefined) return 'stay';
     const standby = placeholderOf(executor, this.#runtimes)?.standby;

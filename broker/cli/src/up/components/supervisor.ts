@@ -61,7 +61,7 @@ interface Part {
   /** The broker's decision about the hold, if it arrived while the start was waiting for an earlier container. */
   pendingLoad?: LoadView | undefined;
   socket?: string | undefined;
-  isHurried?: boolean;
+  isForced?: boolean;
   /** The process that serves the component now, if the component is a task. */
   shared?: SharedProcess | undefined;
   /** The standard input of the component's latest process, unless the component is a task. */
@@ -227,8 +227,8 @@ export class Supervisor {
   /** Forces the stop of a component. If it is stopping already, it is signalled again and killed soon after. */
   hurry(name: string): void {
     const part = this.#parts.get(name);
-    if (part === undefined || part.isHurried === true || part.isOverdue === true) return;
-    part.isHurried = true;
+    if (part === undefined || part.isForced === true || part.isOverdue === true) return;
+    part.isForced = true;
     if (part.state.phase !== 'stopping' || part.state.pid === null || part.container?.hasClientExited) return;
     terminate(part, part.state.pid);
     this.#endLater(part, part.state.pid, FORCED_STOP_MS);
@@ -259,9 +259,9 @@ export class Supervisor {
           break;
         case 'terminate':
           terminate(part, effect.pid);
-          if (part.isHurried === true && (part.plan.executor !== undefined || part.plan.kind === 'bridge'))
+          if (part.isForced === true && (part.plan.executor !== undefined || part.plan.kind === 'bridge'))
             this.#endGrace(part, effect.pid);
-          else this.#endLater(part, effect.pid, part.isHurried === true ? FORCED_STOP_MS : part.plan.stopWithinMs);
+          else this.#endLater(part, effect.pid, part.isForced === true ? FORCED_STOP_MS : part.plan.stopWithinMs);
           break;
         case 'kill':
           endGroup(effect.pid);
