@@ -39,7 +39,7 @@ it('agrees with JSON.parse on every text that is one edit from a valid one', () 
   }
 });
 
-it('names the bad lines of a batch, and tells how to convert an array', () => {
+it('names the bad lines of a batch, and says how to convert an array', () => {
   expect(() => parseArgumentLines('{}\n\n{"a"}\n7\n')).toThrow(/line 3, column 5.*line 4: .*No job was submitted/s);
   expect(() => parseArgumentLines('[\n{},\n{}\n]')).toThrow("jq -c '.[]'");
 });
@@ -71,7 +71,7 @@ it('translates the names of crontab, and names a bad field', () => {
   expect(() => numericCron('3 30 * * *')).toThrow('the hour must be from 0 to 23, not "30"');
 });
 
-it('means by steps and ranges what crontab means, or refuses', () => {
+it('gives steps and ranges their crontab meaning, or refuses them', () => {
   expect(numericCron('5/15 0/6,1 */2 feb/3 *')).toBe('5-59/15 0-23/6,1 */2 2-12/3 *');
   expect(numericCron('0 3 */1 * mon')).toBe('0 3 * * 1');
   expect(numericCron('0 3 1-31/2 * 1')).toBe('0 3 1-31/2 * 1');

@@ -11,7 +11,7 @@ export interface ArgumentLine {
   readonly args: RawJson;
 }
 
-/** A batch is validated in memory before its first job is submitted. */
+/** The size of the input is limited, because a batch is validated in memory before its first job is submitted. */
 const MAX_INPUT_BYTES = 64 * 1_048_576;
 const MAX_ERRORS_SHOWN = 5;
 const EXCERPT_CHARS = 30;
@@ -26,12 +26,15 @@ const HINTS: readonly (readonly [found: RegExp, hint: string])[] = [
   [/^[\u00a0\u200b\u202f\u3000]/, 'this is not an ordinary space'],
 ];
 
-/** The operand of a command: a JSON object, or `-` for standard input. @throws CommandError usage */
+/** Reads a job's arguments from a JSON object, or from standard input for `-`. @throws CommandError usage */
 export async function readArguments(operand = '{}'): Promise<RawJson> {
   return parseArguments(operand === '-' ? await readInput('-') : operand);
 }
 
-/** One JSON object. `firstLine` is its line in a file. @throws CommandError usage, with line and column */
+/**
+ * Parses one JSON object. `firstLine` is its line number in a file.
+ * @throws CommandError usage, with the line and column of a syntax error
+ */
 export function parseArguments(text: string, firstLine?: number): RawJson {
   const where = firstLine === undefined ? '' : `line ${firstLine}: `;
   let args: RawJson;
@@ -70,14 +73,14 @@ function syntaxError(text: string, atByte: number, reason: string, firstLine: nu
   ].join('\n');
 }
 
-/** The lines that are not blank. Unlike parsing, this takes no memory. */
+/** Counts the lines that are not blank. Unlike parsing, this keeps nothing in memory. */
 export function countJobs(text: string): number {
   let jobs = 0;
   for (const line = /\S[^\r\n]*/g; line.test(text); ) jobs += 1;
   return jobs;
 }
 
-/** Without an array of all lines, of which millions may be blank. */
+/** Yields each line that is not blank, with its number. It builds no array, because millions of lines may be blank. */
 export function* filledLines(text: string): Generator<readonly [line: number, text: string]> {
   let line = 1;
   for (const [piece] of text.matchAll(/\r\n|[\r\n]|[^\r\n]+/g)) {
@@ -86,7 +89,7 @@ export function* filledLines(text: string): Generator<readonly [line: number, te
   }
 }
 
-/** JSON Lines; blank lines are skipped. @throws CommandError usage, which names the first bad lines */
+/** Parses JSON Lines, and skips blank lines. @throws CommandError usage, which names the first bad lines */
 export function parseArgumentLines(text: string): ArgumentLine[] {
   const batch: ArgumentLine[] = [];
   const errors: string[] = [];
@@ -106,7 +109,10 @@ export function parseArgumentLines(text: string): ArgumentLine[] {
   throw new CommandError(ExitCode.usage, [...shown, 'No job was submitted.'].join('\n'));
 }
 
-/** A file, or standard input for `-`: UTF-8, or UTF-16 with a byte order mark. @throws CommandError usage */
+/**
+ * Reads a file, or standard input for `-`, as UTF-8, or as UTF-16 if it has that byte order mark.
+ * @throws CommandError usage
+ */
 export async function readInput(file: string): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;

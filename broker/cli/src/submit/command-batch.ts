@@ -1,4 +1,4 @@
-/** `submit --batch`: one command for each line of a file. All are validated before the first is submitted. */
+/** Builds one command for each line of the file of `submit --batch`, and validates all before any is submitted. */
 import { raw } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
@@ -7,7 +7,11 @@ import { LINE_PLACEHOLDER, mapLines, splitWords } from './command-list.js';
 import type { EnvFlags } from './job-variables.js';
 import type { Input, Order } from './order-writer.js';
 
-/** @param words the command after `--`, or none @returns the jobs, and what they share @throws CommandError usage */
+/**
+ * @param words the command after `--`, which may be empty
+ * @returns the jobs, and the environment that they share
+ * @throws CommandError usage
+ */
 export function commandBatch(
   text: string,
   words: readonly string[],
@@ -28,7 +32,7 @@ export function commandBatch(
     if (!isTemplate && added.length === 0) return undefined;
     if (words.length === 0 && /^\w+=/.test(added[0] ?? ''))
       throw new CommandError(ExitCode.usage, 'to set a variable, begin the line with: env NAME=VALUE');
-    // The executor would take them for its own placeholders.
+    // The executor would read braces in a variable's value as its own placeholders.
     if (isInEnv && /[{}]/.test(content)) throw new CommandError(ExitCode.usage, 'a value for --env cannot have braces');
     const templates = Object.fromEntries(Object.entries(env.templates).map(([name, value]) => [name, fill(value)]));
     const outputs = flags.outputs && { outputs: flags.outputs.map(fill) };

@@ -1,4 +1,4 @@
-/** `reelhost submit -- COMMAND`: checks the command, and makes the host serve it. */
+/** Validates the command of `reelhost submit -- COMMAND`, and makes the host start its executor for commands. */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
@@ -20,7 +20,7 @@ import { refuseDescriptors } from './descriptor-paths.js';
 import { type EnvFlags, undecodedVariables } from './job-variables.js';
 import { type Order, openOrders } from './order-writer.js';
 
-/** Where a program is looked for without PATH. */
+/** The folders that are searched for a program if PATH is not set. */
 const DEFAULT_PATH = '/usr/bin:/bin';
 export const SHELL_TEXT = /[\s|&;<>$*]|^(?:cd|export|source|\.|for|while|if)$/;
 
@@ -32,18 +32,18 @@ export interface CommandFlags extends JobFlags {
   readonly step?: string;
 }
 
-/** @throws CommandError usage if the command could only fail */
+/** Builds the order of a command. @throws CommandError usage if the command is certain to fail */
 export function commandOrder(argv: readonly string[], env: EnvFlags, flags: CommandFlags): Omit<Order, 'stdin'> {
   return { command: commandOf(argv, env, flags, remark), environment: commandEnvironment(env) };
 }
 
-/** This shell's variables, and those of `--env`. */
+/** Returns the environment for a command's job: this shell's variables, and those of `--env`. */
 export function commandEnvironment(env: EnvFlags, warn = remark): Order['environment'] {
   for (const name of undecodedVariables()) warn(`warning: ${name} is not UTF-8, so the job gets it changed`);
   return { ...env, inherited: outsideJob(defined(process.env)) };
 }
 
-/** @throws CommandError usage if the command could only fail */
+/** Validates a command, and builds its stored form. @throws CommandError usage if the command is certain to fail */
 export function commandOf(
   argv: readonly string[],
   env: EnvFlags,
@@ -56,7 +56,7 @@ export function commandOf(
     throw new CommandError(ExitCode.usage, 'set variables before "reelhost", or with --env NAME=VALUE');
   if (!existsSync(cwd)) throw new CommandError(ExitCode.usage, 'the name of the current folder is not UTF-8');
   const problem = whyNoProgram(program, env);
-  // A dependency may build it, and a replayed step no longer needs it.
+  // The program may be missing, because a dependency may build it, and a replayed step does not need it.
   const mayBeAbsent = (flags.after ?? flags.step) !== undefined && !/[|&;<>]|^[^/]*\s/.test(program);
   if (problem !== null && !mayBeAbsent) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
   if (problem !== null && flags.after !== undefined) warn(`warning: for now, ${problem}`);
@@ -75,7 +75,7 @@ export function commandOf(
   };
 }
 
-/** The paths are not normalized, because `link/..` is not the folder of `link`. */
+/** Makes the output paths absolute. It does not normalize them, because `link/..` is not the folder of `link`. */
 function outputsOf({ outputs, noOutputs }: CommandFlags, cwd: string): string[] | undefined {
   if (outputs?.includes('')) throw new CommandError(ExitCode.usage, '--outputs needs a path; for none: --no-outputs');
   return noOutputs ? [] : outputs?.map((path) => (isAbsolute(path) ? path : `${cwd}/${path}`));
@@ -93,7 +93,11 @@ function ownOomScore(): number | undefined {
   return existsSync(file) ? Number(readFileSync(file, 'utf8')) : undefined;
 }
 
-/** A host serves commands from the first one on. @returns the job's task @throws CommandError */
+/**
+ * Asks the host to start its executors for commands, which it runs only once a command has been submitted.
+ * @returns the task under which to submit the command
+ * @throws CommandError
+ */
 export async function serveCommands(client: BrokerClient, flags: CommandFlags): Promise<string> {
   const stateDir = requireStateDir(client);
   if (isEarlierRelease(client)) throw olderHostError('queued commands');

@@ -5,11 +5,11 @@
 import { CommandError, usage } from '../exit-codes.js';
 import { filledLines } from './arguments.js';
 
-/** Stands for a line. */
+/** In a batch, this placeholder is replaced by the text of a line. */
 export const LINE_PLACEHOLDER = '{}';
 const MAX_ERRORS_SHOWN = 5;
 
-/** Spaces, a quoted text, an escaped character, or any other character. */
+/** Matches spaces, a quoted text, an escaped character, or any other character. */
 const TOKEN = /([ \t]+)|'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|(.)/gsu;
 const NO_SHELL = `needs a shell; write sh -c '…', or put it in single quotes`;
 
@@ -34,7 +34,10 @@ export function mapLines<T>(text: string, read: (text: string, line: number) => 
   return results;
 }
 
-/** None for a comment. @throws CommandError usage for whatever a shell would not take literally */
+/**
+ * Splits a line into words as a shell would. A comment gives no words.
+ * @throws CommandError usage for anything that a shell would not take literally
+ */
 export function splitWords(line: string): string[] {
   const words: string[] = [];
   let word: string | undefined;
@@ -66,7 +69,7 @@ function requireLiteral(character: string, beginsWord: boolean): void {
   if (/[|&;<>()$`*]/.test(character) || (beginsWord && character === '~')) throw usage(`${character} ${NO_SHELL}`);
 }
 
-/** The text between double quotes. */
+/** Removes the escapes from the text between double quotes, and rejects an unescaped `$` or backtick. */
 function unescaped(text: string): string {
   return text.replace(/\\(["\\$`])|[$`]/g, (found, escaped: string | undefined) => {
     if (escaped === undefined) throw usage(`${found} ${NO_SHELL}`);

@@ -43,7 +43,7 @@ link.on('data', (chunk) => {
 });`;
 
 test.runIf(requires('root'))(
-  'another user of the socket runs nothing and reads nothing',
+  "another user of the socket can neither run nor read the owner's commands",
   { timeout: 240_000 },
   async () => {
     const build = new SharedBuild();

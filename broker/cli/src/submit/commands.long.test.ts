@@ -167,7 +167,7 @@ describe('a named task', { timeout: 180_000 }, () => {
     expect(stdoutOf(await user.run('wait', out.trim()))).toBe('served\n');
   });
 
-  it('stays a task while its executor is away, although a program has its name', async () => {
+  it('stays a task while its executor is disconnected, although a program has its name', async () => {
     user.configure(`${CONFIG}\n[[task]]\nname = "date"\ncommand = ["echo", "task"]`);
     expect(await user.ok('submit', '--follow', '--', 'date')).toBe('task');
     user.configure(CONFIG);
@@ -195,7 +195,7 @@ describe('a named task', { timeout: 180_000 }, () => {
     expect(privateFiles()).toEqual(before);
   });
 
-  it('refuses more lines than can wait', async () => {
+  it('refuses a batch with more lines than jobs may wait', async () => {
     user.write('many.jsonl', '{}\n'.repeat(5_000_000));
     expect(await user.run('submit', 'say', '--jsonl', 'many.jsonl')).toMatchObject(refusal('at most 200000 jobs'));
     rmSync(join(user.dir, 'many.jsonl'));

@@ -107,7 +107,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     expect([error.details.stdout, error.details.stderr, logLines]).toEqual(['first\n40% there\nbroken\n', '', []]);
   });
 
-  it('runs a command again with a corrected variable, and asks for what a success has removed', async () => {
+  it('reruns a command with a corrected variable, and asks for the values that were removed at its success', async () => {
     owner.write('input', 'text ');
     const flags = ['--env', 'A=wrong', '--env', 'B=b', '--stdin', 'input'];
     const failed = await submit(...flags, '--', 'sh', '-c', 'cat; echo $A $B; test $A = right');
@@ -126,7 +126,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     expect(await owner.ok('rerun', id, '--timeout', '1h', '--follow')).toBe('slept');
   });
 
-  it('runs no command again without a variable that it reads, or without the condition that skipped it', async () => {
+  it('refuses to rerun a command without a variable that it reads, or without the dependency that skipped it', async () => {
     Object.assign(owner.env, { DIR: '/work', SEED: '3' });
     const id = await submit('--', 'sh', '-c', 'echo $DIR/cache');
     delete owner.env.DIR;
@@ -146,7 +146,7 @@ describe('queued commands, day to day', { timeout: 240_000 }, () => {
     expect(await owner.run('rerun', rollback)).toMatchObject({ code: 2, err: expect.stringContaining('was skipped') });
   });
 
-  it('runs no rollback again once the failure that started it is gone', async () => {
+  it('refuses to rerun a rollback once the failed job that triggered it is removed', async () => {
     const failed = await submit('--', 'false');
     const rollback = await submit('--after', failed, '--run-if', 'failure', '--', 'true');
     await owner.ok('wait', rollback);

@@ -1,8 +1,11 @@
-/** A path such as `/dev/fd/63`, which `<(…)` makes, means something else or nothing in the job's process. */
+/** Rejects paths such as `/dev/fd/63`, which `<(…)` makes, because the job's process lacks that descriptor. */
 import { existsSync, readdirSync, readlinkSync } from 'node:fs';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** A whole word, or the end of an option such as `--in=`, `if=` or `-f`. A script may open descriptors of its own. */
+/**
+ * Matches a descriptor's path as a whole word, or at the end of an option such as `--in=`, `if=` or `-f`. A path within
+ * a script's text is not matched, because the script may open that descriptor itself.
+ */
 const DESCRIPTOR = /^(?:-\w|\S*[=:@])?(\/(?:dev|proc\/self)\/fd\/(?:[3-9]|[1-9]\d+))$/;
 
 /** @throws CommandError usage if a value names a descriptor that this process has inherited */
@@ -15,7 +18,10 @@ export function refuseDescriptors(values: Iterable<string>): void {
   }
 }
 
-/** Whether Node has opened it, and not the caller. Then the path is only text, or a descriptor that the job opens. */
+/**
+ * Whether Node has opened this descriptor, and not the caller. If so, the user means the path as plain text, or as a
+ * descriptor that the job opens.
+ */
 function isRuntimes(path: string): boolean {
   const target = targetOf(path);
   if (target?.startsWith('pipe:') !== true)
@@ -32,7 +38,7 @@ function targetOf(link: string): string | undefined {
   }
 }
 
-/** The same for the strings in a job's arguments. */
+/** Applies {@link refuseDescriptors} to the strings in a job's JSON arguments. */
 export function refuseDescriptorsIn(json: string): void {
   if (json.includes('/fd/')) refuseDescriptors(json.split('"'));
 }

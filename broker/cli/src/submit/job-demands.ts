@@ -11,13 +11,17 @@ import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** Reads the attribute of a command task. */
+/** Parses the `demands` attribute that a command task has registered. */
 export function readDemands(attribute: unknown): JobDemands {
   const { units, after, single } = fieldsOf(attribute);
   return { units: listOf(units).map(String), after: numberOf(after) ?? 0, single: textOf(single) };
 }
 
-/** @param variables the values of `--env` @throws CommandError usage */
+/**
+ * Checks that the job can fill the placeholders of its task and of `--env`.
+ * @param variables the values of `--env`
+ * @throws CommandError usage
+ */
 export async function requireDemands(
   client: BrokerClient,
   { task, after = [], uses = {} }: Pick<EnqueueRequest, 'task' | 'after' | 'uses'>,
@@ -51,7 +55,7 @@ async function unitFault(
   return `{uses.${name}}: the job would not hold ${name}; add --uses ${shellWord(name)}`;
 }
 
-/** True also if the policy cannot be read. The executor then decides. */
+/** Whether the host's policy gives the task this resource. An unreadable policy counts as yes; the executor decides. */
 function mayTaskUse(stateDir: string, task: string, name: string): boolean {
   try {
     const { tasks } = JSON.parse(readFileSync(join(stateDir, HOST_FILES.brokerPolicy), 'utf8'));

@@ -1,4 +1,4 @@
-/** `submit --stdin`: the bytes that are copied for the job. */
+/** Reads the input of `submit --stdin`, which is copied for the job. */
 import { accessSync, constants, createReadStream, existsSync, fstatSync, statSync } from 'node:fs';
 import type { Step } from '../client/steps/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -25,7 +25,7 @@ export function stdinFrom(file: string): AsyncIterable<Buffer> {
   return chunksOf(file);
 }
 
-/** The same for a step, whose user may expect a replay to need no input. */
+/** Calls {@link stdinFrom} for a step. Inside a job, the error for a missing file says that a replay needs it too. */
 export function stepStdinFrom(file: string, { name, parent }: Step): AsyncIterable<Buffer> {
   try {
     return stdinFrom(file);
@@ -36,10 +36,14 @@ export function stepStdinFrom(file: string, { name, parent }: Step): AsyncIterab
   }
 }
 
-/** For a step without `--stdin`. It reads nothing, because the input may be that of a `while read` loop around it. */
+/**
+ * Warns that a step without `--stdin` does not receive this standard input. It reads nothing, because the input may
+ * belong to a `while read` loop around the step.
+ */
 export function warnOfDroppedInput({ name, parent }: Step): void {
   const input = fstatSync(0);
-  // The pipes of ksh are sockets. Outside a job, so is the idle input that sshd or Node gives a program.
+  // A socket counts as input because ksh uses sockets for pipes. Outside a job it does not count, because the idle
+  // input that sshd or Node gives a program is a socket too.
   if (input.isFIFO() || (input.isFile() && input.size > 0) || (input.isSocket() && parent !== undefined))
     remark(`warning: step "${name}" does not get this standard input; pass it with --stdin -, or add </dev/null`);
 }
@@ -50,7 +54,7 @@ export function stdinTooLarge(): CommandError {
 }
 
 async function* chunksOf(file: string): AsyncGenerator<Buffer> {
-  // By name it cannot be opened if it is a socket.
+  // Standard input cannot be opened through `/dev/stdin` if it is a socket.
   const isOwn = file === '-' || file === '/dev/stdin';
   if (isOwn && process.stdin.isTTY) remark("type the job's input, and end it with Ctrl-D");
   try {

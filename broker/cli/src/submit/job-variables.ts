@@ -1,7 +1,7 @@
 /**
- * The variables of a job: `--env`, and `pass_env`. A host that was started on demand has the values of whichever shell
- * came first, so a job of a `[[task]]` carries the submitter's. Where a job cannot, or the owner has started the host
- * with values of its own, a difference is told. Messages name variables, never values.
+ * Handles a job's environment variables, from `--env` and `pass_env`. A host that was started on demand has the values
+ * of the shell that started it, so the job of a `[[task]]` carries the submitter's values. If a job cannot carry them,
+ * or the owner has started the host, a differing value causes a warning. Messages name variables, never values.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ export type EnvFlags = Pick<Order['environment'], 'named' | 'templates'>;
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
-/** The last flag for a name wins. @throws CommandError usage */
+/** Parses the `--env` flags. If a name is repeated, its last flag wins. @throws CommandError usage */
 export function readEnvFlags(flags: readonly string[] = []): EnvFlags {
   const [named, templates] = [new Map<string, string>(), new Map<string, string>()];
   for (const flag of flags) {
@@ -44,7 +44,7 @@ export function requireAllowed(task: string, names: readonly string[], { parts }
   throw usage(`${task} does not allow --env ${refused.join(', ')}${only}; ${fix}`);
 }
 
-/** This shell's values of the task's `pass_env`, if its jobs must carry them. Null: unset. */
+/** Returns this shell's values of the task's `pass_env` if the host was started on demand. Null means unset. */
 export function carriedValues({ up, parts }: TaskFacts): Record<string, string | null> {
   return up?.config === LOCAL_HOST ? ownValues(parts.flatMap(passedNames)) : {};
 }
@@ -53,7 +53,10 @@ export function ownValues(names: readonly string[]): Record<string, string | nul
   return Object.fromEntries(names.map((name) => [name, ownValue(name)]));
 }
 
-/** Warns if the task's jobs get other values than this shell has. `brought`: the names that they bring along. */
+/**
+ * Warns if the task's jobs get other `pass_env` values than this shell has.
+ * @param brought the names of the variables that the jobs carry themselves
+ */
 export function warnOfOtherValues({ up, parts }: TaskFacts, brought: readonly string[] = []): void {
   const asked = parts.map((part) => ({ part, names: passedNames(part).filter((name) => !brought.includes(name)) }));
   if (up === null || asked.every(({ names }) => names.length === 0) || !isUpAlive(up)) return;
@@ -61,7 +64,7 @@ export function warnOfOtherValues({ up, parts }: TaskFacts, brought: readonly st
   const ofHost = hostValues(up);
   const differs = (name: string): boolean => {
     if (ofHost === undefined) return isOnDemand;
-    // The values of a service are meant, and its users have none.
+    // The values of a host that the owner has started are intended, so a variable that is unset here is no mismatch.
     return (isOnDemand || ownValue(name) !== null) && ownValue(name) !== (ofHost.get(name) ?? null);
   };
   const warnings = asked.flatMap(({ part, names }) => {
@@ -75,7 +78,7 @@ export function warnOfOtherValues({ up, parts }: TaskFacts, brought: readonly st
   for (const warning of new Set(warnings)) remark(warning);
 }
 
-/** A schedule outlives the host, and stores no values. */
+/** Warns about the `pass_env` values of scheduled jobs. A schedule outlives the host, and stores no such values. */
 export function warnOfScheduledValues(facts: TaskFacts): void {
   warnOfOtherValues(facts);
   const names = new Set(facts.up?.config === LOCAL_HOST ? facts.parts.flatMap(passedNames) : []);
@@ -95,7 +98,10 @@ function ownValue(name: string): string | null {
   return Object.hasOwn(process.env, name) ? (process.env[name] ?? null) : null;
 }
 
-/** Read from the process, so that no file holds a secret or its digest. Undefined without /proc or the right to it. */
+/**
+ * Reads the host's environment from /proc, so that no file has to hold a secret or its digest. Returns undefined if
+ * that cannot be read.
+ */
 function hostValues({ pid }: UpStatus): ReadonlyMap<string, string> | undefined {
   const entries = environOf(pid);
   return entries && new Map(entries.map(split));

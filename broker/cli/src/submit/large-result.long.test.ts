@@ -3,7 +3,7 @@ import { createExecutor } from '@reelhost/sdk';
 import { expect } from 'vitest';
 import { test } from '../../tests/owner.js';
 
-test('only its own exitCode fails a job with a large result', async ({ owner }) => {
+test('a job with a large result fails only by its top-level exitCode, not by a nested one', async ({ owner }) => {
   await owner.up('[guest]\npriority = "low"');
   const files = Array(80_000).fill({ exitCode: 1 });
   const executor = createExecutor({

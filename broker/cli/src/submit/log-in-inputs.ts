@@ -1,4 +1,4 @@
-/** Finds out whether `submit` itself writes to a file that its jobs send to a fleet. Each line would change their inputs. */
+/** Warns if `submit` itself prints to a file that its jobs send to a fleet, because each line changes their inputs. */
 import { fstatSync, realpathSync } from 'node:fs';
 import { isWithin, pathArrayOf } from '@reelhost/daemon/internal';
 import { fieldsOf } from '../core/json-fields.js';
@@ -20,7 +20,7 @@ export function ownLogWarnings(paths: Readonly<Record<string, unknown>>, jobs: r
     .map((log) => plain(`warning: this command writes to ${log}, which is among the inputs; ${harm}`));
 }
 
-/** Empty if there is none. A job reports its missing input itself. */
+/** Returns the real path in a list, which is empty if the path cannot be resolved. The job reports a missing input. */
 function realPathOf(path: string): string[] {
   try {
     return [realpathSync.native(path)];

@@ -46,7 +46,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
   });
   afterAll(() => user.leave(), 90_000);
 
-  it('a step that runs again continues its output only after the same bytes', async () => {
+  it('a step that runs again continues its output only if it begins with the bytes already printed', async () => {
     user.write('print', 'seq 200000; echo $1; while ! test -e go; do sleep 0.1; done; echo end');
     const id = await queue(
       'repeatable',
@@ -66,7 +66,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     expect([read('same') === `${same}end\n`, read('other') === other]).toEqual([true, true]);
   });
 
-  it('steps of each kind and depth have its ignore_pause and cpu_priority', async () => {
+  it("steps of each kind and depth inherit the script's ignore_pause and cpu_priority", async () => {
     await user.ok('pause', '--now');
     user.write('inner', 'nice >> niceness; reelhost submit --no-outputs --step deep -- nice >> niceness');
     const id = await queue(
@@ -83,33 +83,36 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
     await user.ok('resume');
   });
 
-  it.each(['pause', 'stop'])('its own work starts during a %s, and what it only queues does not', async (verb) => {
-    const encode = `reelhost run -- ffmpeg -v error -f lavfi -i ${sine(0.1)}`;
-    user.write('nested', `${encode} ${verb}-nested.wav`);
-    user.write('last', `touch ${verb}-last`);
-    // A stop interrupts this job at once, and with it the executor that the script needs later.
-    const other = await user.ok(...`run --detach -- ffmpeg -re -f lavfi -i ${sine(400)} -f null -`.split(' '));
-    await nicenessOfFfmpeg(sine(400));
-    const id = await queue(
-      'plain',
-      `set +e; echo began > ${verb}; while ! test -e ${verb}-go; do sleep 0.1; done
+  it.each(['pause', 'stop'])(
+    'a job that the script waits for starts during a %s, but one that it only queues does not',
+    async (verb) => {
+      const encode = `reelhost run -- ffmpeg -v error -f lavfi -i ${sine(0.1)}`;
+      user.write('nested', `${encode} ${verb}-nested.wav`);
+      user.write('last', `touch ${verb}-last`);
+      // A stop interrupts this job at once, and with it the executor that the script needs later.
+      const other = await user.ok(...`run --detach -- ffmpeg -re -f lavfi -i ${sine(400)} -f null -`.split(' '));
+      await nicenessOfFfmpeg(sine(400));
+      const id = await queue(
+        'plain',
+        `set +e; echo began > ${verb}; while ! test -e ${verb}-go; do sleep 0.1; done
        reelhost run --detach -- ffmpeg -f lavfi -i ${sine(0.1)} ${verb}-queued.wav > ${verb}-queued 2>&-
        ${encode} ${verb}-own.wav
        reelhost submit --no-outputs --wait -- sh nested 2> ${verb}-notes
        reelhost submit --no-outputs --follow -- sh last`,
-    );
-    await until(() => read(verb) !== '', PATIENT);
-    await user.ok(verb);
-    if (verb === 'pause') await user.ok('cancel', other);
-    user.write(`${verb}-go`);
-    await user.ok(verb, '--wait');
-    const made = ['own.wav', 'nested.wav', 'last', 'queued.wav'].map((name) => join(user.dir, `${verb}-${name}`));
-    expect(made.map((path) => existsSync(path))).toEqual([true, true, true, false]);
-    expect(read(`${verb}-notes`)).not.toContain('jobs wait');
-    expect(await user.job(id)).toMatchObject({ state: 'done' });
-    await user.run('cancel', read(`${verb}-queued`).trim(), other);
-    if (verb === 'pause') await user.ok('resume');
-  });
+      );
+      await until(() => read(verb) !== '', PATIENT);
+      await user.ok(verb);
+      if (verb === 'pause') await user.ok('cancel', other);
+      user.write(`${verb}-go`);
+      await user.ok(verb, '--wait');
+      const made = ['own.wav', 'nested.wav', 'last', 'queued.wav'].map((name) => join(user.dir, `${verb}-${name}`));
+      expect(made.map((path) => existsSync(path))).toEqual([true, true, true, false]);
+      expect(read(`${verb}-notes`)).not.toContain('jobs wait');
+      expect(await user.job(id)).toMatchObject({ state: 'done' });
+      await user.run('cancel', read(`${verb}-queued`).trim(), other);
+      if (verb === 'pause') await user.ok('resume');
+    },
+  );
 
   it('a wait for jobs that do not start holds up no pause or stop, and the script is not done', async () => {
     user.write('mark', 'echo >> marks');

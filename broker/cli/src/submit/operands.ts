@@ -1,4 +1,4 @@
-/** The words after a task's name: one JSON object, or `key=value`, `key:=JSON` and one bare value. */
+/** Parses the words after a task's name: either one JSON object, or `key=value`, `key:=JSON` and one bare value. */
 import { nearest } from '@reelhost/daemon/nearest';
 import { type RawJson, raw } from '@reelhost/sdk';
 import { usage } from '../exit-codes.js';
@@ -7,16 +7,19 @@ import { parseArguments, readArguments } from './arguments.js';
 import { LINE_PLACEHOLDER } from './command-list.js';
 import type { TaskFacts } from './task-host.js';
 
-/** Only the host knows the placeholder that a bare value fills. @throws CommandError usage */
+/**
+ * Builds a job's arguments from the task's facts, because only the host knows which placeholder a bare value fills.
+ * @throws CommandError usage
+ */
 export type Operands = (facts: TaskFacts) => RawJson;
 
-/** The same for a batch, whose `line` replaces each `{}` in the values. */
+/** Is like {@link Operands}, but for a batch: `line` replaces each `{}` in the values. */
 export type BatchOperands = (facts: TaskFacts) => (line?: string) => RawJson;
 
 const PAIR = /^([\p{L}_][\p{L}\p{N}_.-]{0,255})(:?=)/u;
 const JSON_START = /^\s*[{[]|^-?$/;
 
-/** @throws CommandError usage for what is wrong whatever the task */
+/** Parses the words for one job. @throws CommandError usage for mistakes that do not depend on the task */
 export async function readOperands(task: string, words: readonly string[]): Promise<Operands> {
   if (words.length <= 1 && JSON_START.test(words[0] ?? '')) {
     const args = await readArguments(words[0]);
@@ -28,7 +31,7 @@ export async function readOperands(task: string, words: readonly string[]): Prom
   return (facts) => argsFor(facts)();
 }
 
-/** The words of a task with `--batch`. @throws CommandError usage */
+/** Parses the words after a task's name for `--batch`. @throws CommandError usage */
 export function readBatchOperands(task: string, words: readonly string[]): BatchOperands {
   if (!words.some((word) => word.includes(LINE_PLACEHOLDER)))
     throw usage(`with --batch, put {} where each line goes, as in: ${task} frame={}; a command goes after "--"`);
@@ -37,7 +40,7 @@ export function readBatchOperands(task: string, words: readonly string[]): Batch
   return readPairs(task, words, true);
 }
 
-/** The words are split before a line goes in, so a line never adds an argument. */
+/** Parses `key=value` words. It does so before a batch's line is inserted, so a line cannot add an argument. */
 function readPairs(task: string, words: readonly string[], hasLines: boolean): BatchOperands {
   const members = new Map<string, (line: string | undefined) => string>();
   const bare: string[] = [];
@@ -85,7 +88,7 @@ function jsonOf(key: string, text: string): string {
   }
 }
 
-/** A misspelt key would leave its placeholder at the default. */
+/** Warns of keys that the task has no placeholder for, because a misspelt key leaves the default value in force. */
 function warnOfUnused(task: string, keys: readonly string[], { placeholders }: TaskFacts): void {
   for (const key of placeholders === undefined ? [] : keys.filter((each) => !placeholders.includes(each))) {
     const meant = nearest(key, placeholders ?? []);

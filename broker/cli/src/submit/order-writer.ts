@@ -34,22 +34,22 @@ export interface Order {
   readonly stdin: AsyncIterable<Buffer> | undefined;
 }
 
-/** What one job of a batch has in place of the shared files. */
+/** The parts of an order that one job of a batch has for itself, in place of the shared files. */
 type OwnOrder = Required<Pick<Order, 'command'>> & Partial<Pick<Order, 'environment'>>;
 
 /** One job of a `submit`. */
 export interface Input {
   readonly args: RawJson;
   readonly line?: number;
-  /** That line, for a task with `--batch`. */
+  /** The text of that line, for a task with `--batch`. */
   readonly lineText?: string;
   readonly own?: OwnOrder;
 }
 
-/** A value such as `{uses.gpu}`, which cannot hold a secret. */
+/** Matches a value that is only a placeholder, such as `{uses.gpu}`, and so cannot hold a secret. */
 const PLACEHOLDER_ONLY = /^\{(?:uses|after)\.[\w.-]+\}$/;
 
-/** Root is not the owner of another user's host, which could not read its files. */
+/** Whether this user owns the state directory. Root is no exception, because the host could not read root's files. */
 export function ownsHost(stateDir: string): boolean {
   return existsSync(stateDir) && statSync(stateDir).uid === process.geteuid?.();
 }
@@ -63,10 +63,10 @@ export function openOrders(stateDir: string): void {
   openClaims(stateDir);
 }
 
-/** Calls `discardOrder` if the broker has answered with another job. */
+/** Enqueues a job. The function calls `discardOrder` if the broker has answered with another job. */
 type Enqueue<T> = (id?: string, discardOrder?: () => void) => Promise<T>;
 
-/** Enqueues one job, under the id that it is given if the job has an order. A schedule brings its own `orderId`. */
+/** Calls `enqueue` for one job, with the id of the job's order if it has one. A schedule passes its own `orderId`. */
 type Submit = <T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
 
 /** Writes the order, if there is one, for all jobs that `use` submits. @throws CommandError */
@@ -94,7 +94,7 @@ class OrderWriter {
   #flushing: Promise<void> | undefined;
   #turn: Promise<void> | undefined;
 
-  /** `reserveBytes` stay free on the disk: below them the broker takes no work. */
+  /** @param reserveBytes the disk space that must stay free, because the broker takes no work below it */
   constructor(
     private readonly stateDir: string,
     private readonly reserveBytes: number,
@@ -120,7 +120,7 @@ class OrderWriter {
     let isSent = false;
     try {
       const written = this.#writeJob(claim.jobId, own);
-      // Concurrent writes end in any order, so a job also waits for the turn of the one before it.
+      // Concurrent writes end in any order, so each job also waits for the previous one, to be enqueued in order.
       this.#turn = Promise.allSettled([this.#turn, written]).then(() => written);
       await this.#turn;
       isSent = true;
@@ -128,7 +128,7 @@ class OrderWriter {
       claim.release();
       return job;
     } catch (error) {
-      // In doubt the claim stays, and the broker decides when this process has ended.
+      // If the job may exist, keep its claim. The broker decides about the order after this process has ended.
       if (!isSent || (error instanceof BrokerError && !UNKNOWN_OUTCOME_CODES.test(error.code))) this.#drop(claim);
       throw error;
     }
@@ -191,16 +191,16 @@ class OrderWriter {
 
   async *#bounded(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     const cache = new SourceCacheFolder(this.stateDir);
-    const roomNow = (): number =>
+    const spaceNow = (): number =>
       Math.max(0, cache.bytesOnStateDisk() + diskSpaceSync(this.stateDir).freeBytes - this.reserveBytes);
-    let room = roomNow();
+    let space = spaceNow();
     let size = 0;
     for await (const chunk of chunks) {
       size += chunk.length;
       if (size > MAX_STDIN_BYTES) throw stdinTooLarge();
-      if (size > room && (await settleDisk(this.stateDir))) room = size - chunk.length + roomNow();
-      if (size > room) {
-        const message = `--stdin is copied to ${this.stateDir}, which has room for only ${formatBytes(room)}`;
+      if (size > space && (await settleDisk(this.stateDir))) space = size - chunk.length + spaceNow();
+      if (size > space) {
+        const message = `--stdin is copied to ${this.stateDir}, which has room for only ${formatBytes(space)}`;
         throw new CommandError(ExitCode.unhealthy, message, { cause: { code: 'ENOSPC' } });
       }
       await cache.makeRoom(this.reserveBytes, chunk.length);
@@ -219,7 +219,7 @@ class OrderWriter {
     }
   }
 
-  /** The jobs of a batch share one flush, which begins after all their names exist. */
+  /** Flushes the folder of the orders. Concurrent jobs share one flush, which begins after all their files exist. */
   #flushNames(): Promise<void> {
     this.#flushing ??= new Promise(setImmediate).then(() => {
       this.#flushing = undefined;

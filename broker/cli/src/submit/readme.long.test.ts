@@ -34,20 +34,23 @@ function expectPublished(): void {
 // Without a sandbox, `run` rightly warns.
 const canEncode = requires('system-ffmpeg', 'program:gzip', 'bubblewrap');
 
-it.runIf(canEncode && requires('python'))('each block works twice, in their order, without a warning', async () => {
-  // Stands for `pip install`.
-  const python = run('python3', '-c', 'import sys; print(sys.executable)');
-  user.write(
-    'bin/python3',
-    `#!/bin/sh\nPYTHONPATH='${repositoryRoot()}/sdk/python/src' exec '${python}' -B "$@"\n`,
-    0o700,
-  );
-  const twice = async (name: string) => [await runBlock(name), await runBlock(name)];
-  for (const out of await twice('command')) expect(out).toMatch(/^hello$/m);
-  for (const out of await twice('executor')) expect(JSON.parse(out)).toEqual({ text: 'HELLO' });
-  await twice('script');
-  expectPublished();
-});
+it.runIf(canEncode && requires('python'))(
+  "the README's example blocks each work twice, in order and without a warning",
+  async () => {
+    // Stands for `pip install`.
+    const python = run('python3', '-c', 'import sys; print(sys.executable)');
+    user.write(
+      'bin/python3',
+      `#!/bin/sh\nPYTHONPATH='${repositoryRoot()}/sdk/python/src' exec '${python}' -B "$@"\n`,
+      0o700,
+    );
+    const twice = async (name: string) => [await runBlock(name), await runBlock(name)];
+    for (const out of await twice('command')) expect(out).toMatch(/^hello$/m);
+    for (const out of await twice('executor')) expect(JSON.parse(out)).toEqual({ text: 'HELLO' });
+    await twice('script');
+    expectPublished();
+  },
+);
 
 it.runIf(canEncode)('the script continues at its unfinished step', async () => {
   // This gzip fails the first time. Later it fails if a second encode has replaced the file that it saw then.

@@ -1,8 +1,10 @@
 /**
- * Passes the output of a command step on, byte for byte. Standard output is a value to the script: it is that of one run
- * and whole, or the step is an error. So it is live only for a new job with one attempt, and otherwise follows the
- * job's end. If a live run is interrupted, the next one continues it only if it has begun with the same bytes. Standard
- * error is a log, which shows all runs.
+ * Copies the output of a command step to this process's streams, byte for byte.
+ *
+ * The script uses standard output as a value, so it must be the whole output of one run, or the step is an error. It is
+ * therefore copied live only for a new job with one attempt, and otherwise after the job's end. If a live run is
+ * interrupted, the next run's output continues it only if it begins with the same bytes. Standard error is a log, and
+ * shows all runs.
  */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
@@ -27,18 +29,21 @@ import { remark } from '../terminal/terminal.js';
 const POLL_MS = 50;
 const USE_A_FILE = 'let it write large output to a file';
 const LINE_FEED = 10;
-/** The writer removes no smaller piece for lack of room, so less output needs no note of the position. */
+/** The read position is stored only from this size on, because the writer removes no smaller piece to free space. */
 const NOTED_FROM_BYTES = 65_536;
-/** After such a gap the position is unknown, so it is put beyond any output, and the writer never waits for it. */
+/**
+ * The size assumed for a gap of unknown size. It puts the read position beyond any output, so the writer does not wait
+ * for this reader.
+ */
 const UNKNOWN_GAP_BYTES = 2 ** 48;
 
 /** What a job's outcome says about its standard output. */
 interface Stdout {
   readonly bytes: number;
-  /** Set if the outcome holds all of it. */
+  /** The standard output itself, if the outcome holds all of it. */
   readonly whole: Buffer | undefined;
   readonly hasStderr: boolean;
-  /** Why the files lack something, if the executor has said so. */
+  /** Why the output files are incomplete, if the executor has given a reason. */
   readonly loss: string | undefined;
 }
 
@@ -47,14 +52,14 @@ export class StepOutput {
   /** The runs whose standard output is passed on as it is read. */
   #passed: number | 'all' | undefined;
   #run = 0;
-  /** Of both streams in that run. Missing bytes count if their number is known. */
+  /** The bytes read from both streams in the current run. Gaps count too; see `UNKNOWN_GAP_BYTES`. */
   #readBytes = 0;
   #printedBytes = 0;
   readonly #printed = createHash('sha256');
-  /** Another run has begun after something was printed. */
+  /** Whether another run has begun after some standard output was printed. */
   #isMixed = false;
   #isInLine = false;
-  /** A gap has ended the passing on of standard output. */
+  /** Whether a gap has stopped the copying of standard output. */
   #isCutOff = false;
 
   constructor(
@@ -64,14 +69,17 @@ export class StepOutput {
     private readonly isRecorded: boolean,
   ) {
     this.#folder = outputDirOf(requireStateDir(client));
-    // A failed step may have no recorded output, so its replay passes on the files, as its run has done.
+    // A failed step may have no recorded output, so its replay copies the output files, as its original run did.
     const hasValue = isRecorded && handle.job?.state === 'completed';
     if (!hasValue && handle.job?.maxAttempts === 1) this.#passed = 'all';
     // A reader that leaves early, such as `head`, must not end the wait. `#write` sees every error.
     process.stdout.removeAllListeners('error').on('error', () => undefined);
   }
 
-  /** Resolves after the job's end. @throws CommandError if the job has succeeded or is replayed, but its output cannot be given */
+  /**
+   * Copies the output, and resolves after the job's end.
+   * @throws CommandError if the job has succeeded or is replayed, but its output cannot be delivered
+   */
   async copy(): Promise<void> {
     if (this.handle.job?.state === 'completed') await this.#prepareReplay();
     await this.#copyFiles();
@@ -82,7 +90,7 @@ export class StepOutput {
     }
   }
 
-  /** Output that cannot be replayed has had its only reader, and the script's next step may need the room at once. */
+  /** Removes output that cannot be replayed. It has no other reader, and the script's next step may need the space. */
   #free(): void {
     try {
       freeUnreplayable(this.#folder, this.handle.jobId);
@@ -96,7 +104,7 @@ export class StepOutput {
     const isFailureReplayed = this.isRecorded && outcome.state !== 'completed';
     if (stdout === undefined) {
       if (isFailureReplayed && this.#isCutOff) throw await this.#failureNotWhole();
-      // Only the executor gives this type. A program that meets a full disk has an exit code.
+      // Only the executor reports `disk_full`. A program that meets a full disk fails with an exit code instead.
       if (outcome.state !== 'completed' && outcome.error.type === 'disk_full')
         await reportUndelivered(this.client, this.step, this.handle.jobId);
       return;
@@ -120,13 +128,13 @@ export class StepOutput {
       this.#note(`step "${this.step.name}" cannot be replayed, as its output is not kept: ${loss}; ${USE_A_FILE}`);
   }
 
-  /** Lets a message begin on a line of its own. */
+  /** Ends an unfinished line of output, so that the next message begins on a line of its own. */
   endLine(): void {
     if (this.#isInLine) process.stderr.write('\n');
     this.#isInLine = false;
   }
 
-  /** The files are preferred, because they keep the order of the two streams. */
+  /** Chooses the source of a replay. The output files are preferred, because they keep the order of the two streams. */
   async #prepareReplay(): Promise<void> {
     const stdout = stdoutOf(await this.handle.outcome);
     this.#passed = this.#wholeRun(stdout?.bytes);
@@ -153,7 +161,7 @@ export class StepOutput {
   async #show(part: OutputPart): Promise<void> {
     if (part.kind === 'run') this.#readBytes = 0;
     else this.#readBytes += part.kind === 'bytes' ? part.bytes.length : (part.bytes ?? UNKNOWN_GAP_BYTES);
-    // These bytes are safe in memory, and the write may block for long.
+    // Store the position first, because these bytes are safe in memory, and the write may block for long.
     if (this.#readBytes >= NOTED_FROM_BYTES)
       writeReadPosition(this.#folder, this.handle.jobId, this.#run, this.#readBytes);
     await this.#pass(part);
@@ -173,12 +181,15 @@ export class StepOutput {
     }
   }
 
-  /** For a job that has ended. Where standard output is lost, the job is marked, or the gap has no size. */
+  /**
+   * Whether a gap in an ended job's output affects only standard error. If standard output is lost, the job is marked
+   * as unreplayable, or the gap has no size.
+   */
   #isInStderrOnly({ bytes }: { readonly bytes?: number }): boolean {
     return bytes !== undefined && !isUnreplayable(this.#folder, this.handle.jobId);
   }
 
-  /** Prints nothing unless the last run's output is kept whole, and begins with what was printed. */
+  /** Prints the remaining standard output, if the last run's output is kept whole and begins with what was printed. */
   async #printRest({ bytes, whole }: Stdout): Promise<'whole' | 'differs' | 'lost'> {
     if (this.#printedBytes > bytes) return 'differs';
     if (whole === undefined) {
@@ -204,7 +215,7 @@ export class StepOutput {
       if (part.kind === 'bytes' && part.stream === 'stdout') yield part.bytes;
   }
 
-  /** The last run, if its files have this much standard output. A gap may be in standard error only. */
+  /** Returns the last run's number if its files hold `bytes` of standard output, even if standard error has a gap. */
   #wholeRun(bytes: number | undefined): number | undefined {
     let run: number | undefined;
     let kept = 0;
@@ -227,7 +238,7 @@ export class StepOutput {
     });
     if (error && stream === 'stdout' && error.code !== 'EPIPE')
       throw await this.#undelivered(`cannot write to standard output: ${error.message}`);
-    // Writes to a file never wait, and would keep the connection from its turn.
+    // Yield to the event loop, because writes to a file are synchronous and would starve the broker's connection.
     await nextRound();
   }
 
@@ -245,7 +256,10 @@ export class StepOutput {
     return await this.#undelivered(`has succeeded, but its output is no longer whole${why}; ${USE_A_FILE}; ${more}`);
   }
 
-  /** A program such as `diff` exits with 1 although its output is what the script needs. */
+  /**
+   * Builds the error for a replayed failure whose output is incomplete. That output matters, because a program such as
+   * `diff` exits with 1 although the script needs what it prints.
+   */
   #failureNotWhole(): Promise<CommandError> {
     return this.#undelivered('has failed before, and its output is no longer whole; a retry runs it again');
   }
@@ -257,7 +271,7 @@ export class StepOutput {
   }
 }
 
-/** Undefined if the command did not end by itself. */
+/** Reads what the outcome says about standard output. Returns undefined if the command did not end by itself. */
 function stdoutOf(outcome: JobOutcome): Stdout | undefined {
   const fields = fieldsOf(outcome.state === 'completed' ? outcome.result : outcome.error.details);
   const text = fields['stdout'];

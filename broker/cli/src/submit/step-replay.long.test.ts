@@ -93,7 +93,7 @@ executor.run()`,
 };
 
 it.runIf(requires('python'))(
-  'judges such scripts alike if the handler of an SDK runs them',
+  "treats scripts that stop or abandon a step in the same way if an SDK's handler runs them",
   async () => {
     const running = Object.entries(HANDLERS).map(async ([task, [program, ...args]]) => {
       const judge = async (script) => {
@@ -171,7 +171,7 @@ it('lets watch --retry name the skipped steps, with a command that makes all par
   expect(readdirSync(path('work'))).toEqual(['a.1', 'a.2']);
 }, 240_000);
 
-it('warns whoever waits for a job that is done without a step that was cut short', async () => {
+it('warns a waiting user if a job is done although one of its steps was cut short', async () => {
   user.write('left/a.txt', 'a');
   utimesSync(path('left/a.txt'), 1, 1);
   // As make does, it takes half of a file for the whole. The fallback's failure is no news at a replay.
@@ -195,7 +195,7 @@ step check -- false || :`,
   expect([code, err]).toEqual([0, expect.stringContaining('left unfinished: "cut"')]);
 }, 240_000);
 
-it('lets a script go on after a refused step, and warns whoever waits', async () => {
+it('lets a script continue after a refused step, and warns a waiting user', async () => {
   const script = `step notify -- echo $$ 2>/dev/null || true; test -e notified || { touch notified; exit 1; }`;
   const { code, err } = await user.run('submit', '--retries', '1', '--wait', '--', 'sh', '-ec', script);
   expect([code, err]).toEqual([0, expect.stringMatching(/went on although step "notify" was refused.*reelhost rerun/)]);

@@ -34,7 +34,7 @@ reelhost submit --no-outputs --step copy -- sh -c 'touch begun; until test -e go
 });
 
 it.for(['answers', 'is suspended'])(
-  "leaves a script's trap its turn if a step is slow to stop and the broker %s",
+  "gives a script's trap time to run if a step is slow to stop and the broker %s",
   async (broker, { onTestFinished }) => {
     const owner = new User(CONFIG);
     onTestFinished(() => owner.leave(), 90_000);

@@ -43,7 +43,7 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     await user.leave();
   }, 90_000);
 
-  it('a fast and a slow reader get all of their steps, and the failed job keeps none of it', async () => {
+  it('a fast and a slow reader get all the output of their steps, and the failed job keeps none of it', async () => {
     user.write(
       'script',
       `reelhost submit --no-outputs --step a -- sh dump | cksum > a
@@ -107,7 +107,7 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     expect(read('other')).toBe('1\n2\n3\n');
   });
 
-  it('a script that repeats a step until the disk has room is done', async () => {
+  it('a script that repeats a step until the disk has space is done', async () => {
     user.write(
       'script',
       `${FILL}; until ${STEP} -- seq 3 > b; do rm -f home/state/fill; touch repeated; sleep 1; done`,

@@ -1,4 +1,4 @@
-/** Turns the words and flags of `submit` into jobs. What is wrong without a host is refused before one starts. */
+/** Turns the words and flags of `submit` into jobs. Mistakes that need no host are rejected before a host starts. */
 import { TWO_INPUTS } from '@reelhost/daemon/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { inspect, requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
@@ -37,20 +37,20 @@ export interface SubmissionFlags extends CommandFlags {
 export interface Submission {
   readonly task: string;
   readonly inputs: readonly Input[];
-  /** What each job gets outside the journal. */
+  /** The data that each job gets through private files, and not through the journal. */
   readonly order: Order | undefined;
   readonly demands?: TaskFacts['demands'];
   readonly isSent?: TaskFacts['isSent'];
-  /** Set if no executor serves the task now. */
+  /** The warning to print if no executor serves the task now. */
   readonly warning?: string | undefined;
 }
 
 type OpenHost = () => Promise<BrokerClient>;
 
-/** The default of the broker's `max_live_jobs`. Only for more lines is the host asked before they are parsed. */
+/** The default of the broker's `max_live_jobs`. A longer batch is checked against the real limit before parsing. */
 const USUAL_LIVE_JOBS = 200_000;
 
-/** Undefined for a batch without lines. @throws CommandError */
+/** Returns the jobs to submit, or undefined for a batch without lines. @throws CommandError */
 export async function readSubmission(
   words: readonly string[],
   isAfterSeparator: boolean,
@@ -71,7 +71,8 @@ export async function readSubmission(
   }
   const isBatch = flags.jsonl !== undefined;
   const isStep = flags.step !== undefined;
-  // A step must mean the same in each attempt, whichever programs and tasks exist by then.
+  // After `--`, a step is always a command, because it must mean the same in each attempt, whichever programs and tasks
+  // exist by then.
   if (isAfterSeparator && (isStep || !(await meansTask(words, env, flags, openHost)))) {
     if (isBatch)
       throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; for commands, use --batch');
@@ -94,7 +95,7 @@ export async function readSubmission(
   if (jobsFor === undefined) return undefined;
   const client = await openHost();
   const found = await lookUpTask(client, task, !isStep);
-  // This comes first, because an unapplied edit may be why the arguments do not fit.
+  // Warn before checking the arguments, because an unapplied edit may be why they do not fit.
   await warnOfUnappliedEdits(found);
   const facts = found.isNamed
     ? found
@@ -116,7 +117,10 @@ export async function readSubmission(
   };
 }
 
-/** The jobs of a task's words: one, or one for each line of `batch`. Undefined if that has no lines. */
+/**
+ * Returns a function that builds a task's jobs: one, or one for each line of `batch`. Returns undefined if the batch
+ * has no lines.
+ */
 async function readJobs(
   task: string,
   operands: readonly string[],
@@ -147,7 +151,7 @@ async function readBatch(file: string, openHost: OpenHost): Promise<string> {
   return text;
 }
 
-/** Undefined if the task's jobs bring nothing along. */
+/** Builds the order for a task's jobs. Returns undefined if they carry neither variables nor standard input. */
 function taskOrder(
   stateDir: string,
   task: string,

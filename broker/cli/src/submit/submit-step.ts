@@ -1,4 +1,4 @@
-/** `reelhost submit --step`: submits one job, or gets the recorded one, and ends as that job does. */
+/** Implements `reelhost submit --step`, which submits a job or finds the recorded one, and exits with its outcome. */
 import { createHash, type Hash, randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { isCommandTask } from '@reelhost/daemon/internal';
@@ -28,9 +28,9 @@ import { StepOutput } from './step-output.js';
 
 export interface EnqueuedStep {
   readonly handle: JobHandle;
-  /** The job is that of an earlier attempt of the parent. */
+  /** Whether the job was submitted by an earlier attempt of the parent. */
   readonly isRecorded: boolean;
-  /** Inside a job they cancel the step until {@link awaitStep} has seen its end. */
+  /** Cancels the step on a signal, until {@link awaitStep} has seen its end. Undefined outside a job. */
   readonly signals: StepSignals | undefined;
 }
 
@@ -106,7 +106,7 @@ export async function awaitStep(
   return (isRecorded && stoppedStepCode(end.error)) || (isCommand && exitCodeOf(end.error)) || ExitCode.unexpected;
 }
 
-/** As a shell reports it. */
+/** Returns a failed command's exit code as a shell reports it, so a signal gives 128 plus its number. */
 function exitCodeOf({ details }: OutcomeError): number | null {
   const { exitCode, signal } = fieldsOf(details);
   const number: number | undefined = constants.signals[textOf(signal) as NodeJS.Signals];

@@ -1,4 +1,4 @@
-/** `reelhost submit`: jobs of any task, or a command. All input is validated before the first job is submitted. */
+/** Implements `reelhost submit`, for tasks and commands. All input is validated before the first job is submitted. */
 
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { wholeOfQueue } from '@reelhost/protocol';
@@ -23,9 +23,9 @@ import { readSubmission, type SubmissionFlags } from './submission.js';
 import { awaitStep, enqueueStep } from './submit-step.js';
 import { withTaskHostOnDemand } from './task-host.js';
 
-/** Jobs that are sent at once, and so share a commit. */
+/** How many jobs are sent at once, so that they can share a commit. */
 const AT_ONCE = 64;
-/** How long the jobs that are sent may take to be confirmed after Ctrl-C or SIGTERM. */
+/** How long the broker may take to confirm the jobs already sent, after Ctrl-C or SIGTERM. */
 const INTERRUPTED_REPLY_MS = 25_000;
 const PART_WARNING =
   'warning: a queue that begins with "part-of:" is reserved for the steps of a job; "reelhost jobs", filters and notifications leave its jobs out';
@@ -105,7 +105,8 @@ export function submitTask(
     if (wait && failure === undefined)
       return follow(client, jobs, { asRecords: json || isBatch, interrupt, cancels: true });
     if (wait) remark('The submitted jobs go on, but this command does not wait for them; "reelhost wait ID" does.');
-    // Only now: a reader that leaves early, such as `head`, ends this process.
+    // Print the ids only after all jobs are sent, because a reader that leaves early, such as `head`, ends this
+    // process.
     for (const { handle, line } of jobs) {
       if (json)
         printJson(
@@ -113,7 +114,7 @@ export function submitTask(
             schema: 'reelhost.submit/1',
             id: handle.jobId,
             task,
-            /** Its line in the file of `--jsonl` or `--batch`. */
+            /** The job's line number in the file of `--jsonl` or `--batch`. */
             line,
           },
           true,
@@ -125,7 +126,7 @@ export function submitTask(
   });
 }
 
-/** Stops at an interrupt or at the first refusal, except that a line that is too large fails alone. */
+/** Enqueues the jobs. An interrupt or a rejection stops it, except that a line that is too large fails alone. */
 async function enqueueAll(
   enqueue: (input: Input) => Promise<JobHandle>,
   inputs: readonly Input[],
@@ -157,7 +158,7 @@ function isTooLarge(error: unknown): error is BrokerError {
   return error instanceof BrokerError && (error.code === 'frame_too_large' || error.details.reason === 'args_bytes');
 }
 
-/** Tells where to resume. */
+/** Lists the lines whose jobs were not confirmed, so that the user knows where to resume. */
 function describeRest(inputs: readonly Input[], jobs: readonly FollowedJob[]): string {
   const accepted = new Set(jobs.map(({ line }) => line));
   const last = jobs.at(-1)?.line ?? 0;

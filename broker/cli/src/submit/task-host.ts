@@ -18,41 +18,41 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 import { readDemands } from './job-demands.js';
 
-/** How long a new executor gets to register, before a task is called unserved. */
+/** How long a new executor may take to register before its task is reported as unserved. */
 const REGISTER_WITHIN_MS = 10_000;
-/** The most that waiting for the broker's replies adds to that. */
+/** The maximum time that slow replies of the broker add to `REGISTER_WITHIN_MS`. */
 const MAX_LATE_REPLIES_MS = 30_000;
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 const MAX_NAMES_SHOWN = 10;
 const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
 
 /** What the host knows of a task. */
 export interface TaskFacts {
-  /** Set if no executor serves it now. */
+  /** The warning to print if no executor serves the task now. */
   readonly warning?: string;
-  /** No executor that the host starts is still to come. */
+  /** Whether the task is unserved, and no executor that might serve it has yet to connect. */
   readonly isUnknown: boolean;
   /** The placeholders of a command task that have no default. */
   readonly required: readonly string[];
-  /** What its `{uses.…}` and `{after.…}` need. */
+  /** What a job needs in order to fill the task's `{uses.…}` and `{after.…}`. */
   readonly demands?: JobDemands | undefined;
-  /** Its jobs read their dependencies on standard input. */
+  /** Whether the task's jobs read their dependencies on standard input. */
   readonly hasStdin?: boolean;
-  /** With the names of its inputs. Undefined unless it is a command task that is served now. */
+  /** The names of the task's placeholders and inputs. Undefined unless it is a command task that is served now. */
   readonly placeholders?: readonly string[];
-  /** It is served, or declared in the configuration in force. */
+  /** Whether the task is served, or declared in the configuration in force. */
   readonly isNamed: boolean;
-  /** An executor on a shared socket serves it. */
+  /** Whether another user's executor on a shared socket serves the task. */
   readonly isForeign?: boolean;
-  /** It is a `[[task]]` with `gateway`. */
+  /** Whether the task is a `[[task]]` with `gateway`, whose jobs are sent to a fleet. */
   readonly isSent?: boolean;
-  /** The arguments of such a task that name inputs, each with its default or null. */
+  /** If `isSent`, the arguments that name inputs, each with its default or null. */
   readonly sentPaths?: Readonly<Record<string, unknown>>;
-  /** Its jobs can bring variables and standard input. */
+  /** Whether the task's jobs can carry variables and standard input. */
   readonly takesOrders: boolean;
-  /** Null if this user cannot read the host's state. */
+  /** The supervisor's status. Null if this user cannot read the host's state. */
   readonly up: UpStatus | null;
-  /** Those that serve it, or may do so once they have connected. */
+  /** The components that serve the task, or may do so once they have connected. */
   readonly parts: readonly UpPartStatus[];
 }
 
@@ -63,7 +63,7 @@ export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
   return client;
 }
 
-/** A host keeps the file that it started with, in which the task may be missing or another program. */
+/** Warns if the running host uses another configuration file, in which the task may be missing or different. */
 function warnOfOtherConfig(stateDir: string, wanted: string): void {
   const up = readUpStatus(stateDir);
   if (up?.source === undefined || !isUpAlive(up)) return;
@@ -75,7 +75,7 @@ function warnOfOtherConfig(stateDir: string, wanted: string): void {
   remark(`warning: the running host uses ${used}, not ${wanted}; to switch, stop it first: reelhost stop --wait`);
 }
 
-/** The same for the time of `use`. */
+/** Calls `use` with a connection to the host, and closes it afterwards. See {@link withTaskHostOnDemand}. */
 export function withTaskHost<T>(
   options: HostChoice,
   use: (client: BrokerClient, releaseHost: () => void) => Promise<T>,
@@ -113,12 +113,15 @@ export async function withTaskHostOnDemand<T>(
   }
 }
 
-/** Waits a little for executors that have just started. Without `awaitsAny`, only for that of a `[[task]]`. */
+/**
+ * Looks up a task, and waits briefly for executors that have just started. If `awaitsAny` is false, it waits only if
+ * the task is a `[[task]]`.
+ */
 export async function lookUpTask(client: BrokerClient, task: string, awaitsAny = true): Promise<TaskFacts> {
   // On a slow disk, a broker listens long after its executors have started, and its replies to them are late too.
   let listensSince: number | undefined;
   let repliesMs = 0;
-  for (const askedAt = Date.now(); ; await wait(LOOK_EVERY_MS)) {
+  for (const askedAt = Date.now(); ; await wait(POLL_MS)) {
     const sentAt = Date.now();
     const { data: runtimes } = await inspect(client, 'runtimes');
     const up = readUpStatus(requireStateDir(client));
@@ -169,7 +172,7 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
   }
 }
 
-/** Only the log has what an executor printed before it ended, such as a traceback. */
+/** Names the unconnected components. If one has exited, it points to the log, which has its last output. */
 function describeAbsent(parts: readonly UpPartStatus[]): string {
   const names = parts.map(({ name, lastExit }) =>
     lastExit ? `${name}, which last ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}` : name,
@@ -178,7 +181,7 @@ function describeAbsent(parts: readonly UpPartStatus[]): string {
   return `not connected: ${names.join(', ')} (see: reelhost ${command})`;
 }
 
-/** Undefined unless the host's file has an edit that may bring the task. */
+/** Advises a reload if the host's configuration file has an unapplied edit that may add the task. */
 async function adviceToReload(task: string, up: UpStatus | null): Promise<string | undefined> {
   if (up?.source === undefined || !hasChanged(up.source)) return undefined;
   const { file } = up.source;
@@ -189,7 +192,7 @@ async function adviceToReload(task: string, up: UpStatus | null): Promise<string
   return mayBringIt ? `${file} has changed since the host read it; to apply it: reelhost reload` : undefined;
 }
 
-/** The nearest name, also for `stt` in place of `acme.stt.v1`; else what there is. */
+/** Suggests the nearest task name, such as `acme.stt.v1` for `stt`, or else lists the host's tasks. */
 export function adviceFor(task: string, names: readonly string[]): string {
   const typed = task.toLowerCase();
   const meant = nearest(typed, names) ?? names.find((name) => typed.length > 2 && name.toLowerCase().includes(typed));
@@ -198,7 +201,7 @@ export function adviceFor(task: string, names: readonly string[]): string {
   return `this host has: ${names.slice(0, MAX_NAMES_SHOWN).join(', ')}${names.length > MAX_NAMES_SHOWN ? ', …' : ''}`;
 }
 
-/** `where` begins the message. @throws CommandError usage if the job could only fail */
+/** Checks the required arguments. `where` begins the message. @throws CommandError usage if one is missing */
 export function requireArguments(task: string, { required, isSent }: TaskFacts, args: RawJson, where = ''): void {
   const given = required.length === 0 ? [] : Object.keys(fieldsOf(args.value()));
   const missing = required.filter((name) => !given.includes(name)).map((name) => `"${name}"`);

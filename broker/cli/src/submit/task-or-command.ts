@@ -15,16 +15,19 @@ import { type CommandFlags, SHELL_TEXT, whyNoProgram } from './command-job.js';
 import { type EnvFlags, namesOf } from './job-variables.js';
 import { lookUpTask, type TaskFacts } from './task-host.js';
 
-/** Flags that came with commands, so no older script has them. */
+/** These flags were added together with commands or later, so no older script uses them. */
 const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
-/** As in `acme.transcribe.v1`. */
+/** Matches a versioned task name, such as `acme.transcribe.v1`. */
 const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
-/** The newest jobs of a name that the broker has not recorded as a task. */
+/** How many of the newest jobs are read for a name that the broker has not recorded as a task. */
 const JOBS_READ = 100;
 
 type TaskFlags = CommandFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
 
-/** `hasOperands`: words such as `key=value` follow the name, and may fill its placeholders. */
+/**
+ * Whether the words name a task.
+ * @param hasOperands whether words such as `key=value` follow the name, and may fill its placeholders
+ */
 export async function meansTask(
   words: readonly string[],
   env: EnvFlags,
@@ -64,15 +67,18 @@ export async function meansTask(
   return true;
 }
 
-/** An executor that is still at its first start has not told its tasks yet. */
+/** Whether the name may be a task of an executor that is starting for the first time, and has not registered yet. */
 function mayBeLoading(name: string, { parts }: TaskFacts): boolean {
   const isStarting = parts.some(({ restarts, phase }) => restarts === 0 && phase === 'running');
   return isStarting && !SHELL_TEXT.test(name) && !/[/=]/.test(name);
 }
 
 /**
- * `awaited`: jobs or schedules name the task, but none has run, so a missing `--` may have made them.
- * `foreign`: another user had a part in each that has run, and must not turn the owner's command into a task.
+ * Finds out from the journal whether the name has been used as a task.
+ *
+ * `awaited` means that jobs or schedules name the task but none has run, so they may come from a forgotten `--`.
+ * `foreign` means that another user was involved in each job that has run. That user must not be able to turn the
+ * owner's command into a task.
  */
 async function journalUse(client: BrokerClient, task: string): Promise<'served' | 'foreign' | 'awaited' | 'none'> {
   if (await isRecordedTask(client, task)) return 'served';
@@ -96,7 +102,10 @@ async function isRecordedTask(client: BrokerClient, task: string): Promise<boole
   }
 }
 
-/** Completes the warning of an unknown task: after `--` it may be a misspelt program, and otherwise `--` may be missing. */
+/**
+ * Adds a hint to the warning about an unknown task. After `--` the name may be a misspelt program, and otherwise the
+ * user may have forgotten `--`.
+ */
 export function withCommandHint(
   warning: string,
   words: readonly string[],

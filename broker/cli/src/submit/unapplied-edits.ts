@@ -13,14 +13,14 @@ import type { TaskFacts } from './task-host.js';
 export async function warnOfUnappliedEdits({ up, parts, isNamed }: TaskFacts): Promise<void> {
   // An unknown task has its own advice to reload. The jobs of a stopping host wait for a start that reads both files.
   if (!isNamed || up === null || up.stopping === true || !isUpAlive(up)) return;
-  // A job gets no warning, so it must not wait for these files either.
+  // No warning is printed inside a job, so do not wait for these files there.
   if (enclosingJob() !== undefined) return;
   const warnings = await Promise.all([editedConfigWarnings(up), editedScriptWarnings(up, parts)]);
   printSetupWarnings(warnings.flat());
 }
 
 async function editedConfigWarnings({ config, source }: UpStatus): Promise<Trouble[]> {
-  // `submit` has just reloaded a host on demand.
+  // A host that was started on demand has just been reloaded by `submit`.
   if (config === LOCAL_HOST || source === undefined) return [];
   return (await answersSoon(source.file)) && hasOtherText(source) === true ? [configChanged(source)] : [];
 }

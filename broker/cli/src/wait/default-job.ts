@@ -5,11 +5,14 @@ import { isLocal, listJobs, selectJobs } from '../client/jobs/job-filter.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** The newest jobs, among which a local one is looked for. */
+/** How many of the newest jobs are searched for a local one. */
 const JOBS_SEARCHED = 200;
 const MAX_OTHERS_SHOWN = 5;
 
-/** The running local job that started last, or else the newest. `note` says which. @throws CommandError usage */
+/**
+ * Returns the running local job that started last, or else the newest local job, with a note that names the choice.
+ * @throws CommandError usage
+ */
 export async function defaultJob(client: Broker, hostRuns: boolean): Promise<{ job: JobEntry; note: string }> {
   const { jobs: running } = await selectJobs(client, { states: ['running'] }, hostRuns);
   const [last, ...others] = running.toSorted((a, b) => (b.startedAt ?? '').localeCompare(a.startedAt ?? ''));

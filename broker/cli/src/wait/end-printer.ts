@@ -1,4 +1,4 @@
-/** Prints the ends of jobs in the order of their places, and no faster than standard output is read. */
+/** Prints the outcomes of jobs in the order of their positions, and no faster than standard output is read. */
 import { once } from 'node:events';
 import type { JobOutcome } from '@reelhost/sdk';
 import { releaseOutcome } from './outcome-spool.js';
@@ -9,14 +9,14 @@ export class EndPrinter {
   #skipsGaps = false;
   #drained: Promise<void> | undefined;
 
-  constructor(private readonly print: (place: number, outcome: JobOutcome) => void) {}
+  constructor(private readonly print: (position: number, outcome: JobOutcome) => void) {}
 
-  add(place: number, outcome: JobOutcome): void {
-    this.#waiting.set(place, outcome);
+  add(position: number, outcome: JobOutcome): void {
+    this.#waiting.set(position, outcome);
     if (this.#drained === undefined) this.#printDue();
   }
 
-  /** Prints the rest, also behind jobs that have not ended. Add nothing afterwards. */
+  /** Prints the remaining outcomes, skipping the jobs that have not ended. Do not call `add` afterwards. */
   async finish(): Promise<void> {
     this.#skipsGaps = true;
     if (this.#drained === undefined) this.#printDue();

@@ -4,10 +4,10 @@ import { discreetName } from '../client/jobs/discreet-name.js';
 import { findEntries, type JobEntry } from '../client/jobs/history.js';
 import { untilEnd } from '../client/progress/job-wait.js';
 
-/** The host may have stopped with this failure, and a name must not keep the command waiting for the next one. */
+/** The lookup is brief, because the host may have stopped with this failure, and a name is not worth waiting for. */
 const ANSWER_WITHIN_MS = 2_000;
 
-/** Never rejects. It reads the job again, because only the ended job tells which of its steps has failed. */
+/** Reads the job again to name it, because only the ended job shows which step has failed. Never rejects. */
 export async function failedJobName(
   client: BrokerClient,
   selected: JobEntry | undefined,
@@ -18,7 +18,7 @@ export async function failedJobName(
   const read = async (): Promise<void> => {
     job = (await findEntries(client, selected.id)).find(({ id }) => id === selected.id) ?? selected;
   };
-  // Such jobs have not run, and a whole batch of them fails at once. A question for each would hold the broker up.
+  // Do not read a job whose dependency failed. It has not run, and a request for each of a batch would slow the broker.
   const isDependent = outcome.state !== 'completed' && outcome.error.type === 'dependency_failed';
   if (selected.endedAt === null && !isDependent)
     await untilEnd(read(), undefined, ANSWER_WITHIN_MS).catch(() => undefined);

@@ -19,7 +19,7 @@ import type { JobEnd } from './job-end.js';
 /** The failed and cancelled jobs that match a filter's `keys`, `find` and `since`. */
 export class Failures {
   readonly ends = new Map<string, JobEnd>();
-  /** A matching job did not succeed, and was removed before it could be read. */
+  /** Whether a matching job did not succeed, and was removed before it could be read. */
   hasUnread = false;
 
   constructor(private readonly filter: JobFilter) {}
@@ -29,7 +29,7 @@ export class Failures {
     const hasName = nameSearch(client, this.filter.find);
     const jobs = await inBatches(ids, async (id) => {
       const job = (await findEntries(client, id)).find(({ ops }) => ops[0]?.id === id);
-      // A retry has replaced its earlier end.
+      // Forget the job's earlier failure, because a retry may have replaced it.
       if (job !== undefined || failed + cancelled === 0) this.ends.delete(id);
       if (job !== undefined && hasName(job)) this.#remember(client, job);
       return job;
@@ -58,12 +58,15 @@ export interface FailureWatch {
   close(): Promise<void>;
 }
 
-/** Finds nothing with a broker before 0.4.0, which refuses `watch_ends`. @throws CommandError if no host runs */
+/**
+ * Subscribes to the ends of jobs. It finds nothing with a broker before 0.4.0, which refuses `watch_ends`.
+ * @throws CommandError if no host runs
+ */
 export async function watchFailures(filter: JobFilter, since: number, options: PathOptions): Promise<FailureWatch> {
   let subscribe: (() => Promise<void>) | undefined;
   const onEvent = (event: string): unknown => event === 'client.connected' && subscribe?.();
   const client: BrokerClient = await awaitHost(options, 'wait', onEvent);
-  // The wait itself reports a broker that fails.
+  // Ignore errors here, because the wait itself reports a failing broker.
   const ignore = (): undefined => undefined;
   const keys = filter.tasks ? await taskKeys(client, filter.tasks, true).catch(() => filter.tasks) : filter.keys;
   const failures = new Failures({ keys, find: filter.find, since: filter.since });

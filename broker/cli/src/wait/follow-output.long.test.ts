@@ -45,7 +45,7 @@ describe('follow', { timeout: 180_000 }, () => {
     expect(existsSync(join(user.dir, 'home/state/output', first))).toBe(false);
   });
 
-  it('never holds up a job, and tells a slow reader what it has missed', async () => {
+  it('never holds up a job, and notifies a slow reader of the output that it has missed', async () => {
     const id = await user.ok(...sh(`echo begun >&2; ${gate('flood')}; seq 2000000`));
     const slow = user.spawn('bash', '-o', 'pipefail', '-c', `reelhost follow ${id} | { ${gate('read')}; cat; }`);
     await slow.says('begun');
@@ -61,13 +61,13 @@ describe('follow', { timeout: 180_000 }, () => {
     expect(await shell(`reelhost follow ${id} > copy`)).toMatchObject({ code: 1 });
   });
 
-  it('fails in submit too if a pipe has missed something', async () => {
+  it('makes submit --follow fail too if its piped output has a gap', async () => {
     const script = `reelhost submit sh s='seq 2000000; touch over' --follow | { ${gate('over')}; wc -c; }`;
     const { code, err } = await user.spawn('bash', '-o', 'pipefail', '-c', script).ended;
     expect([code, err]).toEqual([1, expect.stringContaining('this copy of its output is incomplete')]);
   });
 
-  it('cancels on Ctrl-C in submit and shows the last words, but leaves the job alone otherwise', async () => {
+  it('cancels the job on Ctrl-C in submit and shows its last output, but does not cancel it otherwise', async () => {
     const script = `trap 'sleep 0.3; echo bye; exit' TERM; echo $REELHOST_JOB_ID > id; echo begun >&2; ${gate('never')}`;
     const submit = user.start(...sh(script), '--follow');
     await submit.says('begun');

@@ -1,4 +1,7 @@
-/** `reelhost follow` and `submit --follow`: a job's output, and then the end of `wait` without its result. */
+/**
+ * Implements `reelhost follow` and `submit --follow`. They copy a job's output, and then report its end as `wait` does,
+ * but without the result.
+ */
 import { accessSync, constants } from 'node:fs';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
@@ -23,7 +26,7 @@ import { OutputFollower, type OutputJob } from './output-follower.js';
 export interface FollowJobOptions extends PathOptions {
   readonly all?: boolean;
   readonly lines?: number;
-  /** Milliseconds. */
+  /** How long to wait, in milliseconds. */
   readonly timeout?: number;
 }
 
@@ -114,7 +117,7 @@ async function followLive(
   const code = await follow(client, [{ handle }], { ...limits, asRecords: false, line: output.line, tell });
   const [outcome] = ends;
   if (outcome === undefined) return code;
-  // What a job prints while it stops belongs to its output, so only a further interrupt ends this.
+  // Wait until the job has stopped, because it may still print. Only a further interrupt ends this wait.
   const interrupt = limits.interrupt.aborted ? interruptSignal() : limits.interrupt;
   if (outcome.state !== 'completed') await untilEnd(untilStopped(client, handle.jobId), interrupt);
   if (interrupt.aborted) return INTERRUPTED;
@@ -128,7 +131,7 @@ async function finish(id: string, output: OutputFollower, outcome: JobOutcome): 
   const end = endOf(id, outcome);
   remarkEnd(end, false);
   if (end.state !== 'done') return ExitCode.unexpected;
-  // A person sees the note of a gap. A script sees only the exit code.
+  // A gap is an error unless both streams go to a terminal, because a script sees the exit code but not the note.
   if (!output.hasGap || (process.stdout.isTTY && process.stderr.isTTY)) return ExitCode.done;
   const advice = 'for large output, let the job write a file';
   throw new CommandError(

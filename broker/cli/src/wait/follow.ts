@@ -17,17 +17,17 @@ import { EndPrinter } from './end-printer.js';
 import { endOf, type JobEnd, printEnd, remarkFailedLines, stateOf } from './job-end.js';
 
 export interface FollowedJob {
-  /** One of many comes from an `OutcomeSpool`. */
+  /** If there are many jobs, pass handles from an `OutcomeSpool`, which limits the memory for their outcomes. */
   readonly handle: JobHandle;
   readonly line?: number | undefined;
   readonly lineText?: string | undefined;
 }
 
 export interface FollowOptions {
-  /** One record per job, in place of the bare result. */
+  /** Whether to print a record for each job, in place of the bare result. */
   readonly asRecords: boolean;
   readonly interrupt: AbortSignal;
-  /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
+  /** Whether an interrupt cancels the jobs. Otherwise it only ends the wait. */
   readonly cancels?: boolean;
   readonly waitLimit?: WaitLimit | undefined;
   /** Prints the end of a single job, in place of its bare result. */
@@ -47,7 +47,7 @@ export async function follow(
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
   const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
-  // Without their results and errors.
+  // These entries omit results and errors, which may be large.
   const ends: (JobEnd | undefined)[] = [];
   const tally = { done: 0, failed: 0, cancelled: 0 };
   const tallyText = (): string =>
@@ -85,12 +85,12 @@ export async function follow(
     cancels,
     timeoutMs: waitLimit?.leftMs(),
     line: {
-      // The line begins with the number of all jobs, but only the rest waits.
+      // Once some jobs have ended, add their tally, because the line begins with the number of all jobs.
       note: (sentence, kind) => bar.note(ended === 0 ? sentence : `${tallyText()}; ${sentence}`, kind),
       clear: () => bar.clear(),
       around: (write) => bar.around(write),
     },
-    // Without `held`, `paused` is a stage like any other.
+    // A job counts as suspended only if `held` is set. Otherwise `paused` is just the name of one of its stages.
     show: ({ stage, percent, detail, held, ...fields }) =>
       bar.show(percent, detail ?? stage, stage === 'paused' && held !== true ? undefined : stage, fields),
   }).finally(() => bar.clear());
@@ -108,7 +108,10 @@ export async function follow(
   return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;
 }
 
-/** A job that waits for a host of a fleet counts as running here. Without this, a batch that no host matches is silent. */
+/**
+ * Shows why the first job waits for a fleet's host, until any job ends. The broker counts such a job as running, so a
+ * batch that no host matches would otherwise be silent.
+ */
 function showFirstWait(first: JobHandle, bar: ProgressLine, hasNoEnd: () => boolean): Promise<void> {
   let isWaiting = false;
   return followProgress(first, ({ stage, detail, ...fields }) => {

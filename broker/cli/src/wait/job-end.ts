@@ -1,4 +1,4 @@
-/** How a job ended, for scripts. */
+/** Describes and prints how a job has ended, for scripts. */
 
 import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
 import { lastExecutorLines, shownError } from '../client/jobs/executor-death.js';
@@ -15,19 +15,19 @@ const MAX_LINES_LISTED = 50;
 
 export interface JobEnd {
   readonly id: string;
-  /** Its line in the file of `--jsonl` or `--batch`. */
+  /** The job's line number in the file of `--jsonl` or `--batch`. */
   readonly line?: number | undefined;
-  /** What that line says, for a task with `--batch`. */
+  /** The text of that line, for a task with `--batch`. */
   readonly lineText?: string | undefined;
   /** Names a failed job on standard error. The record leaves it out. */
   readonly what?: string | undefined;
   readonly state: 'done' | 'failed' | 'cancelled';
-  /** As the executor sent it, so numbers keep their digits. */
+  /** The result as the executor sent it, so numbers keep their digits. */
   readonly result?: RawJson;
   readonly error?: OutcomeError;
 }
 
-/** As for the broker, a result with an `exitCode` other than 0 is a failure. */
+/** Converts an outcome to a `JobEnd`. As in the broker, a result with an `exitCode` other than 0 is a failure. */
 export function endOf(id: string, outcome: JobOutcome): JobEnd {
   if (outcome.state !== 'completed') return { id, state: stateOf(outcome), error: shownError(outcome.error) };
   const result = RawJson.trusted(oneLineJson(outcome.resultJson));
@@ -61,7 +61,7 @@ export function printResult(whole: JobEnd, isRecord: boolean): void {
   else if (result !== undefined) printJsonText(result.text);
 }
 
-/** Lists the lines of a task's `--batch` whose jobs have failed, which a long batch has scrolled away. */
+/** Lists the lines of a task's `--batch` whose jobs have failed, because their errors may have scrolled away. */
 export function remarkFailedLines(ends: readonly (JobEnd | undefined)[]): void {
   const lines = ends.flatMap((end) => (end?.state === 'failed' ? (end.lineText ?? []) : []));
   if (lines.length === 0) return;

@@ -29,12 +29,12 @@ export class OutcomeSpool {
 
   constructor(private readonly client: Pick<BrokerClient, 'cancel'>) {}
 
-  /** Returns a handle whose outcome is in the spool. Drop the given one, which keeps its outcome in memory. */
+  /** Returns a handle whose outcome is in the spool. Drop the original handle, which keeps its outcome in memory. */
   hold(handle: JobHandle): JobHandle {
     const { jobId, job, conflict } = handle;
     const reports = handle.progress();
     const outcome = handle.outcome.then((whole) => this.#spooled(whole));
-    // As with any handle, nobody has to wait for it.
+    // Avoid an unhandled rejection, because the caller need not await a handle's outcome.
     outcome.catch(() => undefined);
     return {
       jobId,
@@ -83,7 +83,7 @@ export class OutcomeSpool {
     };
   }
 
-  /** Undefined if the file cannot be written. A full disk then costs memory, but no result. */
+  /** Returns undefined if the file cannot be written, so that a full disk costs memory but loses no result. */
   #toFile(bytes: Buffer): StoredText | undefined {
     const { length } = bytes;
     try {

@@ -27,21 +27,24 @@ import { canRedraw, remark } from '../terminal/terminal.js';
 
 const POLL_MS = 50;
 const LINE_FEED = 10;
-/** How long a reader that has stopped may keep this process after its end. */
+/** How long pending writes may delay the exit of this process if their reader has stopped reading. */
 const LAST_WRITE_MS = 500;
 
 export interface OutputJob {
   readonly id: string;
   readonly task: string;
-  /** Begins with the last run, unless that is of an earlier attempt. Undefined: with the first run. */
+  /** Output begins with the last run, unless that precedes this attempt. If undefined, it begins with the first run. */
   readonly attempt?: number | undefined;
-  /** Unix ms. Output that was removed earlier is not missed. */
+  /** A removal of output before this time (Unix ms) is not reported as a gap. */
   readonly since?: number | undefined;
-  /** Begins with this many of the last lines. */
+  /** If set, the output begins with this many of the last lines. */
   readonly lines?: number | undefined;
 }
 
-/** Shown only on a terminal, and only until the output begins. After that it reports only a suspension and its end. */
+/**
+ * A progress line that is shown only on a terminal, and only until the output begins. After that it reports only that
+ * the job is suspended or continues.
+ */
 class EarlyLine extends ProgressLine {
   #isOver = !canRedraw(process.stderr);
   #isSuspended = false;
@@ -87,7 +90,7 @@ export class OutputFollower {
   #isInLine = false;
   #hasGap = false;
 
-  /** `hint` ends the progress line. */
+  /** @param hint the text at the end of the progress line */
   constructor(
     private readonly stateDir: string,
     private readonly job: OutputJob,
@@ -99,7 +102,7 @@ export class OutputFollower {
     if (job.task === LOCAL_RUN_TASK)
       this.#ffmpegLog = new LogFollower(jobFile(stateDir, job.id, 'log'), this.line, job.lines);
     this.#copied = this.#copy();
-    // `finish` throws it.
+    // Avoid an unhandled rejection. `finish` throws the error.
     this.#copied.catch(() => undefined);
   }
 
@@ -108,7 +111,7 @@ export class OutputFollower {
     return this.#hasGap;
   }
 
-  /** Shows the rest, after the job has ended. */
+  /** Shows the remaining output. Call this after the job has ended. */
   async finish(outcome: JobOutcome): Promise<void> {
     this.#ending.abort();
     await this.#copied;
@@ -159,7 +162,10 @@ export class OutputFollower {
     this.#attempt = part.attempt;
   }
 
-  /** Without files, as with an earlier release or an executor of another user, the outcome and the log have a part. */
+  /**
+   * Shows the output that the outcome or the host's log has kept. This is for jobs without output files, such as those
+   * of an earlier release or of another user's executor.
+   */
   async #showRemains(outcome: JobOutcome): Promise<void> {
     const fields = fieldsOf(outcome.state === 'completed' ? outcome.result : outcome.error.details);
     const hasProgram = fields['exitCode'] !== undefined || fields['stderrTail'] !== undefined;
@@ -185,9 +191,10 @@ export class OutputFollower {
     this.line.end();
     if (stream === 'stderr' || process.stdout.isTTY) this.#isInLine = bytes.at(-1) !== LINE_FEED;
     const error = await new Promise((resolve) => process[stream].write(bytes, resolve));
-    // `2>&1 | head`. A closed standard output ends the process by itself.
+    // Exit if a pipe that both streams share is closed, as in `2>&1 | head`. A failed write to standard output ends the
+    // process elsewhere.
     if (error && stream === 'stderr' && fstatSync(1).ino === fstatSync(2).ino) process.exit(ExitCode.done);
-    // Writes to a file never wait, and would keep signals and timers from their turn.
+    // Yield to the event loop, because writes to a file are synchronous and would starve signals and timers.
     await nextRound();
   }
 

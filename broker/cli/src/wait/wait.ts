@@ -1,4 +1,4 @@
-/** `reelhost wait`. It only reads: it starts no host, and Ctrl-C leaves the jobs alone. */
+/** Implements `reelhost wait`. The command only reads: it starts no host, and Ctrl-C does not cancel the jobs. */
 
 import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
@@ -30,15 +30,15 @@ import { type FollowOptions, follow } from './follow.js';
 import { endOf, printEnd } from './job-end.js';
 import { OutcomeSpool } from './outcome-spool.js';
 
-/** A failure so shortly before the wait probably belongs to the same batch. */
+/** A job that failed within this time before the wait probably belongs to the same batch. */
 const JUST_FAILED_MS = 60_000;
-/** How long a slow broker may keep the command after Ctrl-C or SIGTERM. */
+/** How long a slow broker may delay the exit after Ctrl-C or SIGTERM. */
 const INTERRUPTED_WITHIN_MS = 10_000;
 const FINISHED = ['done', 'failed', 'cancelled'] as const;
 
 /** The options of `wait`. */
 export interface WaitOptions extends AskOptions, FilterFlags {
-  /** Milliseconds. */
+  /** How long to wait, in milliseconds. */
   readonly timeout?: number;
   readonly json?: boolean;
 }
@@ -46,12 +46,12 @@ export interface WaitOptions extends AskOptions, FilterFlags {
 /** Jobs to wait for. `ends` is set if all have ended, and then no host is needed. */
 interface Awaited {
   readonly ids: readonly string[];
-  /** As they were when they were selected. */
+  /** The jobs by id, as they were when they were selected. */
   readonly jobs: ReadonlyMap<string, JobEntry>;
   readonly ends?: readonly JobOutcome[];
   /** The names of the failed jobs among `ends`, by id. */
   readonly names?: ReadonlyMap<string, string>;
-  /** About the steps of `ends`. */
+  /** The warnings about the steps of the ended jobs. */
   readonly warnings?: readonly string[];
 }
 
@@ -66,14 +66,17 @@ export async function waitForJobs(words: readonly string[], given: WaitOptions):
   return untilEnded(awaited, options, { asRecords, interrupt: interruptSignal() });
 }
 
-/** Without a state it goes on until no match is unfinished, so jobs that are submitted or retried meanwhile count too. */
+/**
+ * Waits for the jobs that match a filter. Unless the filter names a state, it continues until no match is unfinished,
+ * so jobs that are submitted or retried meanwhile count too.
+ */
 async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<number> {
   const startedAt = Date.now();
   const isOpen = filter.states === undefined;
   const skipsEnded = isOpen && filter.since === undefined;
   const seen = new Set<string>();
   const unfinished = { ...filter, states: UNFINISHED };
-  const look = (...wanted: JobFilter[]): Promise<Awaited & { readonly foreign: number }> =>
+  const search = (...wanted: JobFilter[]): Promise<Awaited & { readonly foreign: number }> =>
     withBroker(options, async (client, { runs }) => {
       const found: Selection[] = [];
       for (const each of wanted) found.push(await selectJobs(client, each, runs));
@@ -84,7 +87,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
         .reverse();
       return { ...(await awaitedOf(client, oldestFirst)), foreign: found[0]?.foreign ?? 0 };
     });
-  let awaited = await look(skipsEnded ? unfinished : filter);
+  let awaited = await search(skipsEnded ? unfinished : filter);
   remarkOnForeign(awaited.foreign);
   if (awaited.ids.length === 0) remark('no job to wait for');
   if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
@@ -103,7 +106,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
       const recent = { ...filter, since: startedAt };
       // A retried job keeps the time of its submission, so only its state finds it.
       const retried = skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : [];
-      awaited = await interruptibly(look(recent, ...retried), interrupt);
+      awaited = await interruptibly(search(recent, ...retried), interrupt);
     }
     return watch === undefined ? code : reportRemoved(await interruptibly(watch.read(), interrupt), seen, code);
   } finally {
@@ -111,7 +114,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
   }
 }
 
-/** Prints the failures that no search has found. @returns the exit code that counts them too */
+/** Prints the failures of jobs that were removed before a search found them. @returns the updated exit code */
 function reportRemoved({ ends, hasUnread }: Failures, seen: ReadonlySet<string>, code: number): number {
   const removed = [...ends.values()].filter(({ id }) => !seen.has(id));
   for (const end of removed) printEnd(end, true);
@@ -122,7 +125,10 @@ function reportRemoved({ ends, hasUnread }: Failures, seen: ReadonlySet<string>,
   return ExitCode.unexpected;
 }
 
-/** A job that fails at once is no longer unfinished when the next line of a script waits for it. */
+/**
+ * Warns of jobs that failed just before the wait. A job that fails at once has already ended when a script's next line
+ * waits for it, so the wait misses it.
+ */
 async function remarkOnFailures(filter: JobFilter, awaited: readonly string[], options: WaitOptions): Promise<void> {
   const failed = await withBroker(options, (client, { runs }) =>
     selectJobs(client, { ...filter, states: ['failed'] }, runs),
@@ -144,27 +150,27 @@ async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promi
   return { ids, jobs: byId, ends, names, warnings: await readStepWarnings(client, ids) };
 }
 
-async function untilEnded(awaited: Awaited, options: WaitOptions, manner: FollowOptions): Promise<number> {
+async function untilEnded(awaited: Awaited, options: WaitOptions, followOptions: FollowOptions): Promise<number> {
   const { ids, ends, names, warnings = [] } = awaited;
   if (ends !== undefined) {
     let code: number = ExitCode.done;
     const printer = new EndPrinter((at, outcome) => {
       const end = endOf(ids[at] as string, outcome);
       if (end.state !== 'done') code = ExitCode.unexpected;
-      printEnd({ ...end, what: names?.get(end.id) }, manner.asRecords);
+      printEnd({ ...end, what: names?.get(end.id) }, followOptions.asRecords);
     });
     for (const [at, outcome] of ends.entries()) printer.add(at, outcome);
     await printer.finish();
     for (const warning of warnings) remark(warning);
     return code;
   }
-  const client = await interruptibly(awaitHost(options, 'wait'), manner.interrupt);
+  const client = await interruptibly(awaitHost(options, 'wait'), followOptions.interrupt);
   try {
     const spool = new OutcomeSpool(client);
     const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)) }));
     const nameOf = (id: string, outcome: JobOutcome): Promise<string | undefined> =>
       failedJobName(client, awaited.jobs.get(id), outcome);
-    return await follow(client, jobs, { ...manner, nameOf, waitLimit: options.waitLimit });
+    return await follow(client, jobs, { ...followOptions, nameOf, waitLimit: options.waitLimit });
   } catch (error) {
     throw asCommandError(error);
   } finally {
@@ -172,7 +178,10 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, manner: Follow
   }
 }
 
-/** A handshake cannot be aborted, and may take minutes. This command only reads, so it can exit in the middle of one. */
+/**
+ * Awaits a request, but exits the process if it is still unanswered some time after an interrupt. A handshake cannot be
+ * aborted and may take minutes, and exiting is safe because this command only reads.
+ */
 async function interruptibly<T>(request: Promise<T>, interrupt: AbortSignal | undefined): Promise<T> {
   const answered = request.then(() => true);
   await untilEnd(answered, interrupt);
