@@ -1,4 +1,4 @@
-/** `reelhost cancel`: the end of what runs. */
+/** Implements `reelhost cancel`, which ends running and waiting jobs. */
 
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { chunkParentOf, hasReachableChunks, stateDirOf } from '@reelhost/daemon/internal';
@@ -54,7 +54,7 @@ export interface CancelOptions extends PathOptions, FilterFlags {
   readonly json?: boolean;
 }
 
-/** Ends what runs of each job, and what waits. An unknown id or task cancels nothing. */
+/** Cancels the jobs that are named, or that match the filter. If an id or task is unknown, nothing is cancelled. */
 export async function cancel(ids: readonly string[], options: CancelOptions): Promise<number> {
   const filter = actionFilter(ids, options, UNFINISHED);
   return filter === undefined ? cancelNamed(ids, options) : cancelMatches(filter, options);
@@ -64,9 +64,10 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
   const startedAt = Date.now();
   let jobs: JobEntry[] | undefined;
   const { ends, dependents } = await withBroker(options, async (client, { stateDir }) => {
-    // Kept if the broker changes: a job that is cancelled by then has not "ended already".
+    // Keep the first lookup if a new broker repeats this callback, so that a job that the first call has cancelled is
+    // not reported as already ended.
     jobs ??= await findJobsOrHeld(client, ids, stateDir);
-    // Waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
+    // Cancel waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
     const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
     const order = jobs.toSorted((a, b) => rank(a) - rank(b) || newestFirst(a, b));
     const begun = new Map(order.map((job) => [job, cancelJob(client, job, stateDir)]));
@@ -84,7 +85,10 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
   return ExitCode.done;
 }
 
-/** No slot is freed before every waiting job is cancelled. It does not chase jobs that are submitted meanwhile. */
+/**
+ * Cancels the matching jobs, the waiting ones first so that none starts in a freed slot. Further passes ignore jobs
+ * that were submitted after the command began.
+ */
 async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise<number> {
   const startedAt = Date.now();
   const { states = UNFINISHED } = filter;
@@ -103,7 +107,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
       const before = ends.size;
       let foreign = 0;
       for (const state of states) foreign += await cancelState(state, until);
-      // A job may have gone from running to waiting between the two lists.
+      // Repeat until nothing changes, because a job may have gone from running to waiting between the two lists.
       if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
     }
   });
@@ -129,16 +133,16 @@ function printCancelled({ id, stopped, handedBack, failedRun }: Cancelled, isOne
       id,
       /** False while its program is still stopping. */
       stopped,
-      /** Its gateway has it again. */
+      /** True if the job was handed back to its gateway. */
       handedBack,
-      /** Nobody replays it, so its workflow run has failed. */
+      /** True if no other host can replay the job, so its workflow run has failed. */
       failedRun,
     },
     isOneOfMany,
   );
 }
 
-/** Cleans up. @returns how many jobs have failed with a dependency since the command began */
+/** Removes abandoned work folders. @returns how many jobs have failed with a dependency since the command began */
 async function finish(client: BrokerClient, since: number): Promise<number> {
   // A killed executor may have left the unfinished output of a local run.
   const stateDir = stateDirOf(client.terms);
@@ -152,7 +156,7 @@ function remarkOnDependents(dependents: number): void {
     remark(`${count(dependents, 'dependent job')} failed too; a retry of the dependency revives them`);
 }
 
-/** Also closes an idle session that no bridge holds. */
+/** Cancels one job. It also closes an idle session that no bridge holds, and removes an ended job's kept chunks. */
 async function cancelJob(
   client: BrokerClient,
   job: JobEntry,
@@ -176,16 +180,17 @@ async function cancelJob(
     return { id: job.id, stopped, text: `the session of ${shortId(job)} is closed, and its files are removed` };
   }
   try {
-    const manner = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
-    const replies = await Promise.all(live.map((op) => client.cancel(op.id, manner)));
+    const cancelOptions = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
+    const replies = await Promise.all(live.map((op) => client.cancel(op.id, cancelOptions)));
     const stopped = replies.every((reply) => reply.stopped !== false);
-    // The reply was lost, and the kept files belong to the new run.
+    // The first reply was lost and the job has been retried since, so its kept files belong to the new run.
     if (replies.some((reply) => reply.job !== undefined && reply.job.state !== 'cancelled'))
       return { id: job.id, stopped, text: `${shortId(job)} was cancelled, and has been retried since` };
     const steps = await stepsWithChunks(client, job, stateDir);
     for (const { id, task, state } of [job, ...steps]) {
       if (task !== LOCAL_RUN_TASK || state === 'done') continue;
-      // The disk of a waiting job may have to spin up, whereas that of a running one is silent only if it hangs.
+      // Probe the disk first only for a running job, whose disk answers unless it hangs. A waiting job's disk may just
+      // need time to spin up.
       if (stopped && (state !== 'running' || (await hasReachableChunks(stateDir, id))))
         await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);
@@ -210,7 +215,7 @@ async function stepsWithChunks(client: BrokerClient, job: JobEntry, stateDir: st
   return job.state === 'running' || jobsWithChunks(stateDir).length > 0 ? await readSteps(client, job) : [];
 }
 
-/** @returns whether an ended job or one of its steps had any */
+/** Removes the chunks that an ended job and its steps have kept. @returns whether any were removed */
 async function removeKeptChunks(client: BrokerClient, job: JobEntry, stateDir: string): Promise<boolean> {
   let hadChunks = false;
   for (const { id } of [job, ...(await stepsWithChunks(client, job, stateDir))]) {
@@ -224,7 +229,7 @@ async function removeKeptChunks(client: BrokerClient, job: JobEntry, stateDir: s
 async function endedByBridge(client: BrokerClient, job: JobEntry, held: BridgeJob): Promise<Cancellation> {
   const { id } = job;
   const reason = held.isReplayed === false ? OWNER_STOPPED_REASON : HANDED_BACK_REASON;
-  // The bridge has closed the session. Closing it again waits for its program.
+  // The bridge has already closed the session, but closing it again waits for its program to stop.
   const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job, reason);
   if (held.isReplayed === false) {
     const text = `${shortId(job)} is ${stopped ? 'stopped' : 'still stopping'}. ${RUN_FAILS}`;

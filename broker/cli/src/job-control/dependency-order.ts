@@ -12,7 +12,7 @@ export async function readViews(client: Broker, jobs: readonly JobEntry[]): Prom
   );
 }
 
-/** The oldest first, except that each job comes after its dependencies. */
+/** Sorts jobs oldest first, except that each job comes after its dependencies. */
 export function inDependencyOrder(jobs: readonly JobEntry[], views: JobViews): JobEntry[] {
   const oldestFirst = new Map(jobs.toSorted((a, b) => newestFirst(b, a)).map((job) => [job.id, job]));
   return [...dependenciesFirst(oldestFirst, ({ id }) => views.get(id)?.after ?? []).values()];
@@ -25,7 +25,7 @@ export function dependenciesFirst<Job>(
 ): Map<string, Job> {
   const ordered = new Map<string, Job>();
   const visited = new Set<string>();
-  // A stack and no recursion, because a chain may have any length.
+  // Use a stack and not recursion, because a chain may have any length.
   const stack = [...jobs.keys()].reverse();
   while (stack.length > 0) {
     const id = stack.pop() as string;

@@ -1,4 +1,4 @@
-/** Cancels a gateway's job on this host: asks the bridge to end it. Only the bridge knows a job between two ops. */
+/** Cancels a gateway's job on this host by asking the bridge, because only the bridge knows a job between two ops. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BridgeCancelFile, type BridgeJob, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { type BrokerClient, sessionTaskKey } from '@reelhost/sdk';
@@ -9,13 +9,16 @@ import { readBridgeStatus } from '../client/state-dir/bridge-status.js';
 const POLL_MS = 100;
 /** A bridge lists a job in its status file some time after it has accepted it. */
 const STATUS_LAG_MS = 500;
-/** A bridge of 0.3.0 or earlier never answers. */
+/** The wait for the bridge is limited, because a bridge of 0.3.0 or earlier never answers. */
 const ANSWER_WITHIN_MS = 5_000;
 const SHORTEST_ID = 4;
 
 /**
- * A job: the bridge ends it, and had reported this of it. `unheld`: no bridge holds the job. `ending`: it was ending already. `ignored`: its bridge did not answer.
- * `unwritten`: the request could not be written, as on a full disk.
+ * The result of asking the bridge to end a job. A `BridgeJob` means that the bridge ends the job, and is its status
+ * from before the request.
+ *
+ * `unheld` means that no bridge holds the job, `ending` that the job was already ending, `ignored` that the bridge did
+ * not answer, and `unwritten` that the request could not be written, as on a full disk.
  */
 export type HandBack = BridgeJob | 'unheld' | 'ending' | 'ignored' | 'unwritten';
 
@@ -30,15 +33,15 @@ export async function handBack(jobId: string, stateDir: string): Promise<HandBac
     const { alive, jobs } = await readBridgeStatus(stateDir);
     const held = jobs.filter(({ ending }) => !ending);
     if (!held.some((each) => each.jobId === jobId && each.epoch === epoch)) return job;
-    // Repeated, because another command may have replaced the file meanwhile.
+    // Write the request at each poll, because another command may have replaced the file meanwhile.
     if (!writeRequest(stateDir, job, held)) return 'unwritten';
-    // The next bridge reads the request at its start. Without one the lease ends, to the same effect.
+    // The next bridge reads the request at its start. If none starts, the lease expires, which has the same effect.
     if (!alive) return job;
   }
   return 'ignored';
 }
 
-/** Keeps the requests for the other `held` jobs. @returns whether the file has this one */
+/** Adds a cancel request to the file, and keeps those for the other `held` jobs. @returns false if the write fails */
 function writeRequest(stateDir: string, { jobId, epoch }: BridgeJob, held: readonly BridgeJob[]): boolean {
   const requests = readRequests(stateDir).filter((request) => held.some((each) => each.jobId === request.jobId));
   if (requests.some((request) => request.jobId === jobId && request.epoch === epoch)) return true;

@@ -1,4 +1,4 @@
-/** `reelhost priority`: changes the order of waiting jobs, and of the steps that a running job has yet to start. */
+/** Implements `reelhost priority`, which reorders waiting jobs, and the steps that a running job has yet to start. */
 
 import { outageIn } from '@reelhost/daemon/internal';
 import { MAX_PRIORITY } from '@reelhost/protocol';
@@ -52,7 +52,7 @@ export async function changePriority(words: readonly string[], options: Priority
   return ExitCode.done;
 }
 
-/** The priority comes first. It may come last where that cannot be misread. */
+/** Splits the words into the priority and the ids. The priority comes first, or last where that is unambiguous. */
 function readOperands(words: readonly string[]): { priority: number; ids: readonly string[] } {
   const isPriority = (word = ''): boolean => /^[+-]?\d{1,7}$/.test(word) && Math.abs(Number(word)) <= MAX_PRIORITY;
   const last = words.at(-1) ?? '';
@@ -63,7 +63,7 @@ function readOperands(words: readonly string[]): { priority: number; ids: readon
   throw new CommandError(ExitCode.usage, `give the priority first, ${range}: reelhost priority 10 ID`);
 }
 
-/** @returns why the job keeps its priority */
+/** Sets a job's priority. @returns the reason if the job keeps its old priority */
 async function change(client: BrokerClient, job: JobEntry, priority: number): Promise<string | undefined> {
   // The priority that its sender gave it orders only the gateway's queue.
   if (job.from === 'gateway')
@@ -84,8 +84,8 @@ async function change(client: BrokerClient, job: JobEntry, priority: number): Pr
 }
 
 /**
- * The jobs of a task with `gateway` that no runner has taken yet. The broker counts them as running. During an outage a
- * runner may be at work on such a job, and a cancel would waste that work.
+ * Returns the jobs of a task with `gateway` that no runner has taken yet, which the broker counts as running. Jobs that
+ * report an outage are omitted, because a runner may be working on them, and a cancel would waste that work.
  */
 async function waitingAtGateway(client: BrokerClient, jobs: readonly JobEntry[]): Promise<JobEntry[]> {
   const waiting = jobs.filter(({ ops }) => {

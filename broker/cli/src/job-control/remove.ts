@@ -1,4 +1,7 @@
-/** `reelhost remove` and `reelhost clean`: remove finished jobs with their output. The broker decides what must stay. */
+/**
+ * Implements `reelhost remove` and `reelhost clean`, which remove finished jobs with their output. The broker decides
+ * which jobs must stay.
+ */
 
 import { rmSync } from 'node:fs';
 import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/local-run';
@@ -25,7 +28,7 @@ import { print, printJson, remark } from '../terminal/terminal.js';
 import { inDependencyOrder, type JobViews, readViews } from './dependency-order.js';
 
 const FINISHED: readonly JobState[] = ['done', 'failed', 'cancelled'];
-/** Refusals that are shown for a filter. */
+/** At most this many refusals are printed when a filter selects the jobs. */
 const REFUSALS_SHOWN = 10;
 
 /** The options of `remove` and `clean`. */
@@ -36,7 +39,7 @@ export interface RemoveOptions extends PathOptions, FilterFlags {
 /** @throws CommandError usage if a named job must stay */
 export async function remove(ids: readonly string[], options: RemoveOptions): Promise<number> {
   const filter = actionFilter(ids, options, FINISHED);
-  // These outlast a repeated call of the function below.
+  // These variables are outside the callback, because `withBroker` may call it again.
   const removed = new Set<string>();
   let named: readonly JobEntry[] | undefined;
   const { refusals, foreign, ofPrograms } = await withBroker(options, async (client, { runs }) => {
@@ -71,7 +74,7 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
 }
 
 function isFromCli(view: JobView | undefined): boolean {
-  // A job that is gone is nobody's, and removing it again is harmless.
+  // A job that is already gone counts as the CLI's, because removing it again is harmless.
   if (view === undefined) return true;
   // A broker of 0.4.0 does not record the submitter.
   const submitter = view.submitter ?? assumedSubmitter(view.id, view.task, view.cwd ?? null);
@@ -79,7 +82,7 @@ function isFromCli(view: JobView | undefined): boolean {
   return OWN_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
 }
 
-/** Adds to `removed`. @returns why the others must stay */
+/** Removes the jobs, and adds their ids to `removed`. @returns the reason for each job that must stay */
 async function removeAll(
   client: BrokerClient,
   jobs: readonly JobEntry[],

@@ -1,4 +1,4 @@
-/** What the new jobs of `reelhost rerun` depend on. */
+/** Decides which jobs the new jobs of `reelhost rerun` depend on. */
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
@@ -7,9 +7,9 @@ import { shortId } from '../client/jobs/job-ids.js';
 import { usage } from '../exit-codes.js';
 
 export interface Dependencies {
-  /** Ids of old jobs. */
+  /** The dependencies, by the ids of the old jobs. */
   readonly after: readonly string[];
-  /** False if one is no longer kept. */
+  /** False if a dependency has been removed. */
   readonly isComplete: boolean;
   readonly notes: readonly string[];
 }
@@ -26,7 +26,7 @@ export async function dependenciesOf(
   const old = after.filter((id) => !together.has(id));
   const isComplete = !(await inBatches(old, isKept)).includes(false);
   if (isComplete) return { after, isComplete, notes: old.length === 0 ? [] : [noteOnOld(job, old)] };
-  // Dependencies are forgotten only after this job has succeeded, so it need not wait for the old ones.
+  // The broker removes a dependency only after this job has succeeded, so the rerun need not wait for the old ones.
   if (job.ops[0]?.skipped === true)
     throw usage('it was skipped because of a dependency that is no longer kept, and would now run unconditionally');
   if (runIf === 'failure')

@@ -1,4 +1,4 @@
-/** What `rerun` takes over from the job of a task. Whatever the journal and the job's order lack is an error. */
+/** Reads what `rerun` copies from the job of a task. Anything that the journal and the job's order lack is an error. */
 
 import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';
@@ -13,7 +13,7 @@ import { type Order, openOrders } from '../submit/order-writer.js';
 export interface Repetition {
   readonly terms: Pick<EnqueueRequest, 'args' | 'retries' | 'cwd' | 'umask'>;
   readonly order: Order | undefined;
-  /** What differs from the first run. */
+  /** Notes for the user about what differs from the first run. */
   readonly notes: readonly string[];
 }
 
@@ -29,7 +29,7 @@ export async function repeatTask(client: BrokerClient, job: JobView, hasChanges:
   if (!OWN_SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)
     throw refusal('it comes from a program, another user or an earlier release');
   if (hasChanges) throw refusal('--env and --stdin change only a queued command');
-  // Parsed, `1.10` would become `1.1`, and a long id would be rounded.
+  // Copy the arguments as text, because parsing would turn `1.10` into `1.1`, and round a long id.
   const args = await client.argsOf(job.id);
   if (args === undefined) throw refusal('its arguments cannot be copied exactly');
   const terms = { args, cwd: job.cwd, umask: job.umask };

@@ -1,7 +1,7 @@
 /**
- * `reelhost rerun`: submits a finished job again as a new one, whatever its outcome. A success has removed the job's
- * environment and input, so this shell supplies them. What it cannot supply is an error, never an empty value.
- * Jobs that are rerun together depend on each other's new jobs.
+ * Implements `reelhost rerun`, which submits a finished job again as a new one, whatever its outcome. A job's
+ * environment and input are removed when it succeeds, so this shell must supply them. A value that it cannot supply is
+ * an error, and is not left empty. Jobs that are rerun together depend on each other's new jobs.
  */
 
 import { existsSync } from 'node:fs';
@@ -44,11 +44,11 @@ import { type Repetition, repeatTask } from './rerun-task.js';
 const SESSION_VARIABLE =
   /^(?:_|OLDPWD|SHLVL|STY|WINDOW(?:ID)?|COLORTERM|TERM|TMUX)$|^(?:TERM|TMUX|SSH|XDG_SESSION|VTE|VSCODE)_/;
 
-/** What the new job gets in place of the old one's. */
+/** The flags that replace settings of the old job. */
 export interface RerunFlags {
   readonly env?: readonly string[];
   readonly stdin?: string;
-  /** In milliseconds; `Infinity` for no limit. */
+  /** The new timeout in milliseconds, or `Infinity` for no limit. */
   readonly timeout?: number;
   readonly allowMissingEnv?: boolean;
 }
@@ -61,10 +61,10 @@ export interface RerunOptions extends PathOptions, RerunFlags {
 }
 
 interface Rerun {
-  /** Its `after` names the old jobs. */
+  /** The request for the new job. Its `after` still names the old jobs. */
   readonly request: EnqueueRequest;
   readonly order: Order | undefined;
-  /** What differs from the first run. */
+  /** Notes for the user about what differs from the first run. */
   readonly notes: readonly string[];
 }
 
@@ -158,7 +158,7 @@ async function planRerun(
       timeoutMs: flags.timeout === undefined ? view.timeout_ms : timeoutOf(client, flags.timeout),
       ...(after.length > 0 && { after, runIf: view.run_if as EnqueueRequest['runIf'] }),
     };
-    // A shorter list would give `{after.…}` another job's value.
+    // Check an incomplete list of dependencies as empty, because it would give `{after.…}` another job's value.
     await requireDemands(
       client,
       { ...request, after: isComplete ? after : [] },
@@ -215,8 +215,9 @@ function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: R
 }
 
 /**
- * The `--env` of a command that has succeeded, without the `replaced` names. A script may read any inherited
- * variable, so one that this shell lacks is an error, unless it only describes the terminal or the login.
+ * Rebuilds the `--env` of a command that has succeeded, without the `replaced` names. A script may read any inherited
+ * variable, so one that this shell lacks is an error, unless it only describes the terminal or the login, or
+ * `--allow-missing-env` is given. Neither exception applies to a variable that the command line reads.
  */
 function restoredFlags(
   argv: readonly string[],

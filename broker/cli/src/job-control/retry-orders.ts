@@ -1,4 +1,4 @@
-/** What `retry` does for jobs with an order or with `pass_env`. */
+/** Handles `retry` for jobs that have an order or `pass_env` variables. */
 import {
   claimJob,
   hasCommandOrder,
@@ -17,7 +17,10 @@ import { namesOf, ownValues, warnOfOtherValues } from '../submit/job-variables.j
 import { lookUpTask } from '../submit/task-host.js';
 import { remark } from '../terminal/terminal.js';
 
-/** Retries with the proof that the owner asks. The broker needs it if the job, or one after it, has an order. */
+/**
+ * Retries a job while holding its claim file, which proves that the host's owner is asking. The broker requires that if
+ * the job, or one that depends on it, has an order.
+ */
 export async function retryAsOwner(client: BrokerClient, id: string): ReturnType<BrokerClient['retry']> {
   const stateDir = requireStateDir(client);
   if (!hasOrdersFolder(stateDir)) return client.retry(id);
@@ -30,7 +33,10 @@ export async function retryAsOwner(client: BrokerClient, id: string): ReturnType
   }
 }
 
-/** A wrong key is a usual reason to retry. So jobs that carry `pass_env` values get this shell's, and others a warning. */
+/**
+ * Gives this shell's `pass_env` values to the jobs that carry their own, because a wrong API key is a common reason to
+ * retry. For other jobs it warns if the values differ.
+ */
 export async function renewValues(client: BrokerClient, jobs: readonly JobEntry[]): Promise<void> {
   const stateDir = requireStateDir(client);
   if (!readUpStatus(stateDir)?.parts.some(({ variables }) => variables !== undefined)) return;
@@ -46,15 +52,15 @@ export async function renewValues(client: BrokerClient, jobs: readonly JobEntry[
   for (const [task, brought] of cases.values()) warnOfOtherValues(await lookUpTask(client, task), brought);
 }
 
-/** @returns the names of the variables in the order */
-function renewOrder(stateDir: string, id: string, tell: (note: string) => void): string[] {
+/** Updates an order's inherited variables from this shell. @returns the names of all variables in the order */
+function renewOrder(stateDir: string, id: string, notify: (note: string) => void): string[] {
   const order = readOrderedEnvironment(stateDir, id);
   if (order === null) return [];
   const names = Object.keys(order.inherited);
   const changed = Object.entries(ownValues(names)).filter(([name, value]) => value !== order.inherited[name]);
   for (const [name, value] of changed) {
-    if (value === null) tell(`warning: ${name} is not set here, so it keeps the value that it was submitted with`);
-    else tell(`note: ${name} now has its value in this shell`);
+    if (value === null) notify(`warning: ${name} is not set here, so it keeps the value that it was submitted with`);
+    else notify(`note: ${name} now has its value in this shell`);
   }
   const renewed = changed.filter(([, value]) => value !== null);
   const inherited = { ...order.inherited, ...Object.fromEntries(renewed) };

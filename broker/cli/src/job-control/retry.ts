@@ -1,4 +1,7 @@
-/** `reelhost retry`: runs failed jobs again under their ids. The broker revives the jobs that failed with them. */
+/**
+ * Implements `reelhost retry`, which runs failed jobs again under their ids. The broker also revives the dependents
+ * that failed with them.
+ */
 
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
@@ -20,7 +23,7 @@ import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { fieldsOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { kindOf, type Telling, tell } from '../run/outcome.js';
+import { kindOf, type PrintOptions, printOutcome } from '../run/outcome.js';
 import { withTaskHost } from '../submit/task-host.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, printJsonText, remark } from '../terminal/terminal.js';
@@ -31,7 +34,7 @@ import { inDependencyOrder, readViews } from './dependency-order.js';
 import { renewValues, retryAsOwner } from './retry-orders.js';
 
 const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
-/** Refusals that are shown for a filter. */
+/** At most this many refusals are printed when a filter selects the jobs. */
 const REFUSALS_SHOWN = 10;
 
 /** The options of `retry`. */
@@ -47,7 +50,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   const states = filter?.states ?? RETRIABLE;
   const { jobs, foreign } = await withBroker({ ...options, submits: true }, async (client, { runs }) => {
     if (filter === undefined) return { jobs: await findJobs(client, ids), foreign: 0 };
-    // Since 0.2.0, `--failed --task NAME` succeeds for any name.
+    // With `--failed`, an unknown task only warns, because `--failed --task NAME` has accepted any name since 0.2.0.
     const found = await selectJobs(client, { ...filter, states, onlyWarns: options.failed }, runs);
     return { ...found, jobs: found.jobs.toSorted(newestFirst).reverse() };
   });
@@ -58,7 +61,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   }
   return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
     await renewValues(client, jobs);
-    // Once a job runs, its finished steps include new ones.
+    // Read the finished steps before the retry, because a running job soon adds new ones.
     const skipped = new Map(await inBatches(jobs, async ({ id }) => [id, await readSkippedSteps(client, id)] as const));
     const { retried, refusals } = await retryAll(client, jobs);
     releaseHost();
@@ -96,24 +99,26 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     const order = asRecords ? null : readLocalOrder(requireStateDir(client), jobs[0]?.id ?? '');
     const code = await follow(client, followed, {
       asRecords,
-      tell: order ? (id, outcome) => tellEncode(id, outcome, kindOf(order)) : undefined,
+      tell: order ? (id, outcome) => printEncodeOutcome(id, outcome, kindOf(order)) : undefined,
       interrupt: interruptSignal(),
     });
     return code || (refused.length === 0 ? ExitCode.done : ExitCode.unexpected);
   });
 }
 
-/** A terminal gets what `run` prints. A script gets the bare result, as for any job. */
-function tellEncode(id: string, outcome: JobOutcome, kind: Telling['kind']): void {
+/**
+ * Prints an encode's outcome as `run` does. Without a terminal, standard output gets the bare result, as for any job.
+ */
+function printEncodeOutcome(id: string, outcome: JobOutcome, kind: PrintOptions['kind']): void {
   const isTerminal = process.stdout.isTTY === true;
   const { result } = endOf(id, outcome);
   if (!isTerminal && result !== undefined) printJsonText(result.text);
-  // The plan of a dry run would follow the result on standard output.
+  // Without a terminal, omit the plan of a dry run, which would follow the result on standard output.
   if (isTerminal || fieldsOf(result?.value())['plan'] === undefined)
-    tell(id, outcome, { kind, isLogShown: false, summary: isTerminal ? 'stdout' : 'stderr' });
+    printOutcome(id, outcome, { kind, isLogShown: false, summary: isTerminal ? 'stdout' : 'stderr' });
 }
 
-/** Prints nothing. @returns the dependents that came back with each retried job, and why others were refused */
+/** Retries the jobs, and prints nothing. @returns the dependents revived with each job, and the reasons for refusals */
 export async function retryAll(
   client: BrokerClient,
   jobs: readonly JobEntry[],
@@ -135,21 +140,21 @@ export async function retryAll(
       for (const id of reply.revived) revived.add(id);
     } catch (error) {
       if (!(error instanceof BrokerError && ['retry_rejected', 'not_found'].includes(error.code))) throw error;
-      // It came back with its dependency. A broker of 0.2.0 lists only 1,024 of those.
+      // The job was already revived with its dependency. A broker of 0.2.0 lists only 1,024 revived jobs.
       if (error.details.reason === 'not_failed' && hasFailedWithDependency(job)) return;
       if (error.details.reason === 'dependency_failed') blocked.add(job);
       const hint = job.state === 'done' && isCommandTask(job.task) ? `; use: reelhost rerun ${shortId(job)}` : '';
       refusals.set(job.id, error.message + hint);
     }
   };
-  // The broker takes requests in order.
+  // Send dependencies first, which is enough because the broker takes requests in order.
   const ordered = inDependencyOrder(jobs, await readViews(client, jobs));
   await inBatches(
     ordered.filter((job) => !hasFailedWithDependency(job)),
     retryOne,
   );
   await inBatches(ordered.filter(hasFailedWithDependency), retryOne);
-  // A job of the first group may depend on one of the second that did not come back by itself.
+  // Retry the blocked jobs, because one may depend on a job that only the second batch above has retried.
   for (let before = 0; retried.size > before; ) {
     const again = ordered.filter((job) => blocked.has(job));
     before = retried.size;
@@ -160,7 +165,7 @@ export async function retryAll(
   return { retried, refusals };
 }
 
-/** A job of `run` needs its order, which expires by age. @returns why the job cannot run again */
+/** Keeps the order of a job of `run` from expiring. @returns the reason if the job cannot run again */
 function renewOrder(client: BrokerClient, { id, task }: JobEntry): string | undefined {
   if (task !== LOCAL_RUN_TASK) return undefined;
   const order = readLocalOrder(requireStateDir(client), id);

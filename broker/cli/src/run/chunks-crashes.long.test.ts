@@ -53,7 +53,7 @@ describe.runIf(requires('system-ffmpeg'))('a chunked encode', () => {
     expect(await host.differences('in.mp4', 'out/a.mp4')).toEqual([]);
   });
 
-  it('gets three new chances from a retry, and from the repeated command', async () => {
+  it('may crash three more times after a retry, or after the command is repeated', async () => {
     const id = await submit('b.mp4');
     await crashAt([1, 2, 3], 'b.mp4');
     await expectGivenUp(id);
@@ -71,7 +71,7 @@ describe.runIf(requires('system-ffmpeg'))('a chunked encode', () => {
     expect(await host.differences('in.mp4', 'out/b.mp4')).toEqual([]);
   });
 
-  it('adds up neither stops nor the crashes in different chunks', async () => {
+  it('does not count stops, or crashes in different chunks, towards the crash limit', async () => {
     host.makeVideo('in.mp4', 4);
     host.holdFrom(0);
     const id = await submit('c.mp4');

@@ -17,15 +17,18 @@ outputs = []
 `);
 afterAll(() => host.close());
 
-it.runIf(requires('system-ffmpeg'))('gets all its chunks during a stop that waits for the script', async () => {
-  host.keepLedger();
-  host.makeVideo('in.mp4', 4);
-  host.holdFrom(0);
-  const { out: id } = await host.reelhost('submit script');
-  await host.untilStarted(0);
-  await host.reelhost('stop');
-  host.holdFrom(NO_CHUNK);
-  await host.reelhost('stop --wait');
-  expect(JSON.parse((await host.reelhost(`jobs ${id} --json`)).out)).toMatchObject({ state: 'done' });
-  expect(await host.differences('in.mp4', 'out/a.mp4')).toEqual([]);
-});
+it.runIf(requires('system-ffmpeg'))(
+  "a script's chunked encode runs all its chunks during a stop that waits for the script",
+  async () => {
+    host.keepLedger();
+    host.makeVideo('in.mp4', 4);
+    host.holdFrom(0);
+    const { out: id } = await host.reelhost('submit script');
+    await host.untilStarted(0);
+    await host.reelhost('stop');
+    host.holdFrom(NO_CHUNK);
+    await host.reelhost('stop --wait');
+    expect(JSON.parse((await host.reelhost(`jobs ${id} --json`)).out)).toMatchObject({ state: 'done' });
+    expect(await host.differences('in.mp4', 'out/a.mp4')).toEqual([]);
+  },
+);

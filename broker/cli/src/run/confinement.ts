@@ -1,23 +1,23 @@
-/** Whether the host runs ffmpeg in a sandbox, as its executors have registered it. */
+/** Reads from the executors' registrations whether the host runs ffmpeg in a sandbox. */
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { restartAdvice } from '../client/health/ffmpeg-probing.js';
 import { fieldsOf, textOf } from '../core/json-fields.js';
 
-/** The fields of `--json`. */
+/** The fields about the sandbox in `--json`. */
 export interface Confinement {
-  /** The mechanism, or `none`. Null while no executor has said. */
+  /** The sandbox mechanism, or `none`. Null while no executor has reported one. */
   readonly sandbox: string | null;
   /** Why there is no sandbox. */
   readonly unconfined?: string;
 }
 
-/** Of several executors any may get the job, so one without a sandbox counts. Never rejects. */
+/** Reports no sandbox if any ffmpeg executor lacks one, because any of them may get the job. Never rejects. */
 export async function readConfinement(client: BrokerClient): Promise<Confinement> {
   const answer = client.isConnected ? await inspect(client, 'runtimes').catch(() => undefined) : undefined;
   const executors = (answer?.data ?? []).filter(({ tasks }) => LOCAL_RUN_TASK in tasks);
-  // The attributes are those of its session tasks.
+  // An executor reports its sandbox in the attributes of its session tasks, so read all its tasks.
   const offers = executors.flatMap(({ name, tasks }) =>
     Object.values(tasks).map(({ attributes }) => {
       const { sandbox, sandboxMissing, sandboxTimedOut } = fieldsOf(attributes);
@@ -31,7 +31,7 @@ export async function readConfinement(client: BrokerClient): Promise<Confinement
   return { sandbox: 'none', unconfined: reason + advice };
 }
 
-/** The one line that `run` and `watch` print. */
+/** Returns the warning that `run` and `watch` print if there is no sandbox. */
 export function unconfinedWarning(cause: string): string {
   return `warning: ffmpeg runs without a sandbox: ${cause}; see "reelhost doctor"`;
 }

@@ -9,7 +9,7 @@ import { HOW_TO_JOIN, storedCredential } from '../config/sender-credential.js';
 import { usage } from '../exit-codes.js';
 
 export interface DistributionFlags {
-  /** Seconds. */
+  /** The length of a chunk, in seconds. */
   readonly chunk?: number | 'off';
   readonly gateway?: string;
   readonly tokenFile?: string;
@@ -50,13 +50,15 @@ export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, or
   const caPath = caFile ?? stored.caFile;
   const ca = caPath === undefined ? undefined : read(expandHome(caPath), '--ca-file').match(CERTIFICATE)?.join('\n');
   if (caPath !== undefined && ca === undefined) throw usage(`--ca-file: ${caPath} has no PEM certificate`);
-  // `<(pass show gateway)` can be read only once, and only here.
-  const isLasting = path !== undefined && !/^\/(?:dev|proc)\//.test(path) && statSync(path).isFile();
+  // The job cannot reopen a token file such as `<(pass show gateway)`, which only this process can read, and only once.
+  const isPersistent = path !== undefined && !/^\/(?:dev|proc)\//.test(path) && statSync(path).isFile();
   const target = { url: url.href.replace(/\/$/, ''), ca, org };
-  return isLasting ? { chunkSec, gateway: { ...target, tokenFile: path } } : { chunkSec, gateway: target, token };
+  return isPersistent ? { chunkSec, gateway: { ...target, tokenFile: path } } : { chunkSec, gateway: target, token };
 }
 
-/** The path is not repeated: it may be the token itself, given by mistake. */
+/**
+ * Reads the file that a flag names. The error omits the path, because the user may have passed the token by mistake.
+ */
 function read(path: string, flag: string): string {
   try {
     return readSettingsFile(path);

@@ -92,7 +92,7 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     expect(readdirSync(host.path('out'))).toEqual(['a.avi']);
   });
 
-  it('lets a chunked encode be cancelled, and its expired chunks hold up nobody', async () => {
+  it('lets a chunked encode be cancelled, and its expired chunks block no other work', async () => {
     const id = await startChunks('run --detach --chunk 1s -- -i in.mp4 -c:v libx264 nas/c.mp4');
     const pid = executor();
     disk.freeze();
@@ -106,7 +106,7 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     expect(executor()).toBe(pid);
   });
 
-  it("does not keep the host from stopping, and a stopped executor's folders hold up nobody", async () => {
+  it("does not keep the host from stopping, and a stopped executor's folders block no other work", async () => {
     const id = await startChunks('run --detach --chunk 1s -- -i nas/in.mp4 -c:v libx264 nas/c.mp4');
     const pid = executor();
     disk.freeze();

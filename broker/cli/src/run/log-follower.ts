@@ -15,7 +15,7 @@ export class LogFollower {
   #copying: Promise<void> | undefined;
   #bytes = 0;
 
-  /** @param lastLines begins with this many of the last lines */
+  /** @param lastLines if set, the copy begins with this many of the last lines */
   constructor(
     private readonly path: string,
     private readonly line: ProgressLine,
@@ -29,7 +29,7 @@ export class LogFollower {
     return this.drain().finally(() => rmSync(this.path, { force: true }));
   }
 
-  /** The same, but the file stays. */
+  /** Shows the rest and keeps the file. @returns whether there was a log */
   async drain(): Promise<boolean> {
     clearInterval(this.#timer);
     await this.#copying;

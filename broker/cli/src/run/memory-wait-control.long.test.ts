@@ -52,7 +52,7 @@ describe.runIf(requires('system-ffmpeg'))('a killed encode', () => {
     expect(await host.differences('in.mp4', 'out/chunk-21-.mp4')).toEqual([]);
   });
 
-  it('stops waiting at a cancel, its timeout and a stop, and leaves its place to the next', async () => {
+  it('stops waiting for memory at a cancel, a timeout or a stop, and lets the next encode start', async () => {
     await started(10);
     const [cancelled, late, next] = [await victim(11), await victim(12, '--timeout 20s '), await victim(13)];
     await host.reelhost(`cancel ${cancelled}`);
@@ -68,7 +68,7 @@ describe.runIf(requires('system-ffmpeg'))('a killed encode', () => {
     await finish(await started(22), ...ids);
   });
 
-  it('fails if it has a pipe or is unchecked, and neither counts among the others', async () => {
+  it('fails if it has a pipe or is unchecked, and other killed encodes do not wait for such jobs', async () => {
     const piped = (n: number) => host.reelhost(`run ${encode(n).replace('-y', '-y -progress pipe:1')}`);
     const [recording, unchecked] = [piped(50), await started(51, '--unchecked ')];
     await host.untilStarted(50);
@@ -88,7 +88,7 @@ describe.runIf(requires('system-ffmpeg'))('a killed encode', () => {
     await finish(other);
   });
 
-  it('lets its parts take a turn after it has waited itself', async () => {
+  it('restarts its killed parts after it has itself waited for memory', async () => {
     const other = await started(10);
     // The wrapper of ffprobe dies while this file exists.
     writeFileSync(host.path('no-memory'), '');

@@ -38,7 +38,7 @@ describe.runIf(requires('system-ffmpeg'))('a killed encode', () => {
     expect(host.hidden()).toEqual([]);
   });
 
-  it('gets its immediate tries first if it is a chunk', async () => {
+  it('is retried at once before it waits for memory, if it is a chunk', async () => {
     await started(10);
     const { out: id } = await host.reelhost('run --detach --chunk 1s -- -i in.mp4 -c:v libx264 out/a.mp4');
     host.holdFrom(1);

@@ -1,27 +1,27 @@
-/** Tells how a job of `reelhost run` has ended. */
+/** Reports how a job of `reelhost run` has ended. */
 import type { JobOutcome, OutcomeError } from '@reelhost/sdk';
 import { fieldsOf, isFields, listOf, numberOf, textOf } from '../core/json-fields.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { print, remark } from '../terminal/terminal.js';
-import { noticesOf, tellPresetResult } from './preset-result.js';
+import { noticesOf, printPresetResult } from './preset-result.js';
 
-/** What the user has seen already, and where there is room for more. */
-export interface Telling {
+/** Says how to print an outcome: what the user has already seen, and which stream gets the summary. */
+export interface PrintOptions {
   readonly kind: 'preset' | 'command' | 'unchecked';
   readonly isLogShown: boolean;
   readonly summary: 'stdout' | 'stderr' | 'none';
-  /** A later line gives the error. */
+  /** Whether the job is a step. The error's message is then omitted, because the caller prints it. */
   readonly isStep?: boolean;
 }
 
-/** Rules that name a mistake, such as an output that would replace its input. --unchecked is no fix for them. */
+/** The validator's rules for mistakes that `--unchecked` does not fix, such as an output that replaces its input. */
 const MISTAKES =
   /^(?:output\.(?:is-input|twice)|path\.(?:dash|empty|kind)|argv\.(?:value-missing|no-file)|whitelist\.own)$/;
-/** How ffmpeg fails on a format or device that only the sandbox withholds. */
+/** Matches ffmpeg's errors for a format or device that the sandbox withholds. */
 const WITHHELD = /not on whitelist|Device creation failed|No device available|Read-only file system/;
 
 /** What kind of job an order makes. */
-export function kindOf({ preset, unchecked }: { preset?: unknown; unchecked?: boolean }): Telling['kind'] {
+export function kindOf({ preset, unchecked }: { preset?: unknown; unchecked?: boolean }): PrintOptions['kind'] {
   return preset ? 'preset' : unchecked ? 'unchecked' : 'command';
 }
 
@@ -30,7 +30,7 @@ export function ffmpegExitCode(outcome: JobOutcome): number | null {
   return outcome.state === 'completed' ? null : numberOf(fieldsOf(outcome.error.details)['exitCode']);
 }
 
-/** Whether a success has shown ffmpeg's log. A preset shows none. */
+/** Whether a successful job had an ffmpeg log to show. A preset shows none. */
 export function hadLog(outcome: JobOutcome, { preset }: { preset?: unknown }): boolean {
   return outcome.state === 'completed' && !preset && Boolean(fieldsOf(outcome.result)['stderrTail']);
 }
@@ -38,12 +38,12 @@ export function hadLog(outcome: JobOutcome, { preset }: { preset?: unknown }): b
 /** The result of the ffmpeg executor. */
 interface RunResult {
   readonly outputs?: readonly { readonly path: string; readonly bytes: number }[];
-  /** The outputs beyond the limit of the list. */
+  /** The number and total size of the outputs that exceed the limit of the list. */
   readonly omittedOutputs?: { readonly count: number; readonly bytes: number };
   readonly durationMs?: number;
-  /** What was dropped or converted. */
+  /** What the encode has dropped or converted. */
   readonly notices?: readonly { readonly code: string; readonly message: string }[];
-  /** With `--dry-run`. */
+  /** What the job would do. Only with `--dry-run`. */
   readonly plan?: {
     readonly input: string;
     readonly output: string;
@@ -57,17 +57,17 @@ interface RunResult {
   };
   /** The number of chunks of a chunked encode. */
   readonly chunks?: number;
-  /** It is done without a run, because of `--run-if`. */
+  /** True if `--run-if` has skipped the job, which then counts as done. */
   readonly skipped?: boolean;
 }
 
 interface RunEnd extends RunResult {
-  /** Absent with `--detach`. */
+  /** How the job has ended. Absent with `--detach`. */
   readonly state: 'done' | 'failed' | 'cancelled';
   readonly error?: OutcomeError;
 }
 
-/** The fields of --json. */
+/** Returns the outcome's fields for `--json`. */
 export function resultOf(outcome: JobOutcome): RunEnd {
   if (outcome.state !== 'completed')
     return { state: outcome.state === 'cancelled' ? 'cancelled' : 'failed', error: outcome.error };
@@ -75,16 +75,20 @@ export function resultOf(outcome: JobOutcome): RunEnd {
   return { state: 'done', outputs, omittedOutputs, durationMs, notices, plan, chunks, skipped } as RunEnd;
 }
 
-/** The same as text. */
-export function tell(jobId: string, outcome: JobOutcome, { kind, isLogShown, summary, isStep }: Telling): void {
+/** Prints the outcome as text. */
+export function printOutcome(
+  jobId: string,
+  outcome: JobOutcome,
+  { kind, isLogShown, summary, isStep }: PrintOptions,
+): void {
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
     if (result['skipped'] === true) return remark(`${jobId.slice(0, 8)} is skipped; no output was written`);
-    // At a low log level the errors are all that was shown, and need no pointer.
+    // At a low log level ffmpeg has shown only its errors, so omit the notice that points to them.
     const notices = noticesOf(result)
       .filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none')
       .filter(({ code }) => (code !== 'one_piece' && code !== 'started_over') || !isLogShown);
-    if (tellPresetResult({ ...result, notices })) return;
+    if (printPresetResult({ ...result, notices })) return;
     if (summary !== 'none') (summary === 'stdout' ? print : remark)(summaryOf(result));
     return;
   }

@@ -15,20 +15,23 @@ import { operandsOf, streamsOf } from './streams.js';
 /** The sockets of one job. */
 export interface Pipes {
   readonly order: LocalPipes | undefined;
-  /** Resolves when all of ffmpeg's output is written. Call it after the job. False: the executor never connected. */
+  /**
+   * Call this after the job's end. It resolves when all of ffmpeg's output is written, with false if the executor never
+   * connected to send it.
+   */
   drained(): Promise<boolean>;
   close(): void;
 }
 
-/** A descriptor of this process, as `<(…)` makes one. It would mean something else in the executor. */
+/** Matches a descriptor of this process, such as `<(…)` makes. In the executor it would mean something else. */
 const DESCRIPTOR = /^(?:\/dev\/fd\/|\/proc\/self\/fd\/|pipe:)(?:[3-9]|\d{2,4})$/;
-/** A socket's path may have 103 bytes on macOS. */
+/** The folder's path is limited, because a socket's path may have only 103 bytes on macOS. */
 const MAX_SOCKET_FOLDER_BYTES = 80;
 const WAITING_AFTER_MS = 30_000;
 const WAITING =
   'note: still queued. Jobs that pipe into each other must run at once: start fewer, or raise "concurrency"';
 
-/** @throws CommandError usage, when a stream of the command could not arrive */
+/** @throws CommandError usage if the command uses a stream or descriptor that cannot be connected to the job */
 export function refuseLostStreams(
   argv: readonly string[],
   flags: { detach?: boolean; json?: boolean; step?: string },
@@ -48,7 +51,7 @@ export function refuseLostStreams(
   for (const { name, isInput, format } of operandsOf(argv)) {
     if (DESCRIPTOR.test(name) && (isStep || !(isInput && format === 'concat' && name.startsWith('/'))))
       refuse(`a job cannot use ${name} of your shell; name a file, or use "-" with a pipe`);
-    // ffmpeg would seek in it to complete the header.
+    // Reject the redirected file, because ffmpeg would have to seek in it to complete the header.
     if (!isInput && format !== undefined && /^(?:\/dev\/stdout|fd:)$/.test(name) && fileBehind('/dev/stdout'))
       refuse(`${name} is redirected to a file; name that file, or use "-"`);
   }
@@ -71,7 +74,7 @@ export async function savePipedLists(argv: readonly string[], stateDir: string, 
 export async function openPipes(argv: readonly string[], stateDir: string, brokerSocket: string): Promise<Pipes> {
   const uses = streamsOf(argv);
   if (!uses.stdin && !uses.stdout) return { order: undefined, drained: async () => true, close: () => undefined };
-  // The temporary folder comes last: a service may have one of its own.
+  // The temporary folder is the last choice, because a host that runs as a service may have a private one.
   const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_FOLDER_BYTES;
   const folder = mkdtempSync(join([openOrders(stateDir), dirname(brokerSocket)].find(fits) ?? tmpdir(), 'pipes-'));
   const closers = [(): unknown => rmSync(folder, { recursive: true, force: true })];
@@ -117,7 +120,7 @@ export async function openPipes(argv: readonly string[], stateDir: string, broke
   return { order, drained, close };
 }
 
-/** The regular file that a stream is redirected to, where the system tells. */
+/** Returns the regular file to which a stream is redirected, if the system reveals it. */
 function fileBehind(stream: string): string | undefined {
   try {
     const path = realpathSync(stream);

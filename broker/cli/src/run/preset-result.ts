@@ -9,8 +9,8 @@ export function noticesOf(result: unknown): Notice[] {
   return notices.map(({ code, message }) => ({ code: textOf(code) ?? '', message: textOf(message) ?? '' }));
 }
 
-/** @returns whether it was a dry run, which has nothing more to tell */
-export function tellPresetResult(result: unknown): boolean {
+/** Prints the notices, and the plan of a dry run. @returns true for a dry run, which needs no summary */
+export function printPresetResult(result: unknown): boolean {
   const { plan } = fieldsOf(result);
   const notes = noticesOf(result).map(({ message }) => `note: ${message}`);
   if (!isFields(plan)) {
@@ -27,13 +27,15 @@ export function tellPresetResult(result: unknown): boolean {
     '',
   );
   for (const argv of [...listOf(plan['before']), plan['argv']]) {
-    // Not folded to the terminal's width, so that it can be pasted.
+    // Do not wrap the command at the terminal's width, so that it can be pasted.
     process.stdout.write(`ffmpeg ${printable(listOf(argv).map(String).map(quoted).join(' '))}\n`);
   }
   return true;
 }
 
-/** For a POSIX shell. Filters contain single quotes, so double quotes are easier to read where they are safe. */
+/**
+ * Quotes a word for a POSIX shell. It prefers double quotes where they are safe, because filters contain single ones.
+ */
 function quoted(word: string): string {
   if (/^[\w+=:,./-]+$/.test(word)) return word;
   return /["$`\\!]/.test(word) ? `'${word.replaceAll("'", "'\\''")}'` : `"${word}"`;

@@ -2,16 +2,16 @@
 import { expect } from 'vitest';
 import { test } from '../../tests/owner.js';
 
-test('a plain run of a mistake is a failed job', { timeout: 240_000 }, async ({ owner }) => {
+test('a plain run of an invalid command becomes a failed job', { timeout: 240_000 }, async ({ owner }) => {
   const { code, out } = await owner.run('run', '--json', '--', 'ffmpeg', '-f', 'lavfi', '-i', 'sinne', 'a.wav');
   const { id, error } = JSON.parse(out);
   expect([code, id, error.details.rule]).toEqual([1, expect.any(String), 'filter.unknown']);
   expect(await owner.job(id)).toMatchObject({ state: 'failed' });
 });
 
-test('a mistake in a chain is refused at once, but no file is required yet', { timeout: 240_000 }, async ({
-  owner,
-}) => {
+test('an invalid command in a chain is refused at once, but its files need not exist yet', {
+  timeout: 240_000,
+}, async ({ owner }) => {
   const first = await owner.ok('submit', '--no-outputs', '--', 'sh', '-c', 'until test -e gate; do sleep 0.1; done');
   const later = ['run', '--detach', '--after', first];
   const mistake = ['--', 'ffmpeg', '-i', 'a.mp4', '-vf', "subtitles=it's.srt", 'b.mp4'];

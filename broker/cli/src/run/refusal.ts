@@ -1,8 +1,8 @@
-/** Refuses an ffmpeg command at submission if its words alone rule it out. Its files may not exist yet. */
+/** Rejects an ffmpeg command at submission if its arguments alone are invalid. Its files may not exist yet. */
 import type { JobOutcome } from '@reelhost/sdk';
 import type { Command } from './submit.js';
 
-/** How the command's job would end, or undefined if it may run. */
+/** Returns the failure with which the command's job would end, or undefined if the command may run. */
 export async function refusalOf({ argv, preset, unchecked }: Command): Promise<JobOutcome | undefined> {
   if (unchecked === true || preset !== undefined) return undefined;
   const { checkText, localMessage } = await import('@reelhost/executor-ffmpeg/internal');

@@ -50,7 +50,7 @@ afterAll(async () => {
   rmSync(home, { recursive: true, force: true });
 });
 
-describe('a command of the person at this computer', () => {
+describe("a local user's ffmpeg command", () => {
   it('reads a file elsewhere with an awkward name, leaves it as it was, and replaces an output only with -y', () => {
     const input = join(home, AWKWARD);
     writeFileSync(input, readFileSync(join(films, 'in.mov')), { mode: 0o400 });
@@ -68,7 +68,7 @@ describe('a command of the person at this computer', () => {
     expect(JSON.parse(replaced.out)).toMatchObject({ state: 'done', outputs: [{ path: join(films, 'small.mp4') }] });
   });
 
-  it('misses an input before it starts a host', () => {
+  it('reports a missing input before it starts a host', () => {
     const env = { ...environment(), REELHOST_HOME: join(home, 'never') };
     const words = [REELHOST, 'run', '--', '-i', 'nowhere.mov', 'x.mp4'];
     const { status, stderr } = spawnSync(process.execPath, words, { env, encoding: 'utf8', cwd: films });
@@ -76,7 +76,7 @@ describe('a command of the person at this computer', () => {
     expect(existsSync(join(home, 'never'))).toBe(false);
   });
 
-  it('says what this computer lacks, and works as soon as it is there', async () => {
+  it('names a program that this host lacks, and works as soon as that is available', async () => {
     const env = { ...environment(), REELHOST_HOME: join(home, 'new') };
     const run = (more: NodeJS.ProcessEnv) => {
       const words = [REELHOST, 'run', '--', 'ffmpeg', ...SOURCE, '-t', '1', 'first.mov'];
@@ -93,7 +93,7 @@ describe('a command of the person at this computer', () => {
     expect([code, err]).toEqual([1, expect.stringMatching(/only in the last part of a path.*--unchecked/s)]);
   });
 
-  it('names its mistakes, and is not told to go on without rules because of them', async () => {
+  it('has its mistakes explained, without the advice to use --unchecked', async () => {
     const missing = reelhost('run', '--', '-i', 'nowhere.mov', 'x.mp4');
     expect(missing).toMatchObject({ code: 1, err: expect.stringContaining('there is no file nowhere.mov in') });
     const dashed = reelhost('run', '--', '-i', 'in.mov', '-out.mp4');
@@ -119,7 +119,7 @@ describe('a command of the person at this computer', () => {
     expect(await client.attach(id).outcome).toMatchObject({ state: 'completed' });
   });
 
-  it('may use an option that is refused to strangers, when the person says so', () => {
+  it('may use an option that the validator refuses, with --unchecked', () => {
     const words = [...SOURCE, '-t', '1', '-vf', `curves=vintage:plot=${join(films, 'stats.log')}`, 'free.mp4'];
     const refused = reelhost('run', '--', ...words);
     expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('reelhost run --unchecked') });

@@ -1,6 +1,6 @@
 /**
- * `reelhost run -- ffmpeg …`: the same command, as a job that outlives the terminal. Shows how far it is, and ends with
- * 0 when the output is there. Ctrl-C cancels the job. A closed terminal does not.
+ * Implements `reelhost run -- ffmpeg …`, which runs the command as a job that outlives the terminal. It shows the
+ * progress, and exits with 0 once the output is written. Ctrl-C cancels the job, but closing the terminal does not.
  */
 
 import { existsSync, statSync } from 'node:fs';
@@ -40,20 +40,20 @@ import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
 import { type Confinement, readConfinement, unconfinedWarning } from './confinement.js';
 import { type DistributionFlags, distributionOf } from './distribution.js';
+import { findDuplicateWithChunks, warnOfDuplicate } from './duplicates.js';
 import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
 import { LogFollower } from './log-follower.js';
-import { ffmpegExitCode, hadLog, kindOf, resultOf, tell } from './outcome.js';
+import { ffmpegExitCode, hadLog, kindOf, printOutcome, resultOf } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { refusalOf } from './refusal.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
 import { type Command, newJobId, submit } from './submit.js';
-import { twinWithChunks, warnOfTwin } from './twins.js';
 
 /** The options of `run`. */
 export interface RunOptions extends PathOptions, PresetFlags, JobFlags, DistributionFlags {
   readonly detach?: boolean;
   readonly unchecked?: boolean;
-  /** An older output may be replaced. */
+  /** Whether an existing output may be replaced. */
   readonly replace?: boolean;
   readonly json?: boolean;
   readonly step?: string;
@@ -61,7 +61,7 @@ export interface RunOptions extends PathOptions, PresetFlags, JobFlags, Distribu
 
 interface Ended {
   readonly outcome: JobOutcome;
-  /** By Ctrl-C here. */
+  /** Whether this command was interrupted, as by Ctrl-C, and so has cancelled the job. */
   readonly isCancelled: boolean;
 }
 
@@ -112,11 +112,11 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   const unchecked = options.unchecked === true;
   const allowDamaged = preset === undefined ? options.allowDamaged : undefined;
   const command = { argv, cwd: process.cwd(), unchecked, preset, allowDamaged, ffmpeg, ...distribution };
-  // Any other run reports the executor's own refusal, as a failed job.
+  // Validate here only with `--detach` or `--after`. Any other run reports the executor's refusal, as a failed job.
   const isDeferred = options.detach === true || options.after !== undefined;
   const refusal = isDeferred ? await refusalOf(command) : undefined;
   if (refusal === undefined) return runJob(command, options);
-  // Scripts get what the failed job would have given them, but there is no job.
+  // Print what a failed job would have printed, so that scripts see the same although there is no job.
   if (options.json === true)
     printJson({
       schema: 'reelhost.run/1',
@@ -125,7 +125,7 @@ export async function run(words: readonly string[], options: RunOptions): Promis
       ...resultOf(refusal),
       sandbox: null,
     });
-  else tell('', refusal, { kind: kindOf(command), isLogShown: false, summary: 'none' });
+  else printOutcome('', refusal, { kind: kindOf(command), isLogShown: false, summary: 'none' });
   return ExitCode.unexpected;
 }
 
@@ -141,12 +141,12 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   let pipes: Pipes | undefined;
   try {
     const stateDir = requireStateDir(client);
-    const begun = options.after === undefined && !isNested ? await twinWithChunks(client, command) : undefined;
+    const begun = options.after === undefined && !isNested ? await findDuplicateWithChunks(client, command) : undefined;
     let id = begun ?? newJobId();
     if (begun !== undefined) remark(`job ${id.slice(0, 8)} is already running this command; following it`);
-    else if (!isNested) await warnOfTwin(client, command);
+    else if (!isNested) await warnOfDuplicate(client, command);
     const work = [command.argv, command.cwd, command.unchecked, command.preset, command.chunkSec];
-    // A step without the flag must keep the hash that earlier releases have stored.
+    // Add `allowDamaged` only if it is set, so that other steps keep the hash that earlier releases have stored.
     if (command.allowDamaged === true) work.push(true);
     const terms = { ...(await jobOptions(client, options)), ...(step && stepTerms(step, work)) };
     const argv = await savePipedLists(command.argv, stateDir, id);
@@ -159,7 +159,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     id = job.jobId;
     if (isReplayed) await warnIfStale(client, id);
     else if (isNested) await requireFfmpeg(options);
-    let confinement = await tellConfinement(client, command);
+    let confinement = await reportConfinement(client, command);
     releaseHost();
     if (options.detach === true) {
       if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...confinement });
@@ -182,10 +182,10 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
         throw error;
       });
       job = client.attach(id);
-      confinement = await tellConfinement(client, command, confinement);
+      confinement = await reportConfinement(client, command, confinement);
     }
     const { outcome, isCancelled } = ended;
-    // A job that waited for its next start has no handler to clean up.
+    // Clean up here, because a job that was cancelled while waiting for its next start has no handler to do so.
     if (isCancelled && outcome.state === 'cancelled') {
       if (await hasReachableChunks(stateDir, id)) await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);
@@ -198,7 +198,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     // A replay shows the log again, because a script may read measurements from it.
     const isLogShown = await (isNested ? log.drain() : log.finish());
     line.clear();
-    // Logs are removed by age, with their orders.
+    // A replayed step's log may be gone, because old logs are removed together with their orders.
     if (
       isReplayed &&
       outcome.state === 'completed' &&
@@ -208,15 +208,15 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       remark(
         `reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${await startAfresh(client, step.parent)}`,
       );
-    // A paused host may have started its executor only now.
-    confinement = await tellConfinement(client, command, confinement);
+    // Check the sandbox again, because a paused host may have started its executor only after the first check.
+    confinement = await reportConfinement(client, command, confinement);
     const kind = kindOf(command);
     const summary = isSilent ? 'none' : pipes.order?.stdout === undefined ? 'stdout' : 'stderr';
     if (options.json === true)
       await deliverResult(client, step, id, () =>
         printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome), ...confinement }),
       );
-    else tell(id, outcome, { kind, isLogShown, summary, isStep: step !== undefined });
+    else printOutcome(id, outcome, { kind, isLogShown, summary, isStep: step !== undefined });
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
     if (step !== undefined) remark(stepFailure(step, outcome.error));
@@ -237,14 +237,20 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   }
 }
 
-/** For a step this follows its submission, because a replay needs no executor. @throws CommandError */
+/**
+ * Checks that the host can run ffmpeg. A step calls this after its submission, because a replay needs no executor.
+ * @throws CommandError
+ */
 async function requireFfmpeg(options: PathOptions): Promise<void> {
   const client = await openHost({ ...withJobHost(options), attached: true }, () => undefined);
   await client.close();
 }
 
-/** Warns once, also at a quiet log level. `--unchecked` has a warning of its own. */
-async function tellConfinement(client: BrokerClient, command: Command, known?: Confinement): Promise<Confinement> {
+/**
+ * Reads the sandbox state, and warns once if there is no sandbox, even at a quiet log level. `--unchecked` has a
+ * warning of its own.
+ */
+async function reportConfinement(client: BrokerClient, command: Command, known?: Confinement): Promise<Confinement> {
   if (kindOf(command) === 'unchecked') return { sandbox: 'none', unconfined: '--unchecked' };
   if (known?.unconfined !== undefined) return known;
   const now = await readConfinement(client);
@@ -252,7 +258,7 @@ async function tellConfinement(client: BrokerClient, command: Command, known?: C
   return now.sandbox === null ? (known ?? now) : now;
 }
 
-/** The first input that is not there. A device, an address or a pattern is left to ffmpeg. */
+/** Returns the first input file that does not exist. Devices, URLs and patterns are left for ffmpeg to check. */
 function missingInput(argv: readonly string[]): string | undefined {
   const names = argv.flatMap((word, at) => (word === '-i' ? [{ at, name: argv[at + 1] ?? '' }] : []));
   const isPlain = ({ at, name }: { at: number; name: string }): boolean =>
@@ -260,12 +266,12 @@ function missingInput(argv: readonly string[]): string | undefined {
   return names.find((input) => isPlain(input) && !existsSync(input.name))?.name;
 }
 
-/** The words after `ffmpeg`, which may be left out. @throws CommandError for another program */
+/** Removes the optional first word `ffmpeg`. @throws CommandError if the first word names another program */
 export function withoutProgram(words: readonly string[], instead?: string): string[] {
   const program = /^(?:.*\/)?(ffmpeg|ffprobe)$/.exec(words[0] ?? '')?.[1];
   if (program === 'ffprobe') throw new CommandError(ExitCode.usage, 'only ffmpeg runs as a job; run ffprobe directly');
   const [first = '-'] = words;
-  // ffmpeg would take it for an output.
+  // Reject another program's name, which ffmpeg would take for an output file.
   if (program === undefined && isProgram(first)) {
     const advice =
       instead === undefined
@@ -276,7 +282,7 @@ export function withoutProgram(words: readonly string[], instead?: string): stri
   return words.slice(program === undefined ? 0 : 1);
 }
 
-/** A first word that is neither an option nor the name of a media file. */
+/** Whether a first word looks like a program, because it is neither an option nor the name of a media file. */
 function isProgram(word: string): boolean {
   return !/^[-{]/.test(word) && !/\.(?!(?:sh|bash|py|pl|rb|[cm]?js|php|exe|\d\d?)$)\w{1,8}$/.test(word);
 }

@@ -75,7 +75,7 @@ describe.runIf(requires('bubblewrap')).concurrent('a slow sandbox', () => {
     expect(await watch.ended).toMatchObject({ code: 0 });
   });
 
-  test('makes run wait for the retry of a fault', async (context) => {
+  test('makes run wait while a failed sandbox probe is repeated', async (context) => {
     const user = new SlowUser(context);
     user.write('broken');
     await user.up('[[executor]]\nname = "ffmpeg"\nargs = ["--sandbox", "required"]\n');
@@ -88,7 +88,7 @@ describe.runIf(requires('bubblewrap')).concurrent('a slow sandbox', () => {
     expect(JSON.parse((await run.ended).out)).toMatchObject({ sandbox: 'bubblewrap' });
   });
 
-  test("is not assumed of an owner's executor that never connects", async (context) => {
+  test("is not blamed for an owner's executor that never connects", async (context) => {
     const user = new SlowUser(context);
     await user.up('[[executor]]\nname = "ffmpeg"\ncommand = ["sleep", "600"]\n');
     expect(await user.run(...ENCODE)).toMatchObject({ code: 4, err: expect.not.stringContaining(PROBING) });

@@ -1,4 +1,7 @@
-/** Tells from an ffmpeg command how it uses the standard streams. It must also read commands that the validator refuses. */
+/**
+ * Finds out how an ffmpeg command uses the standard streams. This must also work for commands that the validator
+ * refuses.
+ */
 import { isStdin, isStdout } from '@reelhost/daemon/local-run';
 
 /** An argument that may name a file, and the -f before it. */
@@ -9,11 +12,11 @@ export interface Operand {
   readonly format: string | undefined;
 }
 
-/** A filter or a target of the tee muxer that writes to standard output. */
+/** Matches a filter, or a target of the tee muxer, that writes to standard output. */
 const NESTED_STDOUT =
   /(?:\b(?:file|stats_file|f|x?psnr|ssim|vmafmotion)='?|[\]|])(?:-|pipe\\{0,4}:1?|\/dev\/stdout)(?:$|[':,;[|\s])/;
 
-/** Every argument that is no option. Values of options are among them. */
+/** Returns each argument that is not an option, including the values of options. */
 export function operandsOf(argv: readonly string[]): Operand[] {
   let format: string | undefined;
   return argv.flatMap((name, at) => {
@@ -37,12 +40,14 @@ export function streamsOf(argv: readonly string[]): { stdin: boolean; stdout: bo
   };
 }
 
-/** Without a source ffmpeg can only print information, such as -encoders. */
+/**
+ * Whether the command has an input or a filter graph. Without one, ffmpeg only prints information, as for -encoders.
+ */
 export function hasSource(argv: readonly string[]): boolean {
   return argv.some((word) => /^-(?:i$|\/?(?:filter_complex|lavfi))/.test(word));
 }
 
-/** Whether the command lowers the log level. Scripts then take any text for a problem. */
+/** Whether the command lowers the log level. A script that does so may treat any printed text as a problem. */
 export function isQuiet(argv: readonly string[]): boolean {
   const at = argv.findLastIndex((word) => word === '-v' || word === '-loglevel');
   const level = at < 0 ? 'info' : (argv[at + 1] ?? '');

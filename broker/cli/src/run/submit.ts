@@ -1,4 +1,4 @@
-/** Hands an ffmpeg command of the person at this computer to the host, for `run` and `watch`. */
+/** Submits a local user's ffmpeg command to the host, for `run` and `watch`. */
 
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -40,7 +40,10 @@ export interface Command extends Distribution {
   readonly ffmpeg?: string | undefined;
 }
 
-/** Enqueues a job. The same id again makes no second job, and a step may get an earlier one. @throws CommandError, BrokerError */
+/**
+ * Writes the order and enqueues the job. Repeating an id makes no second job, and a step may get an earlier job.
+ * @throws CommandError, BrokerError
+ */
 export async function submit(
   client: BrokerClient,
   { argv, unchecked = false, token, ...command }: Command,
@@ -61,7 +64,7 @@ export async function submit(
     terms,
   });
   if (token !== undefined) writeWhole(jobFile(requireStateDir(client), id, 'token'), token, { flush: true });
-  await freeFailedTwins(client, { ...command, argv });
+  await freeChunksOfFailedDuplicates(client, { ...command, argv });
   const replaceable = options.step === undefined ? [] : await endedWithChunks(client, { ...command, argv });
   const args = { title: titleOf(argv) };
   const discardOrder = (): void => {
@@ -81,38 +84,44 @@ export async function submit(
   }
 }
 
-/** A job may run, or wait for another one, for longer than orders are kept. */
+/** Keeps the orders of unfinished jobs from expiring, because a job may run or wait for longer than orders are kept. */
 async function renewUnfinished(client: BrokerClient): Promise<void> {
   const { jobs } = await selectJobs(client, { keys: [LOCAL_RUN_TASK], states: UNFINISHED }, true);
   for (const { id } of jobs) renewLocalOrder(requireStateDir(client), id);
 }
 
-/** Lets the new job take their chunks over. A failed job cannot arrange that: it may have crashed, or had a full disk. */
-async function freeFailedTwins(client: BrokerClient, command: Command): Promise<void> {
+/**
+ * Lets the new job take over the chunks of failed jobs with the same command. A failed job cannot offer them itself,
+ * because it may have crashed, or had a full disk.
+ */
+async function freeChunksOfFailedDuplicates(client: BrokerClient, command: Command): Promise<void> {
   for (const id of jobsWithChunks(requireStateDir(client), command)) {
     if ((await endOf(client, id)) === 'failed') freeChunks(requireStateDir(client), id);
   }
 }
 
-/** A step that has ended with its script's attempt counts as failed. */
+/** Says whether a job has failed or was cancelled. A step that was ended with its script's attempt counts as failed. */
 async function endOf(client: BrokerClient, id: string): Promise<'failed' | 'cancelled' | undefined> {
   const job = (await inspect(client, 'job', { id }).catch(() => undefined))?.data;
   if (job?.state === 'discarded' || isInterruptedStep(job?.error)) return 'failed';
   return job?.state === 'cancelled' ? 'cancelled' : undefined;
 }
 
-/** The ended jobs that have chunks, and for each whether a job of this command takes those over. */
+/** Lists the failed and cancelled jobs that have chunks, each with whether a job of this command takes them over. */
 async function endedWithChunks(client: BrokerClient, command: Command): Promise<[string, boolean][]> {
-  const twins = jobsWithChunks(requireStateDir(client), command);
+  const duplicates = jobsWithChunks(requireStateDir(client), command);
   const ended: [string, boolean][] = [];
   for (const id of jobsWithChunks(requireStateDir(client))) {
     const end = await endOf(client, id);
-    if (end !== undefined) ended.push([id, end === 'failed' && twins.includes(id)]);
+    if (end !== undefined) ended.push([id, end === 'failed' && duplicates.includes(id)]);
   }
   return ended;
 }
 
-/** The broker removes the job that a new step replaces. Nothing can retry or cancel it after that. */
+/**
+ * Cleans up after the jobs that a new step has replaced. The broker has removed them, so no later retry or cancel can
+ * do that. Chunks that the new job takes over stay.
+ */
 async function removeReplacedChunks(client: BrokerClient, ended: readonly [string, boolean][]): Promise<void> {
   for (const [id, isTakenOver] of ended) {
     const refusal = await client.status(id).then(() => undefined, codeOf);
@@ -122,12 +131,11 @@ async function removeReplacedChunks(client: BrokerClient, ended: readonly [strin
   }
 }
 
-/** A random id. */
 export function newJobId(): string {
   return randomBytes(16).toString('hex');
 }
 
-/** `ffmpeg in.mov → out.mp4`: the last word is nearly always the output. */
+/** Builds a title such as `ffmpeg in.mov → out.mp4`. It assumes that the last word is the output. */
 export function titleOf(argv: readonly string[]): string {
   const input = argv[argv.indexOf('-i') + 1] ?? '';
   return `ffmpeg ${basename(input)} → ${basename(argv.at(-1) ?? '')}`.slice(0, 200);

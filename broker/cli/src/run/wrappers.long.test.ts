@@ -96,7 +96,7 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
     expect(await restarts()).toEqual([]);
   });
 
-  it('keeps a variable that names a file, at the price of the sandbox', async () => {
+  it('keeps a variable that names a file, and then runs without the sandbox', async () => {
     wrap(`FFREPORT=file='${user.dir}/report' exec '${REAL.ffmpeg}' "$@"`);
     expect((await encode()).report['unconfined']).toContain('is a script that sets FFREPORT to a path');
     expect(existsSync(join(user.dir, 'report'))).toBe(true);
@@ -137,7 +137,7 @@ describe.runIf(requires('bubblewrap'))('an ffmpeg behind a wrapper', () => {
       expect(warnings(err)).toEqual(mode === 'off' ? [expect.stringContaining('turned off')] : []);
     });
 
-    it("shows the manager's own error, and the way out", async () => {
+    it("shows the manager's own error, and how to fix it", async () => {
       const { code, err } = await user.run('run', ...ENCODE);
       expect(code).not.toBe(0);
       expect(err).toMatch(/manager: no version is set; it is a link to .*mise, so set REELHOST_FF/);

@@ -1,4 +1,4 @@
-/** Finds an unfinished job with the same command. After a reboot users type their command again, although its job resumes. */
+/** Finds an unfinished job with the same command. After a reboot, users retype a command whose job resumes anyway. */
 import { commandKey } from '@reelhost/daemon/internal';
 import { jobsWithChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
@@ -9,11 +9,13 @@ import { remark } from '../terminal/terminal.js';
 import { streamsOf } from './streams.js';
 import { type Command, titleOf } from './submit.js';
 
-/** The jobs of each state that are compared, so that a loop which queues thousands of encodes takes linear time. */
+/**
+ * Only this many jobs of each state are compared, so that a loop that queues thousands of encodes takes linear time.
+ */
 const MAX_COMPARED_JOBS = 500;
 
-/** The job to follow. A second job would start from zero beside the one that resumes. */
-export async function twinWithChunks(client: BrokerClient, command: Command): Promise<string | undefined> {
+/** Returns an unfinished job that has chunks for this command, so that retyping the command starts no second encode. */
+export async function findDuplicateWithChunks(client: BrokerClient, command: Command): Promise<string | undefined> {
   for (const id of jobsWithChunks(requireStateDir(client), command)) {
     const job = await client.status(id).catch(() => undefined);
     if (job?.completedAt === null) return id;
@@ -21,15 +23,18 @@ export async function twinWithChunks(client: BrokerClient, command: Command): Pr
   return undefined;
 }
 
-/** Only warns: a job without chunks does not notice that its input was replaced, so its result may be an old one. */
-export async function warnOfTwin(client: BrokerClient, command: Command): Promise<void> {
-  // With a pipe, the same words are other work.
+/**
+ * Warns if an unfinished job has the same command. The caller cannot follow that job instead, because a job without
+ * chunks does not notice a replaced input, so its result may be outdated.
+ */
+export async function warnOfDuplicate(client: BrokerClient, command: Command): Promise<void> {
+  // With a pipe, the same command can process different data.
   if (Object.values(streamsOf(command.argv)).includes(true)) return;
   const [key, title] = [commandKey(command), titleOf(command.argv)];
-  // In the order of a job's life, so a job that starts meanwhile is still found.
+  // Search the states in the order of a job's life, so that a job that starts meanwhile is still found.
   for (const state of UNFINISHED.flatMap((shown) => LISTS[shown])) {
     const query = { state, tasks: [LOCAL_RUN_TASK], topLevel: true, limit: MAX_COMPARED_JOBS };
-    // The encode matters more than the warning.
+    // Ignore a failed search, because the encode matters more than the warning.
     const page = await inspect(client, 'jobs', query).catch(() => undefined);
     for (const { id, title: itsTitle } of page?.data ?? []) {
       const order = itsTitle === title ? readLocalOrder(requireStateDir(client), id) : null;
