@@ -8,9 +8,9 @@ import { type Fields, fieldsOf, textOf } from '../core/json-fields.js';
 export interface JobDetails {
   readonly task: string;
   readonly args: unknown;
-  /** The command line of `submit -- COMMAND`. Only its owner gets it. */
+  /** The command line of `submit -- COMMAND`. Only the host's owner can see it. */
   readonly command?: string;
-  /** Its `--outputs`; empty for `--no-outputs`. */
+  /** The paths of `--outputs`. Empty for `--no-outputs`. */
   readonly outputs?: readonly string[] | undefined;
   readonly queue: string;
   /** The number of its latest attempt, or 0 before the first. */
@@ -29,21 +29,21 @@ export interface JobDetails {
   readonly uses: Fields;
   /** The named units that it holds now. */
   readonly units: Readonly<Record<string, readonly string[]>>;
-  /** It needs the whole host. */
+  /** Whether the job needs the whole host. */
   readonly exclusive: boolean;
   /** The folder that it was submitted from. Null if the client gave none. */
   readonly cwd: string | null;
-  /** Such as `cli` or `watch`. */
+  /** What has submitted the job, such as `cli` or `watch`. */
   readonly submitter?: string | undefined;
-  /** As the executor sent it; null without a result. */
+  /** The result as the executor sent it. Null without a result. */
   readonly resultJson: string | null;
-  /** Of the last attempt that failed: `type`, `message`, and perhaps `traceback` and `details`. */
+  /** The error of the last failed attempt, with `type`, `message`, and perhaps `traceback` and `details`. */
   readonly error: Fields | null;
   /** The end of its program's standard error. */
   readonly stderr: string | null;
 }
 
-/** The job to retry: this one, or the start of the chain of dependencies that failed before it. */
+/** Finds the job to retry: this one, or the first in the chain of dependencies that failed before it. */
 export async function firstFailure(
   client: BrokerClient,
   id: string,
@@ -56,7 +56,7 @@ export async function firstFailure(
   return parent ? firstFailure(client, parentId, parent) : { id, details };
 }
 
-/** Undefined if the broker has just forgotten the job. */
+/** Returns undefined if the broker has just removed the job. */
 export async function readDetails(client: BrokerClient, id: string): Promise<JobDetails | undefined> {
   try {
     const job = (await inspect(client, 'job', { id })).data;

@@ -13,7 +13,7 @@ it('shows whole commands on a wide terminal', () => {
   ]);
 });
 
-it('keeps both ends of a command on 80 columns, and room for the result', () => {
+it('keeps both ends of a command on 80 columns, and leaves space for the result', () => {
   const [, first, second] = jobTable([row(train(0.1)), row(train(0.01), WAITS)], 80);
   expect([first, second]).toEqual([
     expect.stringMatching(/python3 train\.py.*….*--rate 0\.1 /),

@@ -1,4 +1,4 @@
-/** What the list of jobs and the view of one job share. */
+/** Formats the texts that the list of jobs and the view of one job share. */
 
 import { outageIn } from '@reelhost/daemon/internal';
 import { serviceStart } from '../client/caller/own-service.js';
@@ -15,7 +15,7 @@ import { type Colors, lineWidth, widthOf } from '../terminal/terminal.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 
 const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
-/** Only the next host decides whether such a job runs again. */
+/** The wait of a job that was running when its host ended. Only the next host decides whether it runs again. */
 const INTERRUPTED: Waiting = { ...FOR_HOST, message: 'a host; it was interrupted' };
 
 /** The line below jobs that wait for a host. */
@@ -23,7 +23,7 @@ export function noHostText(host: PathOptions): string {
   return `No host is running. To start the waiting jobs: ${serviceStart(host) ?? 'reelhost up'}`;
 }
 
-/** Without a host nothing runs, although the journal says so. */
+/** Shows running jobs and ops as waiting. Without a host nothing runs, even if the journal says otherwise. */
 export function withoutHost(job: JobEntry): JobEntry {
   const ops = job.ops.map((op): OpEntry => {
     const holds = op.endedAt !== null || ['time', 'dependency'].includes(op.waiting?.reason ?? '');
@@ -32,7 +32,7 @@ export function withoutHost(job: JobEntry): JobEntry {
   return { ...job, state: job.state === 'running' ? 'waiting' : job.state, ops, currentSteps: undefined };
 }
 
-/** The state, with what it waits for, how far it is, or why it failed. */
+/** Describes an op's state, with what it waits for, its progress, or why it failed. */
 export function stateText(
   { state, reason, errorType, progress, waiting, skipped }: OpEntry,
   formatId?: IdFormat,
@@ -44,7 +44,7 @@ export function stateText(
   return reason === null ? state : `${state}: ${failureText(reason, errorType, formatId)}`;
 }
 
-/** The message of an exception, such as Python's KeyError, may say little without its class. */
+/** Prefixes a reason with its exception class, such as Python's KeyError, because the message alone may say little. */
 function failureText(reason: string, errorType = '', formatId?: IdFormat): string {
   const kind = /^[A-Z]/.test(errorType) && !reason.startsWith(errorType) ? `${errorType}: ` : '';
   return `${kind}${withShortIds(reason, formatId)}`;
@@ -61,7 +61,7 @@ export function stepText({ currentSteps = [], failedStep }: JobEntry, formatId?:
   return `step ${stepName(stepPath)}${currentSteps.length > 1 ? ' and others' : ''}: ${course}`;
 }
 
-/** The same for a job, which may have many ops. */
+/** Is like {@link stateText}, but for a whole job, which may have many ops. */
 export function resultText(job: JobEntry, formatId?: IdFormat): string {
   const { state, reason, ops, failedOps } = job;
   const step = stepText(job, formatId);
@@ -74,7 +74,7 @@ export function resultText(job: JobEntry, formatId?: IdFormat): string {
   return `${state === 'failed' ? 'ended' : state}${failures}`;
 }
 
-/** Without the time that it waited or was suspended. For a running job, the time so far. */
+/** Formats how long a job or op has run so far, excluding its wait for the start and any time it was suspended. */
 export function tookText(job: JobEntry | OpEntry): string {
   const { state, createdAt, startedAt, endedAt } = job;
   if (state === 'waiting' || (startedAt === null && state !== 'done')) return '';
@@ -83,15 +83,15 @@ export function tookText(job: JobEntry | OpEntry): string {
   return formatDuration(end - Date.parse(startedAt ?? createdAt) - suspendedMs);
 }
 
-/** The result takes what is left of the line. Without a terminal it is whole. */
+/** Appends the result to a line, and cuts it to fit the terminal. Without a terminal it is not cut. */
 export function withResult(
   line: string,
   { state }: { readonly state: JobState },
   result: string,
   colors: Colors,
 ): string {
-  const room = lineWidth() - widthOf(line);
-  return `${line}${paint(state, colors)(cut(result.replace(/\s+/g, ' '), Math.max(room, ID_SHOWN)))}`;
+  const space = lineWidth() - widthOf(line);
+  return `${line}${paint(state, colors)(cut(result.replace(/\s+/g, ' '), Math.max(space, ID_SHOWN)))}`;
 }
 
 export function paint(state: JobState, colors: Colors): (text: string) => string {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { standstillText, summary } from './job-totals.js';
 
-it('tells running jobs that only wait, and marks a count that is incomplete', () => {
+it('counts the running jobs that only wait, and marks a count that is incomplete', () => {
   const running = ['fleet', 'waiting'].map((stage) => ({ state: 'running', ops: [{ progress: { stage } }] }));
   expect(summary([...running, { state: 'done' }], ['done'])).toBe('3+ jobs: 2 running (1 of them waiting), 1+ done');
 });

@@ -1,4 +1,4 @@
-/** What `jobs` says below its table: how many jobs there are, also beyond the rows that it shows. */
+/** Counts the jobs for the summary below the table of `jobs`, including those beyond the rows shown. */
 import type { JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../client/connect/connection.js';
 import {
@@ -18,18 +18,18 @@ import { count } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 import { withoutHost } from './job-text.js';
 
-/** Of each of the broker's lists, so that a long history does not slow the command down. */
-const MOST_READ = 2_000;
+/** About this many jobs are read from each of the broker's lists, so that a long history does not slow the command. */
+const MAX_READ = 2_000;
 
 export interface Totals {
   readonly jobs: readonly JobEntry[];
-  /** The states that may have more jobs. */
+  /** The states that may have more jobs than were read. */
   readonly cutStates: readonly JobState[];
 }
 
 /**
- * Unlike `listJobs` it sends no request per session, and reads stored commands only for `find`. So an entry may lack
- * ops and a title.
+ * Reads the jobs to count. Unlike `listJobs`, it sends no request per session, and reads stored commands only for
+ * `find`, so an entry may lack ops and a title.
  */
 export async function readTotals(client: Broker, filter: JobFilter, hostRuns: boolean): Promise<Totals> {
   const { states, find, since = 0 } = filter;
@@ -41,15 +41,15 @@ export async function readTotals(client: Broker, filter: JobFilter, hostRuns: bo
   for (const [shown, lists] of Object.entries(LISTS)) {
     for (const state of lists) {
       let read = 0;
-      for await (const page of readPages(client, () => MOST_READ, { state, tasks, topLevel: true })) {
+      for await (const page of readPages(client, () => MAX_READ, { state, tasks, topLevel: true })) {
         const named = page.filter((job) => hasName(entryOf([job])));
-        if (read >= MOST_READ && named.length > 0) {
+        if (read >= MAX_READ && named.length > 0) {
           cutStates.push(shown as JobState);
           break;
         }
         read += named.length;
         for (const job of named) if (wholeOf(job) === undefined) views.set(job.id, job);
-        // Finished jobs are sorted by their end.
+        // Finished jobs are sorted by their end, so later pages are older than `since` too.
         if ((page.at(-1)?.completed_at ?? since) < since) break;
       }
     }
@@ -64,12 +64,12 @@ export async function readTotals(client: Broker, filter: JobFilter, hostRuns: bo
   return { jobs: jobs.filter(matches), cutStates: cutStates.filter((state) => states?.includes(state) !== false) };
 }
 
-/** A job that waits for a runner or for its gateway has the state `running`. */
+/** Whether the job reports that it waits, as for a runner or its gateway. Its state is `running` nevertheless. */
 function onlyWaits({ ops }: JobEntry): boolean {
   return ops.at(-1)?.progress?.stage === 'waiting';
 }
 
-/** Why nothing advances, if all running jobs only wait. */
+/** Explains why nothing advances, if all running jobs are only waiting. */
 export function standstillText(jobs: readonly JobEntry[], formatId?: IdFormat): string | undefined {
   const running = jobs.filter(({ state }) => state === 'running');
   const detail = running.at(-1)?.ops.at(-1)?.progress?.detail;

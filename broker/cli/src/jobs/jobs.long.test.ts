@@ -47,7 +47,7 @@ const ask = (...args: string[]): ReturnType<typeof reelhost> => reelhost(...args
 const read = async (client: BrokerClient, query: Partial<HistoryQuery> = {}): Promise<readonly JobEntry[]> =>
   (await readHistory(client, { limit: 20, ...query })).jobs;
 
-it('jobs tells what ran, what failed and why, for the gateway and for local programs', async () => {
+it('jobs shows what ran, what failed and why, for the gateway and for local programs', async () => {
   const client = await startHost();
   const ffmpeg = (exitCode: number): JsonObject => ({ op: 'ffmpeg', args: { exitCode } });
   await gatewayJob(client, '7feeec21-aaaa', [{ op: 'stage' }, ffmpeg(0)]);
@@ -82,7 +82,7 @@ it('jobs tells what ran, what failed and why, for the gateway and for local prog
   await client.close();
 });
 
-it('a look for a file that is absent does not make a job a failed one', async () => {
+it('an op that only checks for an absent file does not make its job a failed one', async () => {
   const client = await startHost();
   const absent = (op: string): JsonObject => ({ op, args: { isAbsent: true } });
   await gatewayJob(client, 'lost', [absent('listFiles'), absent('publish')]);
@@ -115,7 +115,7 @@ it('cancel ends what runs, and says when there is nothing to end', async () => {
   await client.close();
 });
 
-it('when no host runs, the journal answers, and what waits can be cancelled', async () => {
+it('when no host runs, jobs reads the journal, and waiting jobs can be cancelled', async () => {
   expect(ask('jobs')).toMatchObject({ code: 3, err: expect.stringContaining('no job has run here yet') });
   const client = await startHost();
   await (await client.enqueue({ task: 'demo.v1', args: {}, timeoutMs: 30_000 })).outcome;

@@ -1,4 +1,4 @@
-/** `reelhost jobs`: what ran, what failed, and why. */
+/** Implements `reelhost jobs`, which shows what ran, what failed, and why. */
 
 import { withBroker } from '../client/connect/broker-access.js';
 import { outageText, readOutages } from '../client/health/gateway-outages.js';
@@ -18,7 +18,7 @@ import { noHostText, resultText, tookText, withoutHost, withResult } from './job
 import { readTotals, standstillText, summary } from './job-totals.js';
 import { listWarnings } from './list-warnings.js';
 
-/** Jobs that are shown when nobody asks for a number; with `--since` all of that time. */
+/** The default number of jobs shown. With `--since`, the default is `SHOWN_SINCE`. */
 const SHOWN = 20;
 const SHOWN_SINCE = 500;
 const LINES_PER_WRITE = 1_000;
@@ -111,7 +111,10 @@ async function warnAboutHost(stateDir: string, version: string | undefined): Pro
   if ((await readBridgeStatus(stateDir)).pausedByGateway) remark(`this host is ${GATEWAY_PAUSE}`);
 }
 
-/** The latest failure since the oldest row was submitted. It may have no row, and a row may cut its cause off. */
+/**
+ * Finds the latest failure since the oldest listed job was submitted. It gets a line of its own, because it may have no
+ * row, and a row may cut off its cause.
+ */
 function latestFailure(all: readonly JobEntry[], rows: readonly JobEntry[]): JobEntry | undefined {
   const since = rows.at(-1)?.createdAt ?? '';
   const [latest] = all

@@ -1,4 +1,4 @@
-/** The warnings below a list of jobs, for somebody who has not waited for a batch. */
+/** Collects the warnings below a list of jobs, for a user who has not waited for a batch. */
 import type { BrokerClient } from '@reelhost/sdk';
 import type { JobEntry } from '../client/jobs/history.js';
 import { isLocal } from '../client/jobs/job-filter.js';
@@ -7,7 +7,10 @@ import { executorWarnings } from '../client/steps/step-warnings.js';
 import { plain } from '../terminal/terminal.js';
 import { restartAdvice } from '../terminal/wait-reasons.js';
 
-/** @param counted a list that is cut may show only the waiting end of a batch, so those done meanwhile are included */
+/**
+ * @param counted the jobs of the totals. Those that were done since the oldest listed job was submitted are checked
+ * too, because a truncated list may show only the waiting end of a batch.
+ */
 export async function listWarnings(
   client: Pick<BrokerClient, 'terms' | 'inspect'>,
   listed: readonly JobEntry[],

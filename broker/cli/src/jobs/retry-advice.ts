@@ -1,4 +1,4 @@
-/** What to do about a failed job. It names `retry` only where that can succeed. */
+/** Advises what to do about a failed job. It suggests `retry` only where that can succeed. */
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import type { JobEntry } from '../client/jobs/history.js';
@@ -23,7 +23,7 @@ export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir
   return `Submit it with a longer --timeout, or run it again with the same one: reelhost retry ${id}`;
 }
 
-/** For a job that has steps, or is one. */
+/** Returns the advice for a job that has steps, or is a step. */
 export function stepAdvice(
   { id, root, failedStep }: JobEntry,
   { submitter = '' }: JobDetails,
@@ -36,7 +36,9 @@ export function stepAdvice(
   return lines;
 }
 
-/** Its stored command expires, and its pipes end with its `run`. */
+/**
+ * Whether an encode can be retried. Its order must not have expired, and it must use no pipes, which end with `run`.
+ */
 function canRetryEncode(stateDir: string, jobId: string): boolean {
   const order = readLocalOrder(stateDir, jobId);
   return order !== null && order.pipes === undefined;

@@ -1,4 +1,4 @@
-/** `reelhost jobs ID`: everything about one job. */
+/** Implements `reelhost jobs ID`, which shows everything about one job. */
 
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import { readGate } from '@reelhost/daemon/work-gate';
@@ -31,7 +31,7 @@ import { noHostText, paint, stateText, stepText, tookText, withoutHost, withResu
 import { retryAdvice, stepAdvice } from './retry-advice.js';
 import { stepLines, unsuccessfulStepNotes } from './step-table.js';
 
-/** How much is shown without `--log`. */
+/** These two limits apply without `--log`. */
 const LOG_LINES_SHOWN = 20;
 const VALUE_CHARS_SHOWN = 1_000;
 const ORIGINS = { gateway: ', for the gateway', bencher: ', for Bencher', local: '' };
@@ -43,7 +43,7 @@ interface ShowOptions extends PathOptions {
 }
 
 interface ShownOp extends OpEntry {
-  /** Its standard error; only with `--log`. */
+  /** The op's standard error. Only with `--log`. */
   readonly log?: string | null;
 }
 
@@ -84,14 +84,14 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
       {
         schema: 'reelhost.job/1',
         ...job,
-        /** What it waits for. Null unless it waits. */
+        /** What the job waits for. Null unless it waits. */
         waiting,
         ...own,
         ops,
         /** What an encode has dropped or converted. */
         notices,
         steps,
-        /** One for each step that was replayed after an earlier step had run again. */
+        /** A warning for each step that was replayed after an earlier step had run again. */
         stepWarnings: warnings,
         ...(isWhole && {
           /** The end of each stream in its last run. */
@@ -130,7 +130,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   section(death === null ? 'traceback' : 'last lines of its executor', death ?? traceback);
   const stdout = output?.stdout ?? textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']);
   if (isWhole || job.state !== 'done') section('standard output', stdout);
-  // The broker's notes of replayed steps do not stand in for standard error.
+  // The broker's notes about replayed steps are not the job's own lines, so they must not hide its standard error.
   const hasOwnLines = lines.some((line) => line['replayed'] === undefined);
   if (!hasOwnLines) section('standard error', output?.stderr);
   const iterations = job.from === 'bencher' ? listOf(fieldsOf(result)['iterations']).map(fieldsOf) : [];
@@ -144,7 +144,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   section('log', traceback && !isWhole ? logged.replaceAll(`\n${traceback}`, '') : logged);
   for (const [at, op] of job.ops.entries()) {
     const stderr = ofOps[at]?.stderr;
-    // A command task logs its standard error too.
+    // Do not repeat standard error that is already shown, as when a command task has logged it.
     const isShown = hasOwnLines ? logged.includes(stderr?.trim().split('\n').at(-1) ?? '') : output?.stderr;
     if ((isWhole || job.state === 'failed') && !isShown) section(`log of ${op.op ?? 'the job'}`, stderr);
   }
@@ -162,7 +162,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   return ExitCode.done;
 }
 
-/** The arguments of `run` and of a queued command are in a file of its user, not in the journal. */
+/** Adds the arguments of `run` or of a queued command, which are in the owner's files and not in the journal. */
 function withCommand(details: JobDetails, stateDir: string, id: string): JobDetails {
   const queued = queuedCommand(stateDir, details.task, id);
   if (queued !== null) {
@@ -176,7 +176,10 @@ function withCommand(details: JobDetails, stateDir: string, id: string): JobDeta
   return { ...details, args, cwd };
 }
 
-/** The broker's own count leaves out an orderly stop, and starts anew when a step succeeds. The log may have rotated. */
+/**
+ * Takes the larger of two counts of interruptions, because either may be too low. The broker's count omits orderly
+ * stops and restarts when a step succeeds, and the log may have rotated.
+ */
 function withInterruptions(details: JobDetails, logged: number): JobDetails {
   return { ...details, interruptions: Math.max(details.interruptions, logged) };
 }
@@ -195,13 +198,13 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors, for
   if (place !== undefined) print(cut(place, TITLE_CHARS));
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
   const step = stepText(job, formatId);
-  // A script's own progress or failure mostly repeats the last line that one of its steps has printed.
+  // Show the step in place of a script's own progress or failure, which mostly repeats a step's last line.
   const course = step !== undefined && job.state !== 'waiting' ? '' : state.slice(job.state.length);
   print(`${paint(job.state, colors)(job.state)}${course}`);
   if (step !== undefined) print(step.replace(/\s+/g, ' '));
 }
 
-/** How long a gateway's job can wait for the end of the pause. */
+/** Describes how long a gateway's job can wait for the end of the pause. */
 async function deadlineLines({ id, from }: JobEntry, stateDir: string): Promise<string[]> {
   if (from !== 'gateway') return [];
   const held = limitedBy(readGate(stateDir), await readRemoteJobs(stateDir));
@@ -220,7 +223,7 @@ function factLines(
   const { error, attempt, maxAttempts, interruptions } = job;
   const uses = Object.entries(job.uses).map(([name, amount]) => (amount === 1 ? name : `${name}=${amount}`));
   const interrupted = interruptions === 0 ? '' : `, interrupted ${count(interruptions, 'time')}`;
-  // Logs have sections of their own.
+  // Omit the output streams, which are printed in sections of their own.
   const brief = (value: unknown): string =>
     JSON.stringify(value, (key, member: unknown) => (/^std(?:out|err|errTail)$/.test(key) ? undefined : member));
   const errorLabel = state === 'running' || state === 'waiting' ? 'last error' : 'error';

@@ -1,4 +1,4 @@
-/** The steps in `reelhost jobs ID`. */
+/** Formats the table of steps in `reelhost jobs ID`. */
 import type { JobEntry } from '../client/jobs/history.js';
 import type { IdFormat } from '../client/jobs/job-ids.js';
 import { stepName } from '../client/jobs/job-names.js';
@@ -7,12 +7,18 @@ import { shorten, table } from '../terminal/table.js';
 import { type Colors, lineWidth, plain } from '../terminal/terminal.js';
 import { stateText, tookText, withResult } from './job-text.js';
 
-/** A longer list keeps this many at each end, and as many of the first and of the last that are not done. */
+/**
+ * A longer list is reduced to its first and last `KEPT` steps, the first and last `KEPT` of those that are not done,
+ * and the step that failed the job.
+ */
 const MAX_STEPS_SHOWN = 24;
 const KEPT = 4;
 const NAME_SHARE = 0.3;
 
-/** A script may ignore a step's failure, or skip the step at a retry because half of its output is there. */
+/**
+ * Lists the steps that never succeeded although their job is done. A script may ignore a step's failure, or skip the
+ * step at a retry because half of its output exists.
+ */
 export function unsuccessfulStepNotes(job: JobEntry, steps: readonly JobEntry[]): string[] {
   const undone = job.state === 'done' ? steps.filter(({ state }) => state !== 'done') : [];
   const names = undone.slice(0, KEPT).map(({ stepPath = [] }) => `step "${plain(stepName(stepPath))}"`);

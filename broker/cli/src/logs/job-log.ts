@@ -5,18 +5,20 @@ import { readHostLog } from '../client/state-dir/host-log.js';
 import { readLine } from '../client/state-dir/log-line.js';
 import type { LoggedEvent } from '../core/log-format.js';
 
-/** The ids by which a line names a job: the gateway's, the broker's, the session. */
+/** The fields in which a log line names a job: by the gateway's id, the broker's id, or the session's id. */
 const IDS = ['jobId', 'localId', 'sessionId'];
 const OWN_EVENTS = ['job.log', 'output'];
 const INTERRUPTED = 'job.interrupted';
 
-/** `id` may be the beginning of one. */
+/** Whether a log line is about this job. `id` may be the beginning of an id. */
 export function namesJob(event: LoggedEvent, id: string): boolean {
   if (event.event === 'output' && String(event['msg']).includes(id)) return true;
   return IDS.some((key) => withoutDashes(String(event[key] ?? '')).startsWith(withoutDashes(id)));
 }
 
-/** What the job itself logged, in all attempts; oldest first. */
+/**
+ * Returns the job's events from all attempts, oldest first. By default these are the lines that the job itself logged.
+ */
 export async function readJobLog(
   stateDir: string,
   id: string,

@@ -1,7 +1,7 @@
-/** The kept output of a job, for people. */
+/** Formats the stored output of a job for display. */
 import { type GapReason, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
 
-/** Of each stream. `reelhost follow` has the rest. */
+/** How much of each stream is shown. `reelhost follow` shows the rest. */
 const TAIL_BYTES = 262_144;
 
 const GAPS: Readonly<Record<GapReason, string>> = {
@@ -21,13 +21,13 @@ export function gapText(
   return `${bytes === undefined ? 'output is' : `${bytes} bytes of output are`} missing here: ${why}`;
 }
 
-/** The end of each stream in the job's last run. Undefined if none is kept, or if it is another user's. */
+/** Returns the end of each stream in the job's last run, or undefined if no output is kept or it is another user's. */
 export function outputTails(stateDir: string, jobId: string): Record<OutputStream, string> | undefined {
   const tails = { stdout: [] as Buffer[], stderr: [] as Buffer[] };
   const held = { stdout: 0, stderr: 0 };
   const endOf = (stream: OutputStream): Buffer => Buffer.concat(tails[stream]).subarray(-TAIL_BYTES);
   const add = (stream: OutputStream, bytes: Buffer): void => {
-    // A copy, because a slice would keep the whole block that was read.
+    // Copy the bytes, because a slice would keep the whole block that was read in memory.
     tails[stream].push(Buffer.from(bytes.subarray(-TAIL_BYTES)));
     held[stream] += bytes.length;
     if (held[stream] > 2 * TAIL_BYTES) [tails[stream], held[stream]] = [[endOf(stream)], TAIL_BYTES];

@@ -15,7 +15,7 @@ await executor.start();
 console.error(JSON.stringify({ event: 'registered' }));
 await executor.finished;`;
 
-it('shows what all parts wrote, also after the end of the host, and finds a job', async () => {
+it('shows what all components wrote, also after the host has stopped, and finds a job', async () => {
   const command = JSON.stringify([process.execPath, '--input-type=module', '-e', EXECUTOR]);
   config(`[[executor]]\nname = "mine"\ncommand = ${command}\nworking_dir = ${JSON.stringify(PACKAGE)}\n`);
   const up = new Up();
@@ -49,6 +49,6 @@ it('shows what all parts wrote, also after the end of the host, and finds a job'
   expect(ask('--job', 'ffffffff').out).toContain('no line names the job ffffffff');
 });
 
-it('says where there is no log', () => {
+it('names the state directory if it has no log', () => {
   expect(reelhost('logs')).toMatchObject({ code: 3, err: expect.stringContaining('there is no log in') });
 });

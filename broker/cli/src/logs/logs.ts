@@ -1,4 +1,4 @@
-/** `reelhost logs`: what the host and its parts wrote, also when none runs any more. */
+/** Implements `reelhost logs`, which prints what the host and its components wrote, even after they have stopped. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,19 +20,19 @@ import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal
 import { namesJob } from './job-log.js';
 import { partFilter } from './part-log.js';
 
-/** Lines that are shown when nobody asks for a number. */
+/** The default number of lines shown. */
 const SHOWN = 200;
 /** How often to ask whether a job has ended. It is also the time that its last lines get to arrive. */
-const ASK_EVERY_MS = 500;
-/** Without a host each question starts a broker. */
-const ASK_JOURNAL_EVERY_MS = 5_000;
+const POLL_MS = 500;
+/** Without a host the polls are less frequent, because each one starts a temporary broker. */
+const JOURNAL_POLL_MS = 5_000;
 
 /** The options of `logs`. */
 export interface LogsOptions extends PathOptions {
-  /** A component, as `restart` takes it. */
+  /** The name of a component, in the form that `restart` accepts. */
   readonly name?: string | undefined;
   readonly follow?: boolean;
-  /** The first characters of an id suffice. */
+  /** A job's id, or its first characters. */
   readonly job?: string;
   readonly since?: Date;
   readonly lines?: number;
@@ -40,7 +40,7 @@ export interface LogsOptions extends PathOptions {
   readonly color?: ColorFlag;
 }
 
-/** Prints the end of the log, and with `follow` what comes, until interrupted or until `job` has ended. */
+/** Prints the end of the log. With `follow` it also prints new lines, until interrupted or until `job` has ended. */
 export async function logs(options: LogsOptions): Promise<number> {
   const { stateDir, hint } = runningHost(options);
   if (!existsSync(join(stateDir, HOST_FILES.hostLog))) {
@@ -55,7 +55,7 @@ export async function logs(options: LogsOptions): Promise<number> {
     else print(...eventLines(event, 0, colors));
   };
   const isAll = options.since !== undefined || options.job !== undefined;
-  const most = options.lines ?? (isAll ? Number.POSITIVE_INFINITY : SHOWN);
+  const maxLines = options.lines ?? (isAll ? Number.POSITIVE_INFINITY : SHOWN);
   const interrupted = new AbortController();
   process.once('SIGINT', () => interrupted.abort()).once('SIGTERM', () => interrupted.abort());
   let hasEnded = false;
@@ -64,10 +64,10 @@ export async function logs(options: LogsOptions): Promise<number> {
       hasEnded = true;
     });
   }
-  // The past is collected, because only its end is shown. Then each line is shown as it comes.
+  // Collect the existing lines, because only the last of them are shown. New lines are then shown as they arrive.
   let past: LoggedEvent[] | null = [];
   const showPast = (): void => {
-    for (const event of past?.slice(-most) ?? []) show(event);
+    for (const event of past?.slice(-maxLines) ?? []) show(event);
     past = null;
   };
   for await (const line of readHostLog(stateDir, options.follow === true ? interrupted.signal : undefined)) {
@@ -78,7 +78,7 @@ export async function logs(options: LogsOptions): Promise<number> {
       if (!isWanted(event, options) || isOfPart?.(event) === false) continue;
       if (past === null) show(event);
       else past.push(event);
-      if (past !== null && past.length > 2 * most) past = past.slice(-most);
+      if (past !== null && past.length > 2 * maxLines) past = past.slice(-maxLines);
     }
   }
   if (past?.length === 0 && options.job !== undefined && options.json !== true) {
@@ -90,7 +90,10 @@ export async function logs(options: LogsOptions): Promise<number> {
   return ExitCode.done;
 }
 
-/** The log is needed most when the broker is stuck, so this waits only briefly and never fails. */
+/**
+ * Prints which step the job is, if it is one. It waits only briefly and ignores errors, because the log is needed most
+ * when the broker is stuck.
+ */
 async function remarkOnStep(id: string, options: PathOptions): Promise<void> {
   const { socket } = runningHost(options);
   const ask = async (client: BrokerClient): Promise<string | undefined> =>
@@ -102,16 +105,16 @@ async function remarkOnStep(id: string, options: PathOptions): Promise<void> {
   if (step !== undefined) remark(step);
 }
 
-/** The job need not be known yet: a gateway's may still come. */
+/** Polls until the job has ended. An unknown job is no error, because a gateway's job may still arrive. */
 async function untilJobEnds(id: string, options: PathOptions, signal: AbortSignal): Promise<void> {
   for (let hasEnded = false; !hasEnded && !signal.aborted; ) {
-    let pauseMs = ASK_JOURNAL_EVERY_MS;
+    let pauseMs = JOURNAL_POLL_MS;
     hasEnded = await withBroker({ ...options, brokerWithinMs: 0, isBrief: true }, async (client, { runs }) => {
-      if (runs) pauseMs = ASK_EVERY_MS;
+      if (runs) pauseMs = POLL_MS;
       const job = await findJob(client, id);
       return job.endedAt !== null && untilStopped(client, job.id);
     }).catch(() => false);
-    await wait(hasEnded ? ASK_EVERY_MS : pauseMs, undefined, { ref: false });
+    await wait(hasEnded ? POLL_MS : pauseMs, undefined, { ref: false });
   }
 }
 

@@ -68,7 +68,7 @@ describe('logs NAME', { timeout: 180_000 }, () => {
     expect(await user.ok('logs', 'note')).not.toContain('risky');
   });
 
-  it.runIf(NODE_WARNS)('prints what the process of all tasks has said for the tasks that it served', async () => {
+  it.runIf(NODE_WARNS)("prints the shared task process's lines for each task that it served", async () => {
     await expect.poll(() => user.ok('logs', 'note'), { timeout: 90_000 }).toMatch(/ tasks: .*missing\.pem/);
     expect(await user.ok('logs', 'tasks')).toContain('missing.pem');
   });

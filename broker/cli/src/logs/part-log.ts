@@ -11,8 +11,9 @@ import type { LoggedEvent } from '../core/log-format.js';
 const PART_LISTS = ['parts', 'applied', 'stopped', 'restarted', 'started'];
 
 /**
- * Returns the test for the lines of the component `wanted`. The host's components come first, so that the name means
- * what it means to `restart`. @throws CommandError usage if the name is unknown or ambiguous
+ * Returns a filter for the lines of the component `wanted`. The host's current components take precedence over those in
+ * the log, so that the name means the same as for `restart`.
+ * @throws CommandError usage if the name is unknown or ambiguous
  */
 export async function partFilter(stateDir: string, wanted: string): Promise<(event: LoggedEvent) => boolean> {
   const current = readUpStatus(stateDir)?.parts.map(({ name }) => name) ?? [];
@@ -31,7 +32,10 @@ async function findLoggedParts(stateDir: string, wanted: string, current: readon
   throw unknownPartError(wanted, [...names], 'the log', 'for the lines of a job: reelhost logs --job ID');
 }
 
-/** Every line of a component has `part`, so its other fields cannot pass for a list of `up`. */
+/**
+ * Returns the components that a line is about. A component's own lines always have `part`, so their other fields are
+ * not mistaken for the lists that `up` logs.
+ */
 function partsOf(event: LoggedEvent): string[] {
   const part = textOf(event['part']);
   if (part === SHARED_PART) return [part, ...listOf(event['parts']).map(String)];

@@ -38,7 +38,7 @@ function pageOf(jobs: readonly JobEntry[]): string {
 
 const hostile = job(EVIL, 70, { what: EVIL, state: 'failed', reason: EVIL, failedOps: 1 });
 
-it('turns no name into markup, and asks for nothing outside the file', () => {
+it('escapes names in the HTML, and loads nothing from outside the file', () => {
   const page = pageOf([hostile, job('b', 60)]);
   expect(page).toContain('&lt;script&gt;');
   expect(page).not.toMatch(/<script|<img|<link|https?:|url\(|\u202e/);

@@ -1,4 +1,4 @@
-/** The picture of a day as one HTML file: lanes, durations, failures by reason. */
+/** Renders the daily report as one HTML page, with lanes of jobs, durations, and failures by reason. */
 import { responsiveLanesSvg, type Span, type Stretch } from '@reelhost/daemon/timeline-lanes';
 import { escapeHtml, legend, timelinePage } from '@reelhost/daemon/timeline-markup';
 import type { JobEntry, OpEntry } from '../client/jobs/history.js';
@@ -6,10 +6,10 @@ import { type IdFormat, shortId } from '../client/jobs/job-ids.js';
 import { assignLanes, type DaySummary, union } from '../core/day-summary.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 
-/** More jobs at once share the last lane. */
-const MOST_LANES = 12;
-const MOST_ROWS = 30;
-/** About a pixel in the chart of a day. */
+/** If more jobs run at once, the extra ones share the last lane. */
+const MAX_LANES = 12;
+const MAX_ROWS = 30;
+/** A shorter gap between two runs is not drawn, because it is at most about a pixel in the chart of a day. */
 const INVISIBLE_GAP_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
@@ -28,8 +28,8 @@ export function runsOf({ ops }: JobEntry): Stretch[] {
 }
 
 /**
- * One that still runs ends now. One that waits for a retry keeps its old start, but has no end. The journal has only the
- * sum of its suspended time, so that comes off its end.
+ * Returns the period in which an op ran. A running op ends now. An op that waits for a retry has no period, although it
+ * keeps its old start time. Suspended time is subtracted at the end, because the journal has only its sum.
  */
 function runOf({ state, startedAt, endedAt, suspendedMs = 0 }: OpEntry): Stretch | undefined {
   if (startedAt === null || state === 'waiting') return undefined;
@@ -37,7 +37,6 @@ function runOf({ state, startedAt, endedAt, suspendedMs = 0 }: OpEntry): Stretch
   return { from, to: Math.max(from, (endedAt === null ? Date.now() : Date.parse(endedAt)) - suspendedMs) };
 }
 
-/** The whole page. */
 export function reportPage({ title, host, day, jobs, summary }: DayReport, formatId: IdFormat = shortId): string {
   const { failures, kinds, hours } = summary;
   const ran = jobs.filter((job) => runsOf(job).length > 0);
@@ -64,10 +63,10 @@ export function reportPage({ title, host, day, jobs, summary }: DayReport, forma
   return timelinePage({ title, subtitle: `${count(summary.jobs, 'job')} on ${host}`, cards }, sections.join('\n'));
 }
 
-/** In both charts the colour says whose job it is. */
+/** Draws the charts of the day and of its busiest hour. In both, the colour shows where a job came from. */
 function charts(jobs: readonly JobEntry[], day: Stretch, hour: Stretch): string {
   const extents = jobs.flatMap((job) => union(runsOf(job), Number.POSITIVE_INFINITY));
-  const lanes = assignLanes(extents, MOST_LANES);
+  const lanes = assignLanes(extents, MAX_LANES);
   const laneOf = (at: number): string => `slot ${(lanes[at] ?? 0) + 1}`;
   const names = Array.from({ length: Math.max(...lanes) + 1 }, (_, at) => ({ name: `slot ${at + 1}`, note: '' }));
   const because = (reason: string | null): string => (reason === null ? '' : `: ${reason}`);
@@ -109,12 +108,12 @@ function section(title: string, body: string): string {
   return `<section>\n<h2>${escapeHtml(title)}</h2>\n${body}\n</section>`;
 }
 
-/** The first column has text, the others numbers. */
+/** Renders a table whose first column has text, and whose other columns have numbers. */
 function table(heads: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const line = (tag: string, texts: readonly (string | number)[]): string =>
     `<tr>${texts.map((text) => `<${tag}>${escapeHtml(String(text))}</${tag}>`).join('')}</tr>`;
-  const body = rows.slice(0, MOST_ROWS).map((row) => line('td', row));
+  const body = rows.slice(0, MAX_ROWS).map((row) => line('td', row));
   const more =
-    rows.length > MOST_ROWS ? `<p class="legend">${count(rows.length - MOST_ROWS, 'more row')} in --json</p>` : '';
+    rows.length > MAX_ROWS ? `<p class="legend">${count(rows.length - MAX_ROWS, 'more row')} in --json</p>` : '';
   return `<table class="figures"><thead>${line('th', heads)}</thead><tbody>${body.join('')}</tbody></table>${more}`;
 }

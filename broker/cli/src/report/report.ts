@@ -1,4 +1,4 @@
-/** `reelhost report`: the picture of a day as an HTML file, and in a few lines on the terminal. */
+/** Implements `reelhost report`, which writes a day's report as an HTML file, and prints a short summary. */
 import { writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
@@ -14,31 +14,31 @@ import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
 import { reportPage, runsOf } from './report-page.js';
 
-/** More jobs than this are not drawn. The newest stay. */
-const MOST_JOBS = 5_000;
+/** The report covers only this many of the day's newest jobs. */
+const MAX_JOBS = 5_000;
 const LEVELS = '▁▂▃▄▅▆▇█';
 const REASONS_SHOWN = 3;
 
 /** The options of `report`. */
 export interface ReportOptions extends PathOptions {
-  /** A moment of the day; today by default. */
+  /** Any time within the day to report. The default is today. */
   readonly day?: Date;
   readonly out?: string;
   readonly json?: boolean;
 }
 
-/** Writes the file, and tells the same in short. */
+/** Writes the HTML file, and prints its summary. */
 export async function report(options: ReportOptions): Promise<number> {
   const start = options.day ?? new Date();
   const day = { from: midnight(start, 0), to: midnight(start, 1) };
   const date = formatDay(start);
   const { history, formatId } = await withBroker(options, async (client) => {
-    const history = await readHistory(client, { limit: MOST_JOBS, since: day.from, until: day.to });
+    const history = await readHistory(client, { limit: MAX_JOBS, since: day.from, until: day.to });
     const failed = history.jobs.filter(({ state }) => state === 'failed');
     return { history, formatId: await readUniqueIds(client, failed) };
   });
   const { jobs: found, isCut } = history;
-  // A script's own reason is only its exit code.
+  // Prefer the failed step's reason, because a script's own reason is only its exit code.
   const jobs = found.map((job) => ({ ...job, reason: (job.failedStep && stepText(job)) ?? job.reason }));
   const summary = summarizeDay(
     jobs.map((job) => ({ ...job, what: cut(job.what, TITLE_CHARS), runs: runsOf(job) })),
@@ -60,7 +60,7 @@ export async function report(options: ReportOptions): Promise<number> {
       day: date,
       /** The page that was written. */
       file,
-      /** The day has more jobs than the report covers. */
+      /** Whether the day has more jobs than the report covers. */
       more: isCut,
       ...summary,
       /** The busy share of each hour, 0 to 1. */
@@ -79,7 +79,7 @@ export async function report(options: ReportOptions): Promise<number> {
   for (const { reason, count: number, latest } of failures.slice(0, REASONS_SHOWN)) {
     print(`failed ${number}×: ${reason} (reelhost jobs ${formatId({ id: latest })})`);
   }
-  if (isCut) print(`the report covers only the day's latest ${MOST_JOBS} jobs`);
+  if (isCut) print(`the report covers only the day's latest ${MAX_JOBS} jobs`);
   print(`wrote ${file}`);
   return ExitCode.done;
 }

@@ -1,4 +1,7 @@
-/** Translates what crontab means into the broker's cron, which follows Tay: numbers only, and other rules for steps. */
+/**
+ * Translates a crontab expression into the broker's cron dialect. That dialect follows Tay, so it accepts no names, and
+ * has other rules for steps such as `/5`.
+ */
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { remark } from '../terminal/terminal.js';
 
@@ -27,7 +30,10 @@ const FIELDS: readonly Field[] = [
   { field: 'weekday', min: 0, max: 7, names: 'sun mon tue wed thu fri sat'.split(' ') },
 ];
 
-/** The broker checks the rest. @throws CommandError usage, which names the field of a bad value */
+/**
+ * Translates the expression. The broker validates whatever this function does not.
+ * @throws CommandError usage, which names the field of a bad value
+ */
 export function numericCron(typed: string): string {
   const text = typed.trim().toLowerCase();
   const words = text.split(/\s+/);
@@ -39,7 +45,8 @@ export function numericCron(typed: string): string {
       .join(','),
   );
   const [, , day = '', , weekday = ''] = fields;
-  // crontab wants both to match if either begins with a star. The broker takes either, unless one is a bare star.
+  // If the day or the weekday begins with a star, crontab requires both to match. The broker requires only one, unless
+  // one of them is a bare star.
   if (day !== '*' && weekday !== '*' && (day.startsWith('*') || weekday.startsWith('*'))) {
     const advice = 'set one of them to *, or write a range such as 1-31/2 if either may match';
     throw refusal(
@@ -59,7 +66,7 @@ function withNumbers(part: string, { field, min, max, names }: Field): string {
   });
 }
 
-/** `5/15` means from 5 on, where the broker would drop the step. */
+/** Validates a value, range or step. It turns `5/15` into a range from 5 on, because the broker would drop the step. */
 function withSteps(part: string, { field, min, max }: Field): string {
   if (!/^(?:\*|\d+(?:-\d+)?)(?:\/0*[1-9]\d{0,3})?$/.test(part)) {
     throw refusal(`the ${field} "${part}" is not a value, a range or *, with an optional step such as /5`);

@@ -7,7 +7,7 @@ import { formatDuration } from '../terminal/amounts.js';
 
 export type LastJob = Pick<JobEntry, 'state' | 'createdAt' | 'startedAt' | 'endedAt'>;
 
-/** Null before the schedule's first job, and once that job is no longer kept. */
+/** Returns null before the schedule's first job, and once its last job has been removed. */
 export async function readLastJob(client: Broker, { lastJobId }: ScheduleEntry): Promise<LastJob | null> {
   const job = lastJobId === null ? undefined : (await findEntries(client, lastJobId))[0];
   if (job === undefined) return null;

@@ -1,4 +1,4 @@
-/** `reelhost schedules run`: queues one job of a schedule now, as a firing would. The schedule keeps its times. */
+/** Implements `reelhost schedules run`, which queues one job of a schedule now. The schedule keeps its times. */
 import { randomUUID } from 'node:crypto';
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { submissionJobId } from '@reelhost/protocol';

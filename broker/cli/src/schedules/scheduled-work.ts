@@ -1,4 +1,7 @@
-/** What a schedule runs: a task, or a command. A command's order is stored once, and the broker copies it for each job. */
+/**
+ * Reads and declares what a schedule runs: a task, or a command. A command's order is stored once, and the broker
+ * copies it for each job.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
@@ -33,7 +36,7 @@ type OpenHost = () => Promise<BrokerClient>;
 export interface ScheduledWork {
   /** The schedule's default name. */
   readonly name: string;
-  /** `before` is the schedule that has this name now. */
+  /** Declares the schedule at the broker. `before` is the existing schedule of that name, if any. */
   declare(declaration: Declaration, before: ScheduleEntry | undefined): Promise<void>;
 }
 
@@ -72,7 +75,7 @@ export function withCommand(
   entry: ScheduleEntry,
   stateDir: string,
 ): ScheduleEntry & {
-  /** The command line, if it runs a command. */
+  /** The command line, if the schedule runs a command. */
   command?: string;
   cwd?: string;
 } {
@@ -81,7 +84,7 @@ export function withCommand(
   return order === null ? entry : { ...entry, command: commandLine(order.argv), cwd: order.cwd };
 }
 
-/** Unlike `submit`, 0.3.0 also took `-- TASK key=value` for a task here. */
+/** Whether the words name a task. Unlike in `submit`, `-- TASK key=value` may do so, because 0.3.0 accepted it here. */
 async function meansScheduledTask(
   words: readonly string[],
   env: EnvFlags,
@@ -116,7 +119,10 @@ function scheduledCommand(
   return { name: basename(argv[0] ?? ''), declare };
 }
 
-/** For the broker each new order is a new schedule, whose interval would fire at once. A repeated command keeps its times. */
+/**
+ * Returns the options that keep a schedule's times when the same command is declared again. Otherwise the broker would
+ * treat the new order as a new schedule, whose interval fires at once.
+ */
 function keptTimes(
   client: BrokerClient,
   before: ScheduleEntry,
@@ -126,6 +132,6 @@ function keptTimes(
   const { command, cwd, everyMs, nextAt } = withCommand(before, requireStateDir(client));
   if (command !== commandLine(argv) || cwd !== process.cwd()) return {};
   if (!isOlderThan(client.terms.brokerVersion, '0.7')) return { keepTimes: true };
-  // An earlier broker can only be told a start, which is right unless the clock is wrong.
+  // An earlier broker accepts only a start time, which has the same effect unless the clock is wrong.
   return everyMs === declaration.everyMs && nextAt !== null ? { startAt: Date.parse(nextAt) } : {};
 }

@@ -1,4 +1,4 @@
-/** `reelhost schedules`: list, add and remove. `run` is in run-schedule.ts. */
+/** Lists, adds and removes schedules for `reelhost schedules`. Its subcommand `run` is in run-schedule.ts. */
 import { isCommandTask } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
 import { isZoneName, shellWord } from '@reelhost/protocol/internal';
@@ -27,7 +27,7 @@ const ARGS_SHOWN = 60;
 /** The options of `schedules` and its subcommands. */
 export interface ScheduleOptions extends PathOptions, CommandFlags {
   readonly cron?: string;
-  /** Milliseconds. */
+  /** The interval, in milliseconds. */
   readonly every?: number;
   readonly timezone?: string;
   readonly name?: string;
@@ -37,7 +37,7 @@ export interface ScheduleOptions extends PathOptions, CommandFlags {
   readonly json?: boolean;
 }
 
-/** Also those that programs declared through an SDK. */
+/** Lists all schedules, including those that programs have declared through an SDK. */
 export async function listSchedules(options: ScheduleOptions): Promise<number> {
   const { schedules, runs } = await withBroker(options, async (client, { runs, stateDir }) => ({
     schedules: await inBatches(await readSchedules(client), async (each) => ({
@@ -71,7 +71,7 @@ export async function listSchedules(options: ScheduleOptions): Promise<number> {
   return ExitCode.done;
 }
 
-/** Only `--name` replaces a schedule. */
+/** Adds a schedule. An existing schedule of the same name is replaced only if `--name` is given. */
 export async function addSchedule(
   words: readonly string[],
   isAfterSeparator: boolean,
@@ -119,14 +119,19 @@ export async function addSchedule(
   });
 }
 
-/** The name makes it the same schedule, also after a removal, so `--overlap` counts the job from before. */
+/**
+ * Prints a note if an earlier job holds the schedule up. A schedule is identified by its name, even after a removal, so
+ * `--overlap` counts that job.
+ */
 function remarkOnEarlierJob({ id, lastAt, lastJobId, overlap }: ScheduleEntry, lastJob: LastJob | null): void {
   if (lastAt !== null || lastJobId === null || overlap === 'allow' || lastJob?.endedAt !== null) return;
   const effect = overlap === 'skip' ? 'skips its times' : 'waits';
   remark(`note: ${id} ${effect} until its earlier job ${shortId({ id: lastJobId })} has ended (see --overlap)`);
 }
 
-/** The broker may have fired since the declaration, and `nextAt` is then the time of the second job. */
+/**
+ * Says when the first job is due. If the broker has fired since the declaration, `nextAt` is already the second job's.
+ */
 function dueText(schedule: ScheduleEntry, lastJob: LastJob | null, declaredAt: number): string {
   const { nextAt, lastAt } = schedule;
   const hasFired = lastAt !== null && lastJob !== null && Date.parse(lastJob.createdAt) >= declaredAt;
@@ -141,7 +146,10 @@ function requireHostZone(): string {
   throw new CommandError(ExitCode.usage, `the time zone of this host (TZ, /etc/localtime) has no IANA name; ${advice}`);
 }
 
-/** An abbreviation such as EST or PST stands for one place, whose clocks may not do what the user expects. */
+/**
+ * Prints the place that an abbreviation such as EST or PST stands for, because its clocks may surprise the user. It
+ * also warns of a problem with the zone's rules.
+ */
 async function remarkOnZone(zone: string): Promise<void> {
   const place = new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
   if (!zone.includes('/') && place.includes('/')) remark(`note: ${zone} means ${place}`);
@@ -149,7 +157,7 @@ async function remarkOnZone(zone: string): Promise<void> {
   if (fault !== undefined) remark(`warning: ${fault}; ${ZONE_RULES_FIX}`);
 }
 
-/** An unknown name removes nothing. */
+/** Removes the schedules. If any name is unknown, none is removed. */
 export async function removeSchedules(names: readonly string[], options: ScheduleOptions): Promise<number> {
   let known: ScheduleEntry[] | undefined;
   await withBroker(options, async (client) => {

@@ -1,4 +1,7 @@
-/** What `top` shows of the host itself. Executors, the broker and the bridges appear only through their troubles. */
+/**
+ * Formats the rows of `top` about the host itself. Executors, the broker and the bridges appear only if they have a
+ * problem.
+ */
 
 import { shortId } from '../client/jobs/job-ids.js';
 import { GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
@@ -12,7 +15,7 @@ import { type Colors, plain, widthOf } from '../terminal/terminal.js';
 import type { Snapshot } from './snapshot.js';
 
 const BAR = 10;
-/** A longer trouble would crowd out its remedy. `status` has all of it. */
+/** A problem's message is cut here to leave space for its fix. `status` shows the whole message. */
 const MAX_MESSAGE_CELLS = 160;
 const MAX_NAME_WIDTH = 24;
 
@@ -40,7 +43,7 @@ export function titleLine({ host, running, waiting, unlisted }: Snapshot, column
   return line();
 }
 
-/** Pauses, troubles and warnings, each with its remedy. */
+/** Lists the host's pauses, problems and warnings, each with its fix if it has one. */
 export function notices({ host, running }: Snapshot): string[] {
   const { state, work, bridge, troubles, warnings } = host;
   const pause = work.isOpen ? [] : [describeGate(work, 'press u to resume')];
@@ -55,7 +58,7 @@ export function notices({ host, running }: Snapshot): string[] {
   return [...pause, ...limits, ...(bridge.pausedByGateway ? [GATEWAY_PAUSE] : []), ...problems].map(plain);
 }
 
-/** Counted resources, and the slots that the host offers to others. */
+/** Formats the use of the counted resources, and of the slots that the host offers to remote servers. */
 export function resourceLines({ host }: Snapshot, colors: Colors): string[] {
   const { resources, bridge, bencher } = host;
   const all = resources.map(({ name, used, capacity, waiting, holders }) => {

@@ -1,4 +1,4 @@
-/** The table of jobs in `top`. All lists share its columns. */
+/** Formats the table of jobs in `top`. All lists share its columns. */
 import { cellsOf, padCells } from '../terminal/cells.js';
 import { progressBar, progressText } from '../terminal/progress-text.js';
 import { cut, shorten } from '../terminal/table.js';
@@ -9,9 +9,9 @@ const GAP = '  ';
 const OWNER_WIDTH = 'gateway'.length;
 const TIME_WIDTH = '59m ago'.length;
 const MIN_NAME_WIDTH = 12;
-/** Of the room that name and status share. */
+/** The name's share of the width that is left for the name and the status. */
 const NAME_SHARE = 0.5;
-/** Room beyond this goes to a name that needs it. */
+/** Once the status has this width, further space goes to a name that needs it. */
 const ENOUGH_STATUS = 48;
 /** A narrower window has no column for the id and the time. */
 const MIN_FULL_COLUMNS = 70;
@@ -20,7 +20,7 @@ const [MIN_BAR, MAX_BAR] = [6, 20];
 
 export class JobTable {
   readonly #isNarrow: boolean;
-  /** A column that says "local" in every row only takes room from the names. */
+  /** Whether to show the owner column. It is omitted if every row would say "local", to leave space for the names. */
   readonly #hasOwners: boolean;
   readonly #id: number;
   readonly #name: number;
@@ -37,13 +37,13 @@ export class JobTable {
     this.#id = Math.max('JOB'.length, ...jobs.map(({ shortId }) => shortId.length));
     this.#isNarrow = columns < MIN_FULL_COLUMNS;
     this.#hasOwners = jobs.some(({ from }) => from !== 'local');
-    const room = columns - this.#row(' '.repeat(this.#id), ' '.repeat(OWNER_WIDTH), '', '', '').length - GAP.length;
+    const space = columns - this.#row(' '.repeat(this.#id), ' '.repeat(OWNER_WIDTH), '', '', '').length - GAP.length;
     const widest = Math.max(0, ...jobs.map(({ name }) => cellsOf(name)));
     this.#name = Math.max(
       MIN_NAME_WIDTH,
-      Math.min(widest, Math.max(Math.floor(room * NAME_SHARE), room - ENOUGH_STATUS)),
+      Math.min(widest, Math.max(Math.floor(space * NAME_SHARE), space - ENOUGH_STATUS)),
     );
-    this.#status = Math.max(1, room - this.#name);
+    this.#status = Math.max(1, space - this.#name);
     this.#names = shorten(
       jobs.map(({ name }) => name),
       this.#name,
@@ -61,7 +61,7 @@ export class JobTable {
     return this.colors.dim(GAP + row);
   }
 
-  /** The mark shows the selection where there are no colours. */
+  /** Formats a job's row. The selected row begins with `>`, so that the selection is visible without colours. */
   line(job: JobRow, isSelected: boolean): string {
     const { colors } = this;
     const id = padCells(job.shortId, this.#id);
@@ -80,7 +80,7 @@ export class JobTable {
   }
 }
 
-/** Everything about the job's state, uncut. */
+/** Describes the job's state, resources and priority, without cutting anything. */
 export function statusText(job: JobRow): string {
   const facts = [activityText(job), holdsText(job), job.priority === 0 ? '' : `priority ${job.priority}`];
   return facts.filter(Boolean).join(' · ');
@@ -89,7 +89,7 @@ export function statusText(job: JobRow): string {
 function statusCell(job: JobRow, width: number): string {
   const { state, progress, priority } = job;
   if (state !== 'running') {
-    // The list's title says the state.
+    // Drop the state from the text, because the list's title already names it.
     const text = job.status
       .replace(/^(?:waiting|failed:) (?:for )?/, '')
       .replace(/^(on .+?: )?\S+ exited with code /, '$1exit ');
@@ -97,18 +97,19 @@ function statusCell(job: JobRow, width: number): string {
     return cut(state === 'waiting' ? leadingClauses(whole, width) : whole, width);
   }
   const holds = job.holds === '' ? '' : ` · ${cut(holdsText(job), Math.floor(width / 2))}`;
-  const room = Math.max(1, width - cellsOf(holds));
+  const space = Math.max(1, width - cellsOf(holds));
   const text = activityText(job);
   const barWidth = Math.min(MAX_BAR, Math.floor(width * BAR_SHARE));
-  const hasBar = progress?.percent != null && !job.suspended && !job.step && barWidth >= MIN_BAR && room > 2 * barWidth;
-  if (!hasBar) return cut(text, room) + holds;
-  // An encode's speed matters least.
+  const hasBar =
+    progress?.percent != null && !job.suspended && !job.step && barWidth >= MIN_BAR && space > 2 * barWidth;
+  if (!hasBar) return cut(text, space) + holds;
+  // If the text does not fit, drop the encode's speed, which matters least.
   const facts =
-    cellsOf(text) + barWidth < room ? text : progressText(progress, { withSpeed: false }).replaceAll('   ', GAP);
-  return cut(`${progressBar(progress.percent, barWidth)} ${facts}`, room) + holds;
+    cellsOf(text) + barWidth < space ? text : progressText(progress, { withSpeed: false }).replaceAll('   ', GAP);
+  return cut(`${progressBar(progress.percent, barWidth)} ${facts}`, space) + holds;
 }
 
-/** Of "resource gpu, held by job 1, behind job 2", the clauses that fit; at least the first. */
+/** Drops the last clauses of a reason such as "resource gpu, held by job 1" until it fits, but keeps the first. */
 function leadingClauses(reason: string, width: number): string {
   const clauses = reason.split(/(?=, held by |, behind | \()/);
   while (clauses.length > 1 && cellsOf(clauses.join('')) > width) clauses.pop();
@@ -129,13 +130,13 @@ function paintOf(job: JobRow, colors: Colors): (text: string) => string {
   return job.state === 'failed' ? colors.red : (text) => text;
 }
 
-/** How long it has run or waited, or how long ago it ended. */
+/** Formats how long the job has run or waited, or how long ago it ended. */
 function timeText({ since, endedAt }: JobRow, now: number): string {
   if (endedAt !== null) return `${units(now - endedAt)[0]} ago`;
   return since === null ? '' : units(now - since).join('');
 }
 
-/** The two largest, such as `3m` and `07s`. */
+/** Returns a duration in its two largest units, such as `3m` and `07s`. */
 function units(ms: number): string[] {
   const seconds = Math.max(0, Math.floor(ms / 1_000));
   const [minutes, hours, days] = [seconds / 60, seconds / 3_600, seconds / 86_400].map(Math.floor) as [

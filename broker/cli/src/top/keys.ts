@@ -3,7 +3,7 @@
 /** A character, or the name of a special key such as `up` or `enter`. */
 export type Key = string;
 
-/** What the next input continues. */
+/** The state between two reads: an incomplete escape sequence, and whether a paste is in progress. */
 export interface KeyReader {
   readonly partial: string;
   readonly isPasting: boolean;
@@ -33,7 +33,7 @@ export function readKeys(reader: KeyReader, input: string): { readonly reader: K
   const pieces = (reader.partial + input).split(ESC);
   for (const [at, piece] of pieces.entries()) {
     const code = at === 0 ? '' : (SEQUENCE.exec(piece)?.[0] ?? '');
-    // A lone ESC is the key, but within a paste it may begin the end marker.
+    // A lone ESC is the Escape key, but within a paste it may begin the end marker.
     if (at > 0 && at === pieces.length - 1 && (PARTIAL.test(piece) || (piece === '' && isPasting))) {
       partial = ESC + piece;
       break;

@@ -6,9 +6,9 @@ import { isJobId } from '@reelhost/protocol';
 import { gapText } from '../logs/job-output.js';
 
 const TAIL_BYTES = 262_144;
-/** At the start. A long job's earlier output is not even read. */
+/** Reading starts this many lines before the end, so a long job's earlier output is skipped. */
 const TAIL_LINES = 10_000;
-/** Keys are handled between polls, even if a job writes faster than this reads. */
+/** A poll's time is limited, so that keys are handled even if a job writes faster than its output is read. */
 const MAX_POLL_MS = 50;
 
 export class OutputTail {
@@ -26,7 +26,9 @@ export class OutputTail {
     this.#reader?.skipToLastLines(TAIL_LINES);
   }
 
-  /** Both streams in the order written, or ffmpeg's log for an encode. Empty if nothing is kept. */
+  /**
+   * Returns the end of both streams in the order written, or of ffmpeg's log for an encode. Empty if nothing is kept.
+   */
   read(): string {
     if (this.#reader === undefined) return '';
     let isChanged = false;
@@ -48,7 +50,7 @@ export class OutputTail {
   #add(part: OutputPart): void {
     if (part.kind === 'run' && this.#bytes === 0) return;
     const note = part.kind === 'gap' ? gapText(part) : 'the job runs again';
-    // A copy, because a slice would keep the whole block that was read.
+    // Copy the bytes, because a slice would keep the whole block that was read in memory.
     const bytes = part.kind === 'bytes' ? Buffer.from(part.bytes.subarray(-TAIL_BYTES)) : Buffer.from(`\n[${note}]\n`);
     this.#chunks.push(bytes);
     this.#bytes += bytes.length;

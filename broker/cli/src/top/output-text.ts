@@ -1,9 +1,9 @@
-/** Turns the end of a job's output into rows of inert text. */
+/** Turns the end of a job's output into rows of text without escape sequences or control characters. */
 import { firstCells } from '../terminal/cells.js';
 import { plain } from '../terminal/terminal.js';
 
 const ESC = '\u001b';
-/** What follows ESC: a CSI sequence, a string such as a title or a link, or a short sequence. */
+/** Matches what follows ESC: a CSI sequence, a string such as a title or a link, or a short sequence. */
 const SEQUENCE = /^(?:\[[ -?]{0,256}[@-~]?|[\]PX^_]\P{Cc}{0,4096}|[ -/]{0,4}[0-~])/u;
 const TAB_STOP = 8;
 
@@ -19,7 +19,10 @@ export function outputRows(text: string, columns: number, count: number): string
   return reversed.slice(0, count).reverse();
 }
 
-/** Of a line that was redrawn after carriage returns, such as a progress bar, the last version stays. */
+/**
+ * Returns the visible text of a line. If carriage returns have redrawn it, as in a progress bar, the last version
+ * stays.
+ */
 function visible(line: string): string {
   const bare = line
     .split(ESC)
@@ -36,7 +39,7 @@ function wrap(line: string, columns: number): string[] {
   const rows: string[] = [];
   let rest = line;
   do {
-    // Two cells fit any character.
+    // Take at least two cells, so that any character fits and the loop advances.
     const row = firstCells(rest, Math.max(2, columns));
     rows.push(row);
     rest = rest.slice(row.length);

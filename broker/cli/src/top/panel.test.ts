@@ -42,7 +42,7 @@ describe('keys', () => {
     expect(screen).toContain('Only the server that sent f0000000 can retry it.');
   });
 
-  it("name the price for a gateway's job before they act", () => {
+  it("state the consequences for a gateway's job before they act", () => {
     const resumeBy = new Date(2027, 0, 15, 10, 42).toISOString();
     const jobs = [
       { jobId: 'a', isReplayed: false, resumeBy, finishBy: resumeBy },
@@ -108,7 +108,7 @@ describe('keys', () => {
     expect([commands, screen]).toEqual([[], expect.stringContaining('Select a job first')]);
   });
 
-  it('keep a job that has ended in its place, until the selection moves on', () => {
+  it('keep an ended job in its position until the selection moves on', () => {
     const ended = { waiting: [a, c], selected: job('b', 'cancelled', { endedAt: NOW }) };
     expect(play({ waiting: [a, b, c] }, ['j', 'j', ended]).screen).toMatch(/job a.*\n> b0.*cancelled.*\n.*job c/);
     expect(play({ waiting: [a, b, c] }, ['j', 'j', ended, 'j', ended]).screen).toMatch(/job a.*\n> c0/);
@@ -117,7 +117,7 @@ describe('keys', () => {
   it.each([
     ['result', false],
     ['error', true],
-  ])('show their %s, which stays for a minute: %s', (kind, stays) => {
+  ])('show their %s (still visible after a minute: %s)', (kind, stays) => {
     const ended = { type: 'commandEnded', message: { text: 'its text', kind } };
     expect(play({}, ['p', ended, { at: NOW + 1_000 }]).screen).toContain('its text');
     expect(play({}, ['p', ended, { at: NOW + 60_000 }]).screen.includes('its text')).toBe(stays);
@@ -216,7 +216,7 @@ describe('the screen', () => {
       }
   });
 
-  it('names troubles and both kinds of pause, and offers to resume', () => {
+  it('names problems and both kinds of pause, and offers to resume', () => {
     const troubles = [{ message: 'task stt is given up', fix: 'reelhost restart stt' }];
     const work = { isOpen: false, code: 'owner', note: 'mine\x1b[2J', until: null };
     const { lines } = play(

@@ -1,6 +1,8 @@
 /**
- * The state of `top`, and what each key does to it. Pure: effects are returned.
- * The selection is a job's id, never a row, and a prompt fixes its job when it opens. So no key acts on another job.
+ * Holds the state of `top`, and decides what each key does. This is a pure state machine that returns its effects.
+ *
+ * The selection is a job's id and not a row, and a prompt remembers its job when it opens. So a key cannot act on
+ * another job after the rows have moved.
  */
 import type { Key } from './keys.js';
 import { outputRows } from './output-text.js';
@@ -11,7 +13,7 @@ export const LISTS = ['running', 'waiting', 'failed'] as const;
 export type ListName = (typeof LISTS)[number];
 type Lists = Readonly<Record<ListName, readonly JobRow[]>>;
 
-/** A `reelhost` command to run. Those with the same `subject` must run in order. */
+/** A `reelhost` command to run. Commands with the same `subject` must run in order. */
 export interface Command {
   readonly name: 'cancel' | 'retry' | 'priority' | 'pause' | 'resume';
   readonly args: readonly string[];
@@ -20,7 +22,7 @@ export interface Command {
 
 export type Prompt =
   | { readonly type: 'confirm'; readonly question: string; readonly command: Command }
-  /** `isDefault`: the first digit replaces the value. */
+  /** While `isDefault` is true, the next digit replaces the value. */
   | { readonly type: 'priority'; readonly job: JobRow; readonly value: string; readonly isDefault: boolean };
 
 export interface Message {
@@ -38,13 +40,13 @@ export interface Panel {
   /** False if standard input is no terminal. */
   readonly hasKeys: boolean;
   readonly snapshot: Snapshot;
-  /** The snapshot's lists. A selected job that has left them keeps its place. */
+  /** The snapshot's lists. A selected job that has left them keeps its position. */
   readonly lists: Lists;
   readonly selection: { readonly id: string; readonly list: ListName; readonly index: number } | null;
   readonly prompt: Prompt | null;
-  /** A result has the time of its snapshot, and expires. An error stays until the next key. */
+  /** The message in the footer. A result expires some time after `at`, while an error stays until the next key. */
   readonly message: (Message & { readonly at?: number }) | null;
-  /** The selected job's output, while it is open. `scroll`: rows above its end. */
+  /** The selected job's output, while it is open. `scroll` is the number of rows that the view is above the end. */
   readonly output: { readonly text: string; readonly scroll: number } | null;
 }
 
@@ -72,7 +74,7 @@ export function selectedJob({ lists, selection }: Panel): JobRow | undefined {
   return selection === null ? undefined : lists[selection.list].find(({ id }) => id === selection.id);
 }
 
-/** Rows of output, between the job's line with its rule and the footer. */
+/** Returns how many rows of output fit between the header and the footer. */
 export function outputHeight({ rows }: Size): number {
   return Math.max(1, rows - 4);
 }
@@ -88,7 +90,7 @@ export function step(panel: Panel, input: Input): Step {
     case 'hostRead':
       return { panel: withSnapshot(panel, input.snapshot) };
     case 'outputRead': {
-      // Text that was scrolled to stays still.
+      // Do not update the output while the user has scrolled up, so that the text stays still.
       const follows = panel.output?.scroll === 0 && panel.selection?.id === input.id;
       return { panel: follows ? { ...panel, output: { text: input.text, scroll: 0 } } : panel };
     }
@@ -124,7 +126,7 @@ function press(panel: Panel, key: Key): Step {
     return { panel: { ...panel, output: null } };
   if (key === 'q' || key === 'Q') return { panel, effect: 'quit' };
   if (key === 'escape') return { panel: { ...panel, selection: null, lists: panel.snapshot } };
-  // A second `pause` would continue suspended jobs.
+  // Refuse a second `pause`, because it would continue the suspended jobs.
   if (key === 'p' && panel.snapshot.host.work.code === 'owner')
     return refuse(panel, 'The host is paused already; u resumes it.');
   if (key === 'p') return run(panel, { name: 'pause', args: [], subject: HOST });
@@ -138,7 +140,7 @@ function press(panel: Panel, key: Key): Step {
   return job === undefined ? refuse(panel, 'Select a job first, with ↑ or ↓.') : pressOnJob(panel, job, key);
 }
 
-/** A pause replaces the one before it, so its end and note must be given again. */
+/** Returns the flags that keep the current pause's end and note, because a new pause replaces the old one. */
 function keptPauseFlags({ at, host: { work } }: Snapshot): string[] {
   if (work.code !== 'owner') return [];
   const leftSec = Math.ceil((Date.parse(work.until ?? '') - at) / 1_000);

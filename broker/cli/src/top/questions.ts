@@ -1,4 +1,7 @@
-/** The confirmations of `top` that name what an action costs a gateway's customer. Each fits two rows of 80 columns. */
+/**
+ * Builds the confirmations of `top` that state an action's consequences for a gateway's customer. Each is meant to fit
+ * two rows of 80 columns.
+ */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { NEEDS_ANOTHER_MACHINE, withPauseLimits } from '../client/jobs/owner-endings.js';
 import type { HostStatus } from '../status/host-status.js';
@@ -16,11 +19,11 @@ export function pauseQuestion(host: HostStatus): string {
   const risk = first?.isReplayed
     ? 'A workspace is lost unless you resume'
     : 'A workflow run fails unless you resume and finish';
-  const price = first && ` ${risk} by ${formatMoment(new Date(first.resumeBy))}.`;
-  return `Pause now? ${effect}${except}.${price ?? ''}`;
+  const consequence = first && ` ${risk} by ${formatMoment(new Date(first.resumeBy))}.`;
+  return `Pause now? ${effect}${except}.${consequence ?? ''}`;
 }
 
-/** The price comes first, because a long name is cut in its middle. */
+/** Builds the question before a cancel. The consequence comes first, because a long question is cut in its middle. */
 export function cancelQuestion(host: HostStatus, { id, shortId, name }: JobRow): string {
   const { isReplayed, drainsAfterCancel } = heldJobs(host).find(({ jobId }) => jobId === id) ?? {};
   if (isReplayed === false) return `Its workflow run fails and must be started again. Cancel ${shortId}, ${name}?`;
@@ -28,7 +31,7 @@ export function cancelQuestion(host: HostStatus, { id, shortId, name }: JobRow):
   return `${isReplayed ? 'Hand back' : 'Cancel'} ${shortId}, ${name}?`;
 }
 
-/** Also those of a bridge that is down: the next one takes them over. */
+/** Returns the bridge's jobs that are not ending, even if the bridge is down, because the next one takes them over. */
 function heldJobs({ bridge }: HostStatus): BridgeJob[] {
   return bridge.jobs.filter(({ ending }) => !ending);
 }

@@ -11,9 +11,9 @@ const MAX_OUTPUT_CHARS = 65_536;
 
 /** Resolves with what the command printed. Never rejects. */
 export function runCommand(name: string, args: readonly string[], { socket, stateDir }: PathOptions): Promise<Message> {
-  const places = socket ? [`--socket=${socket}`] : [];
-  const child = spawn(process.execPath, [COMMAND_FILE, '--no-color', name, ...places, ...args], {
-    // Not --state-dir, with which `pause` would create a directory that is missing, as in a container.
+  const pathFlags = socket ? [`--socket=${socket}`] : [];
+  const child = spawn(process.execPath, [COMMAND_FILE, '--no-color', name, ...pathFlags, ...args], {
+    // Use the variable, because with --state-dir `pause` would create a missing directory, as in a container.
     env: stateDir ? { ...process.env, REELHOST_STATE_DIR: stateDir } : process.env,
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,

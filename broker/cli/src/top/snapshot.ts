@@ -26,7 +26,7 @@ import { WAITING_STATES, waitingCount } from '../status/job-lines.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { plain } from '../terminal/terminal.js';
 
-/** A job on the screen. Its texts are inert, and its times are Unix ms. */
+/** A job on the screen. Its texts are safe to print on a terminal, and its times are Unix ms. */
 export interface JobRow {
   readonly id: string;
   readonly shortId: string;
@@ -34,7 +34,7 @@ export interface JobRow {
   readonly name: string;
   readonly state: JobState;
   readonly suspended?: boolean;
-  /** What it does, waits for, or failed with. */
+  /** What the job is doing, what it waits for, or why it failed. */
   readonly status: string;
   /** When it started, plus the time that it was suspended; for a waiting job, when it was submitted. */
   readonly since: number | null;
@@ -42,22 +42,22 @@ export interface JobRow {
   readonly progress: Progress | null;
   /** Its current step, with that step's progress or why it waits. */
   readonly step?: string | undefined;
-  /** Such as "gpu 0". */
+  /** The resources that the job holds, such as "gpu 0". */
   readonly holds: string;
   readonly priority: number;
 }
 
 export interface Snapshot {
-  /** Unix ms. */
+  /** When the snapshot was read, in Unix ms. */
   readonly at: number;
   readonly stateDir: string;
   readonly host: HostStatus;
   readonly running: readonly JobRow[];
-  /** The next to start come first. */
+  /** The waiting jobs, with the next to start first. */
   readonly waiting: readonly JobRow[];
-  /** Waiting jobs beyond those. */
+  /** The number of waiting jobs that `waiting` omits. */
   readonly unlisted: number;
-  /** Of the last 24 hours, the newest first. */
+  /** The failures of the last 24 hours, newest first. */
   readonly failed: readonly JobRow[];
   /** The selected job, if it is in no list. */
   readonly selected?: JobRow | undefined;
@@ -71,7 +71,7 @@ export interface SnapshotQuery {
 
 type Lists = Pick<Snapshot, 'running' | 'waiting' | 'unlisted' | 'failed' | 'selected'>;
 
-/** The broker's largest page. */
+/** This is the size of the broker's largest page. */
 const MAX_WAITING = 500;
 const MAX_FAILURES = 20;
 const FAILURES_WITHIN_MS = 86_400_000;
@@ -88,12 +88,12 @@ export class SnapshotReader {
 
   constructor(private readonly options: PathOptions) {}
 
-  /** Where the host on the screen is. Pauses and output travel through its state directory, not its socket. */
+  /** The paths of the host on the screen. Pauses and output use its state directory, so the socket is not enough. */
   get places(): PathOptions {
     return this.#located ?? this.options;
   }
 
-  /** A host that is down, or goes down meanwhile, does not throw. */
+  /** Reads a snapshot. It does not throw if the host is down, or goes down during the read. */
   async read(query: SnapshotQuery): Promise<Snapshot> {
     const host = await readHostStatus(this.places);
     if (host.broker.answers) {
@@ -105,7 +105,7 @@ export class SnapshotReader {
         throw error;
       });
     }
-    // The jobs of a busy broker stay on the screen, below the trouble that says so.
+    // Keep the jobs of a stuck broker on the screen, below the message about that problem.
     else if (host.broker.code !== 'broker_stuck') this.#lists = NO_LISTS;
     return { at: Date.now(), stateDir: host.stateDir, host, ...this.#lists };
   }
@@ -137,7 +137,10 @@ export class SnapshotReader {
     };
   }
 
-  /** Only a new job can make an id ambiguous, so the same ids are not checked again until there is one. */
+  /**
+   * Returns the format of unique short ids. It is cached until the shown ids change or a job is enqueued, because only
+   * a new job can make an id ambiguous.
+   */
   async #readIds(client: BrokerClient, host: HostStatus, shown: readonly ShownJob[]): Promise<IdFormat> {
     const { generation, counters } = host.broker.stats ?? {};
     const version = JSON.stringify([generation, counters?.['enqueued'], shownIds(shown)]);
@@ -145,7 +148,10 @@ export class SnapshotReader {
     return this.#ids.format;
   }
 
-  /** Failures come from the journal on disk, so they are read again only after a change. */
+  /**
+   * Reads the recent failures. They come from the journal on disk, so they are cached until the broker's counters
+   * change, for at most `FAILURES_FRESH_MS`.
+   */
   async #readFailures(client: BrokerClient, host: HostStatus): Promise<readonly JobEntry[]> {
     const { generation, counters, journal } = host.broker.stats ?? {};
     const version = JSON.stringify([generation, counters, journal?.jobs, Math.floor(Date.now() / FAILURES_FRESH_MS)]);
@@ -192,7 +198,7 @@ async function readQueue(
   return { jobs, unlisted: Math.max(0, total - data.length) };
 }
 
-/** A broker before 0.4.0 lists only the newest jobs of one state. */
+/** Reads the waiting jobs from a broker before 0.4.0, which lists only the newest jobs of one state. */
 async function readNewestWaiting(client: BrokerClient, limit: number): Promise<JobView[]> {
   const pages = await Promise.all(WAITING_STATES.map((state) => inspect(client, 'jobs', { state, limit })));
   return pages
@@ -200,7 +206,7 @@ async function readNewestWaiting(client: BrokerClient, limit: number): Promise<J
     .slice(0, limit);
 }
 
-/** By the gateway's job id. The running op tells only its own start. */
+/** Reads when each open session began, by the gateway's job id. A running op has only its own start time. */
 async function readSessionStarts(client: BrokerClient): Promise<Map<string | null, number | null>> {
   const { data } = await inspect(client, 'sessions', { state: 'open' });
   return new Map(

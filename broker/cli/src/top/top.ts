@@ -1,4 +1,4 @@
-/** `reelhost top`: connects the panel to the terminal, the host and the commands. */
+/** Implements `reelhost top`, by connecting the panel to the terminal, the host and the commands. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
@@ -14,11 +14,13 @@ import { SnapshotReader } from './snapshot.js';
 import { render } from './view.js';
 
 const REFRESH_MS = 1_000;
-/** Waiting jobs below the screen, so that a held key does not reach the end of the list between two reads. */
+/**
+ * This many waiting jobs are read beyond the screen, so that a held key does not reach the list's end between reads.
+ */
 const READ_AHEAD = 100;
 const OUTPUT_POLL_MS = 250;
 
-/** Without a terminal that can be redrawn, it is `status --watch`. */
+/** Runs `top`, or `status --watch` if the output is not a terminal that can be redrawn. */
 export async function top(options: PathOptions & { color: ColorFlag }): Promise<number> {
   if (!canRedraw(process.stdout)) return status({ ...options, watch: true });
   const reader = new SnapshotReader(options);
@@ -36,7 +38,7 @@ class Driver {
   readonly #screen: LiveScreen;
   /** The last command of each subject, while it runs. */
   readonly #commands = new Map<string, Promise<void>>();
-  /** Aborted to read the host at once. */
+  /** Abort this to end the sleep and read the host at once. */
   #sleep = new AbortController();
   #keys = NO_INPUT;
   #drawn = '';
@@ -120,7 +122,7 @@ class Driver {
     if (text !== this.panel.output?.text) this.#apply([{ type: 'outputRead', id, text }]);
   }
 
-  /** A job without output shows what `jobs ID` prints, which is read again when its state changes. */
+  /** Returns what `jobs ID` prints, for a job without output. The command runs again when the job's state changes. */
   #details(output: { readonly tail: OutputTail; state?: string | undefined; details: string }): string {
     const state = selectedJob(this.panel)?.state;
     if (state !== undefined && state !== output.state) {

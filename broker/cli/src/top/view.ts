@@ -1,4 +1,4 @@
-/** Lays out the panel: from its state to the lines of the screen. Pure. */
+/** Renders the panel's state as the lines of the screen, without side effects. */
 import { cellsOf, lastCells } from '../terminal/cells.js';
 import { cut } from '../terminal/table.js';
 import { type Colors, foldedWords, plain } from '../terminal/terminal.js';
@@ -12,7 +12,7 @@ type SectionName = ListName | 'resources';
 const TITLES = { running: 'Running', waiting: 'Waiting', resources: 'Resources', failed: 'Recent failures' } as const;
 const SECTIONS = Object.keys(TITLES) as SectionName[];
 const ALL = Number.POSITIVE_INFINITY;
-/** Each round raises the sections to these numbers of rows, while there is room. */
+/** Each round raises the sections to these numbers of rows, while there is space. */
 const ROUNDS: readonly Readonly<Record<SectionName, number>>[] = [
   { running: 1, waiting: 1, resources: 1, failed: 1 },
   { running: 6, waiting: 3, resources: 2, failed: 2 },
@@ -24,25 +24,25 @@ const ROUNDS: readonly Readonly<Record<SectionName, number>>[] = [
 const MIN_FULL_ROWS = 12;
 /** From this height, the selected job gets a third row. */
 const MIN_TALL_ROWS = 30;
-/** Of the height, for notices and for a message. */
+/** The notices, and a message, may each take this share of the height. */
 const TEXT_SHARE = 1 / 4;
 
-/** Exactly one line for each row of the screen. */
+/** Returns exactly one line for each row of the screen. */
 export function render(panel: Panel, colors: Colors): string[] {
   const { rows } = panel.size;
   const footer = footerLines(panel, colors);
   const body = panel.output === null ? listLines(panel, rows - footer.length, colors) : outputLines(panel, colors);
-  const room = Math.max(0, rows - footer.length);
-  return [...Array.from({ length: room }, (_, at) => body[at] ?? ''), ...footer.slice(-rows)];
+  const space = Math.max(0, rows - footer.length);
+  return [...Array.from({ length: space }, (_, at) => body[at] ?? ''), ...footer.slice(-rows)];
 }
 
 function listLines(panel: Panel, height: number, colors: Colors): string[] {
   const { snapshot, lists, selection, size } = panel;
   const jobs = LISTS.flatMap((list) => lists[list]);
   const table = new JobTable(jobs, size.columns, snapshot.at, colors);
-  const hasRoom = size.rows >= MIN_FULL_ROWS;
+  const isFullHeight = size.rows >= MIN_FULL_ROWS;
   const head = [...(height > 2 ? [titleLine(snapshot, size.columns, colors)] : []), ...noticeLines(panel, colors)];
-  if (jobs.length > 0 && hasRoom) head.push('', table.heading());
+  if (jobs.length > 0 && isFullHeight) head.push('', table.heading());
   if (jobs.length === 0 && snapshot.host.broker.answers) head.push('', 'No job is running or waiting.', '');
   const resources = resourceLines(snapshot, colors);
   const lengthOf = (name: SectionName): number => (name === 'resources' ? resources : lists[name]).length;
@@ -60,7 +60,7 @@ function listLines(panel: Panel, height: number, colors: Colors): string[] {
   return [...head, ...body];
 }
 
-/** The rows of each section. One that is shown needs another for its title. The selected one is served first. */
+/** Divides the height among the sections, starting with the selected one. A shown section needs a row for its title. */
 function share(
   height: number,
   lengthOf: (name: SectionName) => number,
@@ -96,17 +96,17 @@ function outputLines(panel: Panel, colors: Colors): string[] {
   const title = job
     ? new JobTable([job], size.columns, snapshot.at, colors).line(job, true)
     : titleLine(snapshot, size.columns, colors);
-  const place = scroll === 0 ? '' : `${scroll} rows above the end; End follows again`;
-  const room = size.rows - footerLines(panel, colors).length - 2;
-  return [title, rule('Output', place, panel, colors), ...rows.slice(-Math.max(1, room))];
+  const position = scroll === 0 ? '' : `${scroll} rows above the end; End follows again`;
+  const space = size.rows - footerLines(panel, colors).length - 2;
+  return [title, rule('Output', position, panel, colors), ...rows.slice(-Math.max(1, space))];
 }
 
 function footerLines(panel: Panel, colors: Colors): string[] {
   const { prompt, message, output, size } = panel;
   const job = selectedJob(panel);
   const keys = keyLines(panel, colors);
-  const most = Math.max(1, Math.floor(size.rows * TEXT_SHARE));
-  // Reserved, so that the lists do not jump.
+  const maxRows = Math.max(1, Math.floor(size.rows * TEXT_SHARE));
+  // Reserve these rows even if they are empty, so that the lists do not jump.
   const detailRows = size.rows < MIN_TALL_ROWS ? 2 : 3;
   let lines: string[] = [];
   if (prompt !== null) {
@@ -117,12 +117,12 @@ function footerLines(panel: Panel, colors: Colors): string[] {
             `New priority of ${prompt.job.shortId} (now ${prompt.job.priority}; higher starts first):`,
             ` ${prompt.value}_`,
           ];
-    const question = wrapBothEnds(text, size.columns - end.length, Math.min(most, detailRows));
+    const question = wrapBothEnds(text, size.columns - end.length, Math.min(maxRows, detailRows));
     lines = question.map((line, at) => colors.bold(at === question.length - 1 ? line + end : line));
   } else if (message !== null) {
     const paint = { pending: colors.dim, result: colors.bold, error: colors.red }[message.kind];
     const all = message.text.split('\n').flatMap((line) => wrap(plain(line), size.columns));
-    lines = limit(all, most, '…').map(paint);
+    lines = limit(all, maxRows, '…').map(paint);
   } else if (job !== undefined && output === null && size.rows >= MIN_FULL_ROWS) {
     lines = [cut(job.name, size.columns), ...wrap(statusText(job), size.columns)].slice(0, detailRows);
   }
@@ -169,6 +169,6 @@ function wrapBothEnds(text: string, columns: number, rows: number): string[] {
   return [...lines.slice(0, rows - 1), `…${lastCells(text, columns - 1)}`];
 }
 
-function limit(lines: readonly string[], most: number, more: string): readonly string[] {
-  return lines.length <= most || most < 2 ? lines.slice(0, most) : [...lines.slice(0, most - 1), more];
+function limit(lines: readonly string[], maxRows: number, more: string): readonly string[] {
+  return lines.length <= maxRows || maxRows < 2 ? lines.slice(0, maxRows) : [...lines.slice(0, maxRows - 1), more];
 }
