@@ -1,4 +1,7 @@
-/** `reelhost bencher up`: `reelhost up` with a `[bencher]` table made from flags. It reads no configuration file. */
+/**
+ * Implements `reelhost bencher up`, which is `reelhost up` with a `[bencher]` table made from flags. It reads no
+ * configuration file.
+ */
 
 import { type BencherConfig, BencherTable, withAbsolutePaths } from '../config/bencher-table.js';
 import { checkConfig } from '../config/config.js';
@@ -9,7 +12,7 @@ import { checkParts } from '../up/plan/part-check.js';
 import { planParts } from '../up/plan/plan.js';
 import { upWith } from '../up/up.js';
 
-/** The other flags are the table's keys in camel case. */
+/** The flags that are not listed here are the keys of `[bencher]` in camel case. */
 export type BencherUpFlags = PathOptions & {
   key?: string;
   check?: boolean;
@@ -29,7 +32,7 @@ export async function bencherUp(flags: BencherUpFlags, notes: readonly string[])
   }
   for (const note of notes) remark(note);
   const config = { ...checkConfig('', hostPaths(flags)), file: COMMAND, bencher: tableOf(flags) };
-  // A mistyped flag gets one line, and no host that starts and stops again.
+  // Check the components first, so that a mistyped flag gives a short error and not a host that starts and stops.
   const faults = await checkParts(
     planParts(config, config.log_level, process.env).filter(({ kind }) => kind !== 'broker'),
   );

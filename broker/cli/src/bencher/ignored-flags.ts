@@ -1,4 +1,7 @@
-/** Flags of Bencher's `runner up` that have no effect here. They are accepted so that an existing command line starts. */
+/**
+ * Lists the flags of Bencher's `runner up` that have no effect here. They are accepted so that an existing command line
+ * still works.
+ */
 export const IGNORED_FLAGS: readonly { readonly why: string; readonly flags: readonly string[] }[] = [
   { why: 'a spec without a sandbox runs in a container, never on the host', flags: ['--danger-allow-no-sandbox'] },
   {

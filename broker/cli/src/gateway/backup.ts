@@ -1,11 +1,11 @@
-/** `reelhost gateway backup` and `restore`. */
+/** Implements `reelhost gateway backup` and `restore`. */
 import { resolve } from 'node:path';
 import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { type GatewayPlace, gatewayFolder } from './owner-access.js';
+import { type GatewayLocation, gatewayFolder } from './owner-access.js';
 
-type Options = GatewayPlace & { readonly json?: boolean };
+type Options = GatewayLocation & { readonly json?: boolean };
 
 function refuse(cause: Error): never {
   throw new CommandError(ExitCode.unexpected, cause.message, { cause });

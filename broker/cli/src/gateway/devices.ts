@@ -1,10 +1,10 @@
-/** `reelhost gateway devices` and `revoke`: the runners and senders that joined, and the end of one. */
+/** Implements `reelhost gateway devices` and `revoke`, which list and revoke a gateway's runners and senders. */
 
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { type ColorFlag, colorsFor, print, printJson } from '../terminal/terminal.js';
-import { askGateway, type GatewayPlace } from './owner-access.js';
+import { askGateway, type GatewayLocation } from './owner-access.js';
 import { readSenders, revokeSender, type Sender, senderTable } from './senders.js';
 
 const MAX_NAME_WIDTH = 30;
@@ -43,27 +43,27 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly name: string | null;
   readonly orgId: string;
   readonly pairedAt: string;
-  /** Null unless it is revoked. */
+  /** When the device was revoked, or null. */
   readonly revokedAt: string | null;
   readonly connected: boolean;
-  /** Absent at gateways before 0.4.0. */
+  /** The reasons why the host takes no work. Absent at gateways before 0.4.0. */
   readonly causes?: readonly Cause[];
-  /** Null if it has never connected. */
+  /** When the device was last seen. Null if it has never connected. */
   readonly lastSeenAt: string | null;
   /** When two hosts were last seen with this key. Null unless that was within a day. */
   readonly sharedKeyAt?: string | null;
   /** The failure for which the host is quarantined. Null if it is not. */
   readonly quarantine?: { readonly code: string; readonly message: string } | null;
-  /** What it offers, or offered when it was last connected. Absent at gateways before 0.7.0. */
+  /** The tasks that the device offers, or offered when it was last connected. Absent at gateways before 0.7.0. */
   readonly tasks?: readonly OfferedTask[];
 }
 
-async function readDevices(options: GatewayPlace): Promise<readonly Device[]> {
+async function readDevices(options: GatewayLocation): Promise<readonly Device[]> {
   return (await askGateway<{ devices: readonly Device[] }>(options, 'GET', '/devices')).devices;
 }
 
-/** Lists them. */
-export async function devices(options: GatewayPlace & { json?: boolean; color: ColorFlag }): Promise<number> {
+/** Lists the devices, the senders, and the pool workers that offer tasks. */
+export async function devices(options: GatewayLocation & { json?: boolean; color: ColorFlag }): Promise<number> {
   const { devices: found, workers = [] } = await askGateway<{
     devices: readonly Device[];
     workers?: readonly Worker[];
@@ -124,7 +124,7 @@ function causeText({ text, isFault, since }: Cause): string {
   return `${isFault ? 'FAULT: ' : ''}${text} since ${when(since)}`;
 }
 
-/** What the table has no room for: a second cause, the end of a pause, the owner's note. */
+/** Returns the lines for what does not fit the table, such as a second cause, a pause's end or the owner's note. */
 function detailsOf({ name, deviceId, connected, causes = [] }: Device): string[] {
   return causes.flatMap((cause, at) => {
     const { until, note } = cause;
@@ -135,7 +135,7 @@ function detailsOf({ name, deviceId, connected, causes = [] }: Device): string[]
 }
 
 /** Revokes a runner or a sender. @param wanted its id, the beginning of its id, or its name */
-export async function revoke(wanted: string, options: GatewayPlace & { json?: boolean }): Promise<number> {
+export async function revoke(wanted: string, options: GatewayLocation & { json?: boolean }): Promise<number> {
   const sender = await findSender(wanted, options);
   if (sender !== undefined) return await revokeSender(sender, options);
   const device = await findDevice(wanted, options);
@@ -161,9 +161,9 @@ function warningsOf({ name, deviceId, revokedAt, quarantine, sharedKeyAt }: Devi
   return revokedAt === null ? warnings.map((warning) => `! ${name ?? deviceId} ${warning}`) : [];
 }
 
-/** @param wanted its id, the beginning of its id, or its name @throws CommandError unless exactly one matches */
-export async function findDevice(wanted: string, place: GatewayPlace): Promise<Device> {
-  const [device, ...others] = matching(await readDevices(place), wanted);
+/** Finds a device by its id, the beginning of its id, or its name. @throws CommandError unless exactly one matches */
+export async function findDevice(wanted: string, location: GatewayLocation): Promise<Device> {
+  const [device, ...others] = matching(await readDevices(location), wanted);
   if (device !== undefined && others.length === 0) return device;
   const advice = 'see: reelhost gateway devices';
   if (device === undefined)
@@ -179,15 +179,15 @@ function matching(all: readonly Device[], wanted: string): readonly Device[] {
   return exact.length > 0 ? exact : similar;
 }
 
-/** Undefined unless a sender is meant. @throws CommandError if a runner or another sender matches as well */
-async function findSender(wanted: string, place: GatewayPlace): Promise<Sender | undefined> {
-  const senders = ((await readSenders(place)) ?? []).filter(
+/** Returns the sender that matches, if any. @throws CommandError if a runner or another sender matches as well */
+async function findSender(wanted: string, location: GatewayLocation): Promise<Sender | undefined> {
+  const senders = ((await readSenders(location)) ?? []).filter(
     ({ senderId, name, revokedAt }) =>
       senderId === wanted ||
       (revokedAt === null && (name === wanted || (wanted !== '' && senderId.startsWith(wanted)))),
   );
   if (senders.length === 0) return undefined;
-  const runners = matching(await readDevices(place), wanted);
+  const runners = matching(await readDevices(location), wanted);
   if (senders.length + runners.length === 1) return senders[0];
   const ids = [
     ...runners.map(({ deviceId }) => `${deviceId} (runner)`),

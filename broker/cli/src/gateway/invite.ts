@@ -1,9 +1,9 @@
-/** `reelhost gateway invite`: a code that lets one other computer join, and the line to type there. */
+/** Implements `reelhost gateway invite`, which prints a code for one other host to join, and the line to type there. */
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { print, printJson, remark } from '../terminal/terminal.js';
-import { askGateway, type GatewayPlace } from './owner-access.js';
+import { askGateway, type GatewayLocation } from './owner-access.js';
 import { readSenders } from './senders.js';
 
 interface Invitation extends Readonly<Record<string, unknown>> {
@@ -21,10 +21,10 @@ interface Invitation extends Readonly<Record<string, unknown>> {
 
 /** Makes an invitation and prints it. */
 export async function invite(
-  options: GatewayPlace & { org?: string; sender?: string; json?: boolean },
+  options: GatewayLocation & { org?: string; sender?: string; json?: boolean },
 ): Promise<number> {
   const { org, sender } = options;
-  // Such a gateway would ignore the name, and invite a runner.
+  // A gateway without senders would ignore the name, and invite a runner.
   if (sender !== undefined && (await readSenders(options)) === undefined) {
     throw new CommandError(
       ExitCode.unexpected,
@@ -45,7 +45,7 @@ export async function invite(
   return ExitCode.done;
 }
 
-/** Why other computers cannot reach this address, and the cure. */
+/** Returns why other hosts cannot reach this address and how to fix that, or undefined if no reason is known. */
 function reachFault(gateway: string): string | undefined {
   const { hostname, protocol } = new URL(gateway);
   const start = 'reelhost gateway --host 0.0.0.0 --tls-own';

@@ -1,4 +1,4 @@
-/** The jobs of a gateway, for a terminal. */
+/** Formats the jobs of a gateway for a terminal. */
 import { formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 
@@ -20,25 +20,25 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly task?: string | null;
   /** The engine client's id of the work that the job belongs to. */
   readonly executionId: string;
-  /** Null if no runner has taken it. */
+  /** The name of the job's runner. Null if no runner has taken the job. */
   readonly runnerName: string | null;
   readonly createdAt: string;
   /** Null until it has started. */
   readonly startedAt: string | null;
   /** Null until it has ended. */
   readonly finishedAt: string | null;
-  /** Null unless its end was requested. */
+  /** The request to end the job, or null if there was none. */
   readonly cancel: {
     /** `cancelled`, `failed`, `abandoned`, `execution_ended`, `session_timeout`, `idle_timeout` or `sender_revoked`. */
     readonly why: string;
   } | null;
   readonly error: Problem | null;
-  /** Why it is still queued. Otherwise null. */
+  /** Why the job is still queued. Null if it is not. */
   readonly waiting: { readonly message: string } | null;
 }
 
 export interface DetailedJob extends GatewayJob {
-  /** What a runner must have to take it. */
+  /** What a runner must have to take the job. */
   readonly requires: object;
   readonly failures: readonly (Problem & { readonly log: string | null })[];
 }
@@ -47,7 +47,7 @@ const HANDED_BACK = 'handed_back';
 const MAX_NAME_WIDTH = 40;
 const MAX_REASON_WIDTH = 120;
 
-/** The first line has the heads. The column of senders appears only if a job has one. */
+/** Returns the headings, and then one line for each job. The sender column appears only if a job has a sender. */
 export function jobTable(jobs: readonly GatewayJob[]): string[] {
   const hasSenders = jobs.some(({ sender }) => sender !== undefined);
   const rows = jobs.map((job) => [

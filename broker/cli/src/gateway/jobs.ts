@@ -1,14 +1,14 @@
-/** `reelhost gateway jobs`: lists, shows and cancels the jobs of a gateway. */
+/** Lists, shows and cancels the jobs of a gateway, for `reelhost gateway jobs`. */
 
 import { shellWord } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
 import { type DetailedJob, type GatewayJob, jobLines, jobTable } from './job-text.js';
-import { askGateway, type GatewayPlace } from './owner-access.js';
+import { askGateway, type GatewayLocation } from './owner-access.js';
 import { runnerKeyOf } from './runners.js';
 
-/** Flags, and their names in the API. */
+/** Maps each filter flag to its query parameter in the API. */
 const FILTERS = {
   state: 'state',
   name: 'name',
@@ -21,7 +21,7 @@ const FILTERS = {
   task: 'task',
 } as const;
 
-export interface GatewayJobsOptions extends GatewayPlace, Partial<Readonly<Record<keyof typeof FILTERS, string>>> {
+export interface GatewayJobsOptions extends GatewayLocation, Partial<Readonly<Record<keyof typeof FILTERS, string>>> {
   readonly limit?: number;
   readonly cursor?: string;
   readonly cancel?: boolean;
@@ -60,9 +60,9 @@ async function queryOf(options: GatewayJobsOptions): Promise<Query> {
   return query;
 }
 
-/** A gateway refuses a filter that it does not know, and ignores an empty one that it knows. */
-async function requireTaskFilter(place: GatewayPlace): Promise<void> {
-  await askGateway(place, 'GET', '/jobs?limit=1&task=').catch((error: unknown) => {
+/** Checks that the gateway knows the `task` filter. It rejects an unknown filter, but ignores an empty known one. */
+async function requireTaskFilter(location: GatewayLocation): Promise<void> {
+  await askGateway(location, 'GET', '/jobs?limit=1&task=').catch((error: unknown) => {
     if (!(error instanceof CommandError && error.cause === 'bad_request')) throw error;
     const message = 'the running gateway is too old for --task; restart it with this version of reelhost';
     throw new CommandError(ExitCode.unexpected, message, { cause: error });
@@ -96,7 +96,7 @@ async function collect(query: Query, limit: number, options: GatewayJobsOptions)
   return all;
 }
 
-/** Of several jobs whose ids begin alike, this reads the newest. */
+/** Reads a job by its id, or by the beginning of its id. If several ids begin alike, it reads the newest job. */
 async function readJob(wanted: string, options: GatewayJobsOptions): Promise<DetailedJob> {
   if (!/^[0-9a-f-]{8,36}$/.test(wanted)) {
     throw usage(`"${wanted}" is not a job id or its first 8 characters; to search names, use --find`);
@@ -118,7 +118,7 @@ async function cancellable(query: Query, options: GatewayJobsOptions): Promise<G
     throw usage('only waiting and running jobs can be cancelled');
   }
   const { jobs } = await collect({ ...query, state }, options.limit ?? Number.POSITIVE_INFINITY, options);
-  // Waiting ones first, or they would take the slots that become free.
+  // Cancel the waiting jobs first, or they would take the slots that become free.
   return jobs.sort((a, b) => Number(b.state === 'Queued') - Number(a.state === 'Queued'));
 }
 

@@ -1,6 +1,6 @@
 /**
- * Talks to the gateway of this user on this computer, through the socket in its state folder. So it needs no address, no
- * token and no certificate.
+ * Sends requests to this user's gateway on this host. They go through the socket in its state directory, so they need
+ * no address, token or certificate.
  */
 import { existsSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
@@ -9,12 +9,12 @@ import { type GatewaySocket, gatewaySocketOf, gatewaySocketsIn } from '@reelhost
 import { defaultStateDir, expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
-/** Which gateway. */
-export interface GatewayPlace {
+/** The option that selects a gateway by its state directory. */
+export interface GatewayLocation {
   readonly stateDir?: string;
 }
 
-/** An answer that the caller knows. */
+/** A JSON object in a request or an answer. */
 type Fields = Readonly<Record<string, unknown>>;
 
 const ANSWER_WITHIN_MS = 15_000;
@@ -25,7 +25,7 @@ const ANSWER_WITHIN_MS = 15_000;
  * @throws CommandError notRunning when no gateway answers; unexpected with the gateway's own words when it refuses
  */
 export async function askGateway<T extends Fields>(
-  { stateDir }: GatewayPlace,
+  { stateDir }: GatewayLocation,
   method: string,
   path: string,
   body?: Fields,
@@ -54,7 +54,7 @@ export function gatewayFolder(stateDir: string | undefined): string {
   return stateDir === undefined ? join(defaultStateDir(), 'gateway') : expandHome(stateDir);
 }
 
-/** A gateway that was killed leaves its socket behind, so each is tried. */
+/** Lists all the gateway's sockets. The caller tries each, because a killed gateway leaves its socket behind. */
 function socketsIn(folder: string): GatewaySocket[] {
   try {
     gatewaySocketOf(folder, process.pid);
@@ -64,7 +64,7 @@ function socketsIn(folder: string): GatewaySocket[] {
   return existsSync(folder) ? gatewaySocketsIn(folder) : [];
 }
 
-/** Undefined when nobody listens there. */
+/** Sends one request. Resolves with undefined if nothing listens on the socket. */
 function ask(
   socketPath: string,
   method: string,

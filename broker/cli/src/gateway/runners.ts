@@ -1,22 +1,22 @@
-/** `reelhost gateway release`, and runners by the names that people type. */
+/** Implements `reelhost gateway release`, and finds runners by the names that users type. */
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson } from '../terminal/terminal.js';
 import { findDevice } from './devices.js';
-import { askGateway, type GatewayPlace } from './owner-access.js';
+import { askGateway, type GatewayLocation } from './owner-access.js';
 
 /** @param wanted a key (`pool:NAME`), a pool worker's name, or a joined host's name or the beginning of its id */
-export async function runnerKeyOf(wanted: string, place: GatewayPlace): Promise<string> {
+export async function runnerKeyOf(wanted: string, location: GatewayLocation): Promise<string> {
   if (wanted === '') throw new CommandError(ExitCode.usage, 'the name of the runner is empty');
   if (/^(?:device|pool):/.test(wanted)) return wanted;
   const worker = `pool:${wanted}`;
   const path = `/fleet?most=1000&find=${encodeURIComponent(worker)}`;
-  const { machines } = await askGateway<{ machines: { list: { key: string }[] } }>(place, 'GET', path);
+  const { machines } = await askGateway<{ machines: { list: { key: string }[] } }>(location, 'GET', path);
   return machines.list.some(({ key }) => key === worker)
     ? worker
-    : `device:${(await findDevice(wanted, place)).deviceId}`;
+    : `device:${(await findDevice(wanted, location)).deviceId}`;
 }
 
-export async function release(wanted: string, options: GatewayPlace & { json?: boolean }): Promise<number> {
+export async function release(wanted: string, options: GatewayLocation & { json?: boolean }): Promise<number> {
   const key = await runnerKeyOf(wanted, options);
   const released = await askGateway<{ runner: string; quarantined: boolean }>(
     options,

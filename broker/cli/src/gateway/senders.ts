@@ -1,9 +1,9 @@
-/** The senders of a gateway, as `reelhost gateway devices` lists them and `revoke` ends them. */
+/** Lists and revokes the senders of a gateway, for `reelhost gateway devices` and `revoke`. */
 import { ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { askGateway, type GatewayPlace, hasNoRoute } from './owner-access.js';
+import { askGateway, type GatewayLocation, hasNoRoute } from './owner-access.js';
 
 const MAX_NAME_WIDTH = 30;
 const MAX_STATE_WIDTH = 80;
@@ -12,25 +12,25 @@ export interface Sender extends Readonly<Record<string, unknown>> {
   readonly senderId: string;
   readonly name: string;
   readonly orgId: string;
-  /** When its invitation ends. Null once it has joined. */
+  /** When the sender's invitation expires. Null once it has joined. */
   readonly invitedUntil: string | null;
-  /** Null while it is only invited. */
+  /** When the sender joined. Null while it is only invited. */
   readonly joinedAt: string | null;
-  /** Null unless it is revoked. */
+  /** When the sender was revoked, or null. */
   readonly revokedAt: string | null;
 }
 
-/** Undefined for a gateway before 0.7.0, which may still run after an upgrade. */
-export async function readSenders(place: GatewayPlace): Promise<readonly Sender[] | undefined> {
+/** Returns the senders, or undefined for a gateway before 0.7.0, which may still run after an upgrade. */
+export async function readSenders(location: GatewayLocation): Promise<readonly Sender[] | undefined> {
   try {
-    return (await askGateway<{ senders: readonly Sender[] }>(place, 'GET', '/senders')).senders;
+    return (await askGateway<{ senders: readonly Sender[] }>(location, 'GET', '/senders')).senders;
   } catch (error) {
     if (hasNoRoute(error)) return undefined;
     throw error;
   }
 }
 
-/** The first line has the heads. */
+/** Returns the headings, and then one line for each sender. */
 export function senderTable(senders: readonly Sender[]): string[] {
   const rows = senders.map((one) => [
     cut(one.name, MAX_NAME_WIDTH),
@@ -49,7 +49,10 @@ function stateOf({ revokedAt, invitedUntil }: Sender): string {
   return end.getTime() > Date.now() ? `invited until ${formatMoment(end)}` : 'invitation expired';
 }
 
-export async function revokeSender({ senderId }: Sender, options: GatewayPlace & { json?: boolean }): Promise<number> {
+export async function revokeSender(
+  { senderId }: Sender,
+  options: GatewayLocation & { json?: boolean },
+): Promise<number> {
   const revoked = await askGateway<Sender>(options, 'DELETE', `/senders/${senderId}`);
   const { name, joinedAt } = revoked;
   if (options.json === true) printJson({ schema: 'reelhost.sender-revoked/1', ...revoked });

@@ -1,4 +1,4 @@
-/** `reelhost gateway test`: a sample job that shows that a runner takes work, can encode, and can move files. */
+/** Implements `reelhost gateway test`, whose sample job shows that a runner takes work, encodes, and moves files. */
 import { randomUUID } from 'node:crypto';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
@@ -6,17 +6,17 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { print, printJson } from '../terminal/terminal.js';
 import type { GatewayJob } from './job-text.js';
-import { askGateway, type GatewayPlace } from './owner-access.js';
+import { askGateway, type GatewayLocation } from './owner-access.js';
 
 const JOB_TYPE = 'video.compile';
-/** This is below the timeout of a request to the gateway. */
+/** The wait for the job's start must be shorter than the timeout of a request to the gateway. */
 const START_TIMEOUT_SEC = 10;
 const ENCODE_TIMEOUT_SEC = 12;
 const TRANSFER_TIMEOUT_SEC = 12;
 /** The encode is the first op, so it may have to wait for an executor that leaves standby and repeats its probes. */
 const OP_ANSWER_WITHIN_MS = 75_000;
 const MAX_FILE_BYTES = 1024 ** 2;
-/** Ends the job if this command is killed. */
+/** The gateway ends the job after this time if this command is killed. */
 const ABANDON_AFTER_SEC = 60;
 const ARGV = ['-f', 'lavfi', '-i', 'testsrc2=size=320x180:rate=25:duration=1', '-c:v', 'mpeg4', 'test.mp4'];
 
@@ -39,7 +39,7 @@ type OpAnswer = {
 type RunOp = (op: string, args: object, timeoutSec?: number) => Promise<OpAnswer>;
 
 /** @throws CommandError tryAgain if no runner takes the job; unexpected if the encode or a transfer fails */
-export async function testJob(options: GatewayPlace & { org?: string; json?: boolean }): Promise<number> {
+export async function testJob(options: GatewayLocation & { org?: string; json?: boolean }): Promise<number> {
   const { id } = await askGateway<GatewayJob>(options, 'POST', '/jobs', {
     name: 'reelhost gateway test',
     executionId: `test-${randomUUID()}`,
@@ -51,7 +51,7 @@ export async function testJob(options: GatewayPlace & { org?: string; json?: boo
   // If the cancel fails, the gateway abandons the job.
   const cancel = (): Promise<unknown> => askGateway(options, 'DELETE', `/jobs/${id}`).catch(() => undefined);
   const encoded = encode(id, options);
-  // The cancel also ends the request that waits.
+  // Cancelling the job also ends the pending request to the gateway.
   const interrupt = interruptSignal({ until: encoded, abortsAtShutdown: true });
   interrupt.addEventListener('abort', cancel);
   try {
@@ -76,8 +76,11 @@ export async function testJob(options: GatewayPlace & { org?: string; json?: boo
   }
 }
 
-/** Without `--org`: the target of the runner that is closest to encoding, so that the job runs or names its obstacle. */
-async function routeOf(options: GatewayPlace & { org?: string }): Promise<Route> {
+/**
+ * Chooses the job's target and organisation. Without `--org`, it takes those of the runner that is most ready to
+ * encode, so that the job either runs or reports what blocks it.
+ */
+async function routeOf(options: GatewayLocation & { org?: string }): Promise<Route> {
   if (options.org !== undefined) return { target: 'OrgRunner', orgId: options.org };
   const { list } = (await askGateway<{ machines: { list: Runner[] } }>(options, 'GET', '/fleet?most=1000')).machines;
   const connected = list.filter(({ state }) => state !== 'away');
@@ -86,15 +89,15 @@ async function routeOf(options: GatewayPlace & { org?: string }): Promise<Route>
   return { target: runner?.kind === 'CloudPool' ? 'CloudPool' : 'OrgRunner', orgId: runner?.orgId ?? 'default' };
 }
 
-async function encode(id: string, place: GatewayPlace): Promise<{ runner: string | null; durationMs: number }> {
-  const job = await askGateway<GatewayJob>(place, 'GET', `/jobs/${id}?wait=${START_TIMEOUT_SEC}s&until=started`);
+async function encode(id: string, location: GatewayLocation): Promise<{ runner: string | null; durationMs: number }> {
+  const job = await askGateway<GatewayJob>(location, 'GET', `/jobs/${id}?wait=${START_TIMEOUT_SEC}s&until=started`);
   if (job.state !== 'Running') {
     const reason = job.error?.message ?? job.waiting?.message ?? `it is ${job.state.toLowerCase()}`;
     throw new CommandError(ExitCode.tryAgain, `the test job did not start within ${START_TIMEOUT_SEC} s: ${reason}`);
   }
   const run: RunOp = (op, args, timeoutSec) =>
     askGateway<OpAnswer>(
-      place,
+      location,
       'POST',
       `/sessions/${String(job['sessionId'])}/ops`,
       { op, args, timeoutSec },
@@ -106,18 +109,18 @@ async function encode(id: string, place: GatewayPlace): Promise<{ runner: string
     const advice = 'run "reelhost doctor" on that host';
     throw new CommandError(ExitCode.unexpected, `the test encode failed on ${job.runnerName}: ${reason}; ${advice}`);
   }
-  await moveFile(job, place, run);
+  await moveFile(job, location, run);
   await run('close', {});
   return { runner: job.runnerName, durationMs: result.durationMs };
 }
 
-/** The runner uploads its result and downloads it again, by the URLs that real jobs get. */
-async function moveFile(job: GatewayJob, place: GatewayPlace, run: RunOp): Promise<void> {
+/** Makes the runner upload its result and download it again, with the same kind of URLs that real jobs get. */
+async function moveFile(job: GatewayJob, location: GatewayLocation, run: RunOp): Promise<void> {
   const key = `runner-staging/${job.id}/test.mp4`;
   const maxBytes = MAX_FILE_BYTES;
   const advice = "check the gateway's --public-url or --bucket";
   const transfer = async (method: 'PUT' | 'GET', args: (url: string) => object): Promise<OpAnswer['result']> => {
-    const { url } = await askGateway<{ url: string }>(place, 'POST', '/files/url', { method, key, maxBytes });
+    const { url } = await askGateway<{ url: string }>(location, 'POST', '/files/url', { method, key, maxBytes });
     const { error, result } = await run(method === 'PUT' ? 'publish' : 'stage', args(url), TRANSFER_TIMEOUT_SEC);
     if (error === undefined) return result;
     const what = `${method === 'PUT' ? 'upload to' : 'download from'} ${new URL(url).origin}`;
@@ -125,7 +128,7 @@ async function moveFile(job: GatewayJob, place: GatewayPlace, run: RunOp): Promi
   };
   try {
     const sent = await transfer('PUT', (putUrl) => ({ path: 'test.mp4', putUrl, maxBytes, contentType: 'video/mp4' }));
-    // With a digest in the request, the runner could take the file from its cache.
+    // Send no digest, because the runner could then take the file from its cache.
     const fetched = await transfer('GET', (url) => ({ url, path: 'copy.mp4', maxBytes }));
     if (fetched?.sha256 !== sent?.sha256)
       throw new CommandError(
@@ -133,6 +136,6 @@ async function moveFile(job: GatewayJob, place: GatewayPlace, run: RunOp): Promi
         `${job.runnerName} downloaded another file than it uploaded; ${advice}`,
       );
   } finally {
-    await askGateway(place, 'DELETE', `/files?${new URLSearchParams({ key })}`).catch(() => undefined);
+    await askGateway(location, 'DELETE', `/files?${new URLSearchParams({ key })}`).catch(() => undefined);
   }
 }

@@ -19,7 +19,7 @@ import {
   startPairing,
 } from './platform-api.js';
 
-/** One run of `join` with a platform. */
+/** The inputs of one run of `join` with a platform. */
 export interface Applicant {
   readonly platform: Platform;
   readonly key: DevicePublicKey;
@@ -32,13 +32,16 @@ export interface Applicant {
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** @returns `paired` if a device has this key, and the record does not say which @throws CommandError */
+/**
+ * @returns the approval, or `paired` if a device already has this key but no stored record names that device
+ * @throws CommandError
+ */
 export async function obtainApproval(
   applicant: Applicant,
   stored: PairingRecord | undefined,
 ): Promise<Approval | 'paired'> {
   const { platform, key } = applicant;
-  // A record of a key that has been replaced is of no use.
+  // Ignore a record that was made for another key.
   const { approval, grant } = stored?.publicKey === key.publicKey ? stored : ({} as Partial<PairingRecord>);
   const current = approval && (await refreshApproval(platform, key.file, approval));
   if (current !== undefined) return current;
@@ -71,7 +74,8 @@ async function awaitApproval(applicant: Applicant, grant: Grant): Promise<Approv
   if (decision.kind === 'failed') throw undecided(`the code has expired, and ${decision.why}`, ExitCode.notPaired);
   if (decision.kind === 'refused')
     throw new CommandError(ExitCode.notPaired, `${decision.why}; this host is not paired`);
-  // To a second `join` that waits for the same request, the delivered approval looks like an expiry.
+  // Remove the record only if it still has this request. If another `join` has received the approval, the platform
+  // reports an expiry to this one.
   const isStored = readRecords(applicant.config).some((record) => record.grant?.deviceCode === grant.deviceCode);
   if (isStored) removeRecord(applicant.config, platform.url.origin);
   const why = decision.kind === 'denied' ? 'the request was denied in the dashboard' : 'the code has expired';
@@ -82,7 +86,10 @@ function undecided(why: string, code: CommandError['code'] = ExitCode.gatewayUnr
   return new CommandError(code, `${why}: run the command again; an approval is not lost`);
 }
 
-/** Any poll may carry the approval, so a signal waits until its answer is stored. A second signal does not. */
+/**
+ * Polls once, and stores an approval. Any poll may deliver the approval, so the first signal is deferred until the
+ * answer is stored. A second signal is not deferred.
+ */
 async function pollAndStore(applicant: Applicant, grant: Grant): Promise<Polled> {
   let deferred: NodeJS.Signals | undefined;
   const release = (): void => {

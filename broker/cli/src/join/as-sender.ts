@@ -1,7 +1,8 @@
 /**
- * `reelhost join URL CODE` with a sender's code: stores a token and the gateway's CA, and changes nothing else. The token
- * is on the disk before the gateway gets its hash, and replaces an earlier one only after the gateway has accepted it. So
- * the command may be repeated after any failure, and a wrong code costs no working token.
+ * Implements `reelhost join URL CODE` for a sender's code, which stores only a token and the gateway's CA.
+ *
+ * The token is on the disk before the gateway gets its hash, and replaces an earlier one only after the gateway has
+ * accepted it. So the command may be repeated after any failure, and a wrong code does not destroy a working token.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { hashOfToken, newSenderToken, SENDER_ID, SENDER_PAIR_PATH, senderIdOf } from '@reelhost/daemon/internal';
@@ -19,7 +20,7 @@ import { findAuthority, refusal } from './pair.js';
 const text = z.string().min(1).max(1_000);
 const Invited = z.object({ senderId: z.string().regex(SENDER_ID) });
 const Paired = Invited.extend({ name: text, orgId: text });
-/** With these, asking as a runner would only use up another try. */
+/** These errors are final. Sending the same code as a runner would only use up another try. */
 const FINAL = z.object({
   error: z.enum(['unknown_code', 'code_expired', 'sender_revoked', 'too_many_tries', 'database_unavailable']),
 });
@@ -27,12 +28,13 @@ const FINAL = z.object({
 export interface SenderInvitation {
   readonly code: string;
   readonly senderId: string;
-  /** The private CA of the gateway, PEM. */
+  /** The gateway's private CA certificate, in PEM format. */
   readonly ca: string | undefined;
 }
 
 /**
- * Asks the gateway what a code is for, which uses nothing up. Undefined for a runner's code, and at a gateway without senders.
+ * Asks the gateway whether a code invites a sender, without using the code up.
+ * @returns undefined for a runner's code, and at a gateway without senders
  * @throws CommandError that says what to do
  */
 export async function senderInvitation(
@@ -49,7 +51,8 @@ export async function senderInvitation(
     const senderId = status === 200 ? Invited.safeParse(said).data?.senderId : undefined;
     return senderId === undefined ? undefined : { code, senderId, ca };
   } catch (cause) {
-    // A runner's configuration can be wrong without any answer from the gateway, and that has its own exit code.
+    // The code may be a runner's, so also report a configuration problem, which needs no gateway and has its own exit
+    // code.
     await knownRunner(request).catch((problem: unknown) => {
       if (!(problem instanceof CommandError)) throw problem;
       const message = `${(cause as Error).message}\nIf the code invites a runner, also: ${problem.message}`;
@@ -61,7 +64,7 @@ export async function senderInvitation(
 
 async function knownAuthority({ caFile, places, url, replace }: JoinRequest): Promise<string | undefined> {
   if (caFile !== undefined) return caFile;
-  // A configuration that waits for this token is not valid yet.
+  // Ignore errors, because a configuration that needs this token is not valid yet.
   const bridge = replace ? undefined : await configuredBridge(places).catch(() => undefined);
   const isSame = bridge?.gateway !== undefined && new URL(bridge.gateway).origin.replace(/^ws/, 'http') === url.origin;
   return (isSame ? bridge.ca_file : undefined) ?? storedCredential(places.config, url.origin).caFile;
@@ -85,7 +88,7 @@ export async function joinAsSender(
   if (paired === undefined) throw refusal(gateway, status, said);
   const isReplaced = stored === undefined && existsSync(tokenFile);
   if (ca !== undefined) writeWhole(caFile, ca);
-  // Not a rename: a second `join` at the same time may have left its own token in that file.
+  // Do not rename the pending file, because a concurrent `join` may have written its own token there.
   writeWhole(tokenFile, `${token}\n`);
   rmSync(pendingFile, { force: true });
 

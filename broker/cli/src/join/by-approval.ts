@@ -1,4 +1,4 @@
-/** `reelhost join URL`: pairs with a ReelBolt platform, whose user approves the host in the dashboard. */
+/** Pairs with a ReelBolt platform for `reelhost join URL`. The platform's user approves the host in the dashboard. */
 import { shellWord } from '@reelhost/protocol/internal';
 import { expandHome, type HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -62,7 +62,7 @@ export async function joinByApproval(request: JoinRequest): Promise<Joined> {
   };
 }
 
-/** The device that the configuration has at this platform. `--replace` also works with a broken file. */
+/** Returns the device that is configured for this platform, if any. With `--replace`, a broken file is ignored. */
 async function deviceOf(places: HostPaths, url: URL, replace: boolean): Promise<PlatformDevice | undefined> {
   const bridge = await configuredBridge(places).catch((error: unknown) =>
     replace ? undefined : Promise.reject(error),
@@ -97,7 +97,7 @@ async function requireTrust(
   throw new CommandError(ExitCode.notPaired, `${what}. ${advice}. ${leave}`);
 }
 
-/** A platform does not say where its object store is. */
+/** Returns general advice about `allow_stores`, because a platform does not say where its object store is. */
 function storeAdvice({ origin }: URL): string {
   const what =
     "If the platform's object store has a private address or plain http, jobs fail until it is in allow_stores";

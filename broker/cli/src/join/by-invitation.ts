@@ -1,6 +1,6 @@
 /**
- * `reelhost join URL CODE`: pairs with a reelhost gateway. The key is made once, and the gateway gives the same key and
- * code the same answer.
+ * Pairs with a reelhost gateway for `reelhost join URL CODE`. The command can be repeated, because the key is made only
+ * once, and the gateway answers the same key and code in the same way.
  */
 import { dirname, join } from 'node:path';
 import { readInvitation } from '@reelhost/daemon/pairing';
@@ -42,7 +42,10 @@ export async function joinByInvitation(request: JoinRequest, words: readonly str
   };
 }
 
-/** The runner that is configured for this gateway, if any. @throws CommandError if the configuration is in other use */
+/**
+ * Returns the `[bridge]` table if it makes this host a device of this gateway.
+ * @throws CommandError if the configuration is in use for something else
+ */
 export async function knownRunner({ places, url: gateway, replace }: JoinRequest): Promise<Bridge | undefined> {
   const known = replace ? undefined : await knownDevice(places, gateway);
   if (known === undefined) await refuseUsedConfig(places, true, replace, connectUrl(gateway));
@@ -56,7 +59,10 @@ export function invitationOf(words: readonly string[]): NonNullable<ReturnType<t
   throw new CommandError(ExitCode.usage, `"${words.join(' ')}" is not an invitation code: ${form}`);
 }
 
-/** The certificate of a private authority, as a file beside the configuration, or the file that the owner names. */
+/**
+ * Returns the path of the CA certificate to trust. If the code has a fingerprint, this fetches the gateway's private CA
+ * and saves it beside the configuration. Otherwise it returns the file that the owner has named.
+ */
 async function authorityFile(
   { config }: HostPaths,
   gateway: URL,
@@ -71,7 +77,7 @@ async function authorityFile(
   return file;
 }
 
-/** The connection that the configuration has to this gateway. Undefined if there is none. */
+/** Returns the `[bridge]` table if it connects to this gateway with a device key. */
 async function knownDevice(places: HostPaths, gateway: URL): Promise<Bridge | undefined> {
   const bridge = await configuredBridge(places);
   const isSame = new URL(bridge?.gateway ?? 'ws://none').origin === new URL(connectUrl(gateway)).origin;
@@ -82,7 +88,10 @@ function connectUrl(gateway: URL): string {
   return gateway.origin.replace(/^http/, 'ws');
 }
 
-/** A gateway could name any address of this network. So its owner decides about other stores. */
+/**
+ * Advises how to allow a store outside the gateway. The host's owner must decide that, because a gateway could name any
+ * address in this network.
+ */
 function storeAdvice({ origin }: URL, { filesAt }: Paired): string | undefined {
   if (filesAt === null || filesAt === origin || !URL.canParse(filesAt)) return undefined;
   const { host, protocol } = new URL(filesAt);

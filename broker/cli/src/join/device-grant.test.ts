@@ -20,7 +20,7 @@ async function decide(answers, lifetimeSec = 600) {
   return { kind, polledAtSec, failures };
 }
 
-it('each slow_down adds five seconds for good', async () => {
+it('each slow_down permanently adds five seconds to the interval', async () => {
   const answers = ['pending', 'slowDown', 'pending', 'slowDown', 'approved'];
   expect(await decide(answers)).toMatchObject({ kind: 'approved', polledAtSec: [5, 10, 20, 30, 45] });
 });

@@ -1,21 +1,23 @@
 /** Polls until the owner has decided about a request to pair (RFC 8628, section 3.5). */
 import type { Grant, Polled } from './platform-api.js';
 
-/** The outside world of the loop. */
+/** The dependencies of the polling loop. */
 export interface Polling {
   readonly poll: () => Promise<Polled>;
   readonly now: () => number;
   readonly sleep: (ms: number) => Promise<void>;
-  /** Hears of the first in a row of failed polls. */
+  /** Receives the reason for the first failure in a series of failed polls. */
   readonly onFailure: (why: string) => void;
 }
 
-/** `failed`: the time is up, and the platform's decision is unknown. */
+/** The final result of polling. `failed` means that the time is up, and the platform's decision is unknown. */
 export type Decision = Exclude<Polled, { kind: 'pending' | 'slowDown' }>;
 
 const SLOW_DOWN_MS = 5_000;
 
-/** The last poll comes after the expiry, because an approval of the last seconds is still delivered. */
+/**
+ * Polls until there is a decision. The last poll follows the expiry, because a last-second approval is still delivered.
+ */
 export async function awaitDecision(
   grant: Pick<Grant, 'intervalMs' | 'expiresAt'>,
   polling: Polling,

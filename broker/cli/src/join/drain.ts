@@ -1,4 +1,4 @@
-/** What `leave` asks of a running host: to finish the gateway's jobs, and later to stop its bridge. */
+/** Makes a running host finish its gateway's jobs and then stop its bridge, for `leave`. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -14,13 +14,13 @@ import { CommandError } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { remark } from '../terminal/terminal.js';
 
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 /** How long the pause outlasts the wait if the command is killed. */
 const PAUSE_MARGIN_MS = 30_000;
 
 /**
  * Pauses the host, waits up to `limitSec` for the gateway's jobs and model requests, runs `work` and resumes. A reload
- * cannot do the draining: it would restart the executors without the gateway's stores and authority.
+ * cannot do the draining, because it would restart the executors without the gateway's stores and CA.
  */
 export async function whileDrained<T>(stateDir: string, limitSec: number, work: () => Promise<T>): Promise<T> {
   if (!(await readBridgeStatus(stateDir)).alive) return await work();
@@ -33,18 +33,18 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
   };
   process.once('SIGINT', interrupt);
   try {
-    for (let isTold = false; Date.now() < deadline; await wait(LOOK_EVERY_MS)) {
+    for (let isAnnounced = false; Date.now() < deadline; await wait(POLL_MS)) {
       const { alive, stuck, paused, jobs, model } = await readBridgeStatus(stateDir);
       const relayed = model?.active ?? 0;
       if (!alive || stuck || (paused && jobs.length + relayed === 0)) break;
       const running = jobs.filter(({ ending }) => !ending).length;
-      // At each poll, because a new pause of the owner replaces the file.
+      // Write the deadline at each poll, because a new pause by the owner replaces the file.
       if (running > 0 && readGate(stateDir).holdsRunning) writeLeavesBy(stateDir, new Date(deadline).toISOString());
-      if (isTold || running + relayed === 0) continue;
+      if (isAnnounced || running + relayed === 0) continue;
       const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');
       remark(`Waiting up to ${limitSec} s for ${left} of the gateway to finish.`);
       for (const line of drainPriceLines(jobs, readGate(stateDir).holdsRunning)) remark(line);
-      isTold = true;
+      isAnnounced = true;
     }
     return await work();
   } finally {
@@ -59,12 +59,15 @@ function restorePause(stateDir: string): void {
   else writeLeavesBy(stateDir, undefined);
 }
 
-/** With the last status of a bridge on disk, `status` would report that it is missing. */
+/** Removes the status file of a stopped bridge. Otherwise `status` would report that the bridge is missing. */
 export async function forgetBridge(stateDir: string): Promise<void> {
   if (!(await readBridgeStatus(stateDir)).alive) rmSync(join(stateDir, HOST_FILES.bridgeStatus), { force: true });
 }
 
-/** Reloads the host that runs this file, whose `[bridge]` is gone. @returns whether one runs on without its bridge */
+/**
+ * Reloads the host that runs this configuration, from which `[bridge]` was removed.
+ * @returns whether a host keeps running without its bridge
+ */
 export async function stopBridge({ stateDir, file }: UpConfig): Promise<boolean> {
   const up = readUpStatus(stateDir);
   if (up === null || up.config !== file || !isUpAlive(up) || isUpStopping(up)) return false;
@@ -76,6 +79,6 @@ export async function stopBridge({ stateDir, file }: UpConfig): Promise<boolean>
     return false;
   }
   const hasBridge = (): boolean => readUpStatus(stateDir)?.parts.some(({ name }) => name === 'bridge') === true;
-  while (isUpAlive(up) && hasBridge()) await wait(LOOK_EVERY_MS);
+  while (isUpAlive(up) && hasBridge()) await wait(POLL_MS);
   return true;
 }

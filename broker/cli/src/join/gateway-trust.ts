@@ -2,12 +2,12 @@
 import { isIP } from 'node:net';
 import { isLoopback } from '@reelhost/daemon/loopback';
 
-/** `foreign` needs the owner's consent. `why` completes "the platform names …". */
+/** A `foreign` gateway needs the owner's consent. `why` completes the sentence "the platform names …". */
 export type GatewayTrust =
   | { readonly kind: 'own' | 'foreign'; readonly url: URL }
   | { readonly kind: 'unusable'; readonly why: string };
 
-/** Printable ASCII without the backslash, which URL parsers read differently. */
+/** Matches a WebSocket URL of printable ASCII without a backslash, which URL parsers read differently. */
 const PLAIN_URL = /^wss?:\/\/[!-[\]-~]{1,2000}$/i;
 
 /**

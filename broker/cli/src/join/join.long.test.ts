@@ -46,7 +46,7 @@ it('completes a [bridge] that has only settings, and spends no invitation on a m
   );
 }, 120_000);
 
-it('a lost answer costs nothing: the same line works again, and only for this computer', async () => {
+it('the same join line works again after a lost answer, but only for this host', async () => {
   const home = (name: string) => ({ env: { REELHOST_HOME: join(dir, name) } });
   const gateway = spawnReelhost(scope, ['gateway', '--port', '0'], home('home'));
   const url = String((await gateway.event('gateway.ready', { timeoutMs: 30_000 }))['url']);

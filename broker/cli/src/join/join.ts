@@ -1,6 +1,7 @@
 /**
- * `reelhost join`: pairs, checks the host, writes the configuration and starts. With a code it pairs with a reelhost
- * gateway, without one with a ReelBolt platform. Every step may be repeated. A sender's code only stores a token.
+ * Implements `reelhost join`, which pairs, checks the host, writes the configuration and starts the host. With a code
+ * it pairs with a reelhost gateway, and otherwise with a ReelBolt platform. Every step may be repeated. A sender's code
+ * only stores a token.
  */
 import { hostname } from 'node:os';
 import { isLoopback } from '@reelhost/daemon/loopback';
@@ -24,7 +25,7 @@ import { joinByInvitation } from './by-invitation.js';
 import { configuredBridge, type Joined, type JoinRequest } from './joining.js';
 import { removeRecord } from './pairing-record.js';
 
-/** The flags. */
+/** The options of `join`. */
 export interface JoinOptions {
   readonly name?: string;
   readonly caFile?: string;
@@ -75,7 +76,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
       /** The address of the ReelBolt platform. Null for a reelhost gateway. */
       platform,
       deviceId,
-      /** The organisation whose jobs it runs. Null if the server did not say. */
+      /** The organisation whose jobs the host runs. Null if the server did not say. */
       orgId,
       config,
       /** The host's private key. Null if the configuration names none. */
@@ -97,7 +98,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
   return await start(request, joined, isChanged);
 }
 
-/** @throws CommandError for an address that is none, or that would show the work to others */
+/** @throws CommandError if the address is invalid, or is unencrypted and not on loopback */
 function readAddress(text: string, isInvited: boolean): URL {
   const address = /^[a-z]+:\/\//i.test(text) ? text.replace(/^ws/i, 'http') : `https://${text}`;
   const url = URL.canParse(address) ? new URL(address) : undefined;
@@ -118,7 +119,7 @@ function readAddress(text: string, isInvited: boolean): URL {
   return url;
 }
 
-/** People paste an endpoint with its final slash. */
+/** Validates a value of `--allow-store`. It drops a final slash, which pasted endpoints often have. */
 function readStore(text: string): string {
   const entry = text.replace(/\/$/, '');
   try {

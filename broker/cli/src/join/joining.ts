@@ -1,4 +1,4 @@
-/** What the two ways to join share with each other and with `leave`. */
+/** Defines the types and helpers that the two ways to join share with each other and with `leave`. */
 import { existsSync } from 'node:fs';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import type { UpConfig } from '../config/config.js';
@@ -22,12 +22,12 @@ export interface JoinRequest {
 /** A pairing that is yet to be configured. */
 export interface Joined {
   readonly deviceId: string;
-  /** Null: a platform does not repeat it for a configured host. */
+  /** Null for a host that is already configured, because a platform does not report the organisation again. */
   readonly orgId: string | null;
   readonly gateway: URL;
   /** The origin of the ReelBolt platform; null for a reelhost gateway. */
   readonly platform: string | null;
-  /** Undefined if the configuration has it already. */
+  /** The gateway's entry for the configuration. Undefined if the configuration has it already. */
   readonly entry: GatewayEntry | undefined;
   readonly storeAdvice: string | undefined;
 }
@@ -48,7 +48,7 @@ export interface PlatformDevice {
   readonly caFile: string | undefined;
 }
 
-/** Undefined unless a platform has paired this bridge. */
+/** Returns the device that `[bridge]` names, or undefined unless a platform has paired it. */
 export function platformDeviceOf(bridge: Bridge): PlatformDevice | undefined {
   const { platform_url: url, device_id: deviceId, gateway: gatewayUrl, device_key: keyFile, ca_file: caFile } = bridge;
   if (url === undefined || deviceId === undefined || gatewayUrl === undefined || keyFile === undefined)

@@ -1,7 +1,7 @@
 /**
- * `reelhost leave`: lets the gateway's jobs finish, removes this device at its platform, takes `[bridge]` out of the
- * configuration, stops the bridge and empties the source cache. Nothing is removed here before the platform has
- * answered. The key stays.
+ * Implements `reelhost leave`. It lets the gateway's jobs finish, removes this device at its platform, takes `[bridge]`
+ * out of the configuration, stops the bridge and empties the source cache. Without `--force`, nothing is removed on
+ * this host before the platform has answered. The device key is kept.
  */
 
 import { existsSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { type Bridge, type PlatformDevice, platformDeviceOf, readAuthority } fro
 import { type PairingRecord, readRecords, removeRecord, writeRecord } from './pairing-record.js';
 import { type Platform, pollPairing, type Removal, removeDevice } from './platform-api.js';
 
-/** The flags. */
+/** The options of `leave`. */
 export interface LeaveOptions {
   readonly config?: string;
   readonly caFile?: string;
@@ -26,7 +26,7 @@ export interface LeaveOptions {
   readonly json?: boolean;
 }
 
-/** `failed`: the platform did not confirm, and `--force` went on. */
+/** `failed` means that the platform did not confirm the removal, and that `--force` let the command continue. */
 type Outcome = Removal | 'failed';
 
 /** The answer of `--json`. `removal` is null if no device existed. */
@@ -42,7 +42,7 @@ interface Left {
 export async function leave(options: LeaveOptions): Promise<number> {
   const places = hostPaths(options);
   const config = existsSync(places.config) ? await readConfig(places) : undefined;
-  // An unfinished pairing comes first: `join` advises this command for it, also when the file names another gateway.
+  // End an unfinished pairing first, because `join` advises `leave` for it, even if the file names another gateway.
   const [record] = readRecords(places.config);
   let left = record && (await leaveUnfinished(record, options));
   if (config?.bridge !== undefined) {
@@ -58,7 +58,9 @@ export async function leave(options: LeaveOptions): Promise<number> {
   return ExitCode.done;
 }
 
-/** An open request may have been approved since `join` was interrupted. */
+/**
+ * Ends an unfinished pairing. An open request is polled first, because it may have been approved after `join` ended.
+ */
 async function leaveUnfinished(record: PairingRecord, options: LeaveOptions): Promise<Left> {
   const { config } = hostPaths(options);
   const { platform, keyFile, caFile, grant } = record;

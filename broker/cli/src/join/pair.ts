@@ -1,6 +1,6 @@
 /**
- * Pairs this computer with a gateway. The key signs the request and stays here. The gateway may lie about anything, so
- * its answer is small, checked, and opens nothing but its own address.
+ * Pairs this host with a gateway. The private key signs the request and is not sent. The gateway is not trusted, so its
+ * answer is limited in size and validated, and can open access only to the gateway's own address.
  */
 import { isIP } from 'node:net';
 import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/pairing';
@@ -14,9 +14,11 @@ const text = z.string().min(1).max(1_000);
 const Answer = z.object({ deviceId: text, orgId: text, filesAt: text.nullable() });
 const Refusal = z.object({ error: text, message: text });
 
-/** What the gateway said. */
+/** The gateway's answer to a successful pairing. */
 export interface Paired extends z.infer<typeof Answer> {
-  /** It serves films itself, at an address that executors refuse unless the configuration names it. */
+  /**
+   * Whether the gateway serves files itself, at an address that executors refuse unless the configuration allows it.
+   */
   readonly servesFiles: boolean;
 }
 
@@ -25,7 +27,7 @@ export interface PairOptions {
   readonly code: string;
   readonly name: string;
   readonly key: DevicePublicKey;
-  /** An authority besides the usual ones, PEM. */
+  /** An additional CA certificate to trust, in PEM format. */
   readonly ca: string | undefined;
 }
 
@@ -40,13 +42,13 @@ export async function pair(gateway: URL, { code, name, key, ca }: PairOptions): 
   if (answer === undefined) throw refusal(gateway, reply.status, reply.said);
   const to = { host, port: Number(gateway.port || 443), isPlainHttp: gateway.protocol === 'http:' };
   const rule = { allowed: [], ownNetworks: ownNetworks() };
-  // Only a proxy knows where a name leads to.
+  // Behind a proxy, check the host name, because only the proxy knows the address that it resolves to.
   const address = reply.isProxied ? host : reply.address;
   const isOpen = isIP(address) === 0 ? mayAskProxy(to, rule) : mayConnect(address, to, rule);
   return { ...answer, servesFiles: answer.filesAt === gateway.origin && !to.isPlainHttp && !isOpen };
 }
 
-/** The error for a reply that did not pair. */
+/** Builds the error for a reply that refuses the pairing. */
 export function refusal({ host }: URL, status: number, said: unknown): CommandError {
   const { error, message } = Refusal.safeParse(said).data ?? {};
   if (message === undefined || error === 'not_found') {
@@ -58,9 +60,9 @@ export function refusal({ host }: URL, status: number, said: unknown): CommandEr
 }
 
 /**
- * Asks a gateway for its certificates and returns that of the authority with this fingerprint, PEM. The request says
- * nothing, because anybody might answer.
- * @throws CommandError notPaired when it has another authority
+ * Fetches a gateway's certificates, and returns the CA certificate with this fingerprint in PEM format. The request
+ * carries no data, because the server is not verified yet.
+ * @throws CommandError notPaired if no certificate has the fingerprint
  */
 export async function findAuthority(gateway: URL, fingerprint: string): Promise<string> {
   const { certificates } = await callGateway(gateway, 'HEAD', { anybody: true });

@@ -1,7 +1,7 @@
 /**
- * What a host knows of a pairing while its configuration does not name the device: the open request, then the approval.
- * A platform delivers the approval once and never discloses the device's id again, so the record is flushed to disk.
- * There is one file per platform, beside the configuration.
+ * Stores a pairing until the configuration names the device: first the open request, then the approval. A platform
+ * delivers the approval once and never discloses the device's id again, so the record is flushed to disk. There is one
+ * file per platform, beside the configuration.
  */
 
 import { existsSync, readdirSync, rmSync } from 'node:fs';
@@ -52,7 +52,7 @@ export function writeRecord(config: string, record: PairingRecord): void {
 
 export function removeRecord(config: string, platform: string): void {
   rmSync(fileOf(config, platform), { force: true });
-  // If it came back after a power cut, the next join would use the approval of a removed device.
+  // Flush the removal. If a power cut restored the record, the next join would use the approval of a removed device.
   if (existsSync(dirname(config))) flushFolderSync(dirname(config));
 }
 

@@ -1,6 +1,7 @@
 /**
- * The HTTP routes of a ReelBolt platform that a device uses: pairing (RFC 8628), its standing, and its removal. Every
- * value of an answer is checked here before it reaches a terminal, a file or an argv. No redirect is followed.
+ * Calls the HTTP routes with which a device pairs with a ReelBolt platform (RFC 8628), checks its approval, and removes
+ * itself. The values of an answer are checked here before they reach a terminal, a file or an argv, except for
+ * `gatewayUrl`, which `trustOf` checks. No redirect is followed.
  */
 
 import { createHash, randomBytes } from 'node:crypto';
@@ -13,7 +14,7 @@ import { type DevicePublicKey, signWithDeviceKey } from '../host/device-key.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { version } from '../version.js';
 
-/** A platform's origin, and an authority besides the usual ones (PEM). */
+/** A platform's origin, and an additional CA certificate to trust, in PEM format. */
 export interface Platform {
   readonly url: URL;
   readonly ca: string | undefined;
@@ -56,7 +57,7 @@ const DEFAULT_INTERVAL_SEC = 5;
 const MAX_INTERVAL_SEC = 60;
 const DEFAULT_LIFETIME_SEC = 600;
 const MAX_LIFETIME_SEC = 3_600;
-/** A platform refuses a signature whose time is off by more. */
+/** A platform refuses a signature whose timestamp is off by more than this. */
 const MAX_SKEW_MS = 120_000;
 const DEVICE_PATH = '/api/v1/device/me';
 
@@ -91,7 +92,9 @@ export async function startPairing(platform: Platform, key: DevicePublicKey, nam
   };
 }
 
-/** A platform whose operator has set no public address sends only a path. */
+/**
+ * Builds the approval link. It resolves it against the origin, because a platform with no public address sends a path.
+ */
 function linkOf({ url }: Platform, { verificationUri, userCode }: z.infer<typeof Started>): string | undefined {
   const link = URL.canParse(verificationUri, url.origin) ? new URL(verificationUri, url) : undefined;
   if (link === undefined || !/^https?:$/.test(link.protocol) || link.username + link.password !== '') return undefined;
