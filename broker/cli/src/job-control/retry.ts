@@ -99,7 +99,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     const order = asRecords ? null : readLocalOrder(requireStateDir(client), jobs[0]?.id ?? '');
     const code = await follow(client, followed, {
       asRecords,
-      tell: order ? (id, outcome) => printEncodeOutcome(id, outcome, kindOf(order)) : undefined,
+      printOutcome: order ? (id, outcome) => printEncodeOutcome(id, outcome, kindOf(order)) : undefined,
       interrupt: interruptSignal(),
     });
     return code || (refused.length === 0 ? ExitCode.done : ExitCode.unexpected);

@@ -113,8 +113,8 @@ async function followLive(
   limits: Pick<FollowOptions, 'interrupt' | 'cancels' | 'waitLimit'>,
 ): Promise<number> {
   const ends: JobOutcome[] = [];
-  const tell = (_id: string, outcome: JobOutcome): void => void ends.push(outcome);
-  const code = await follow(client, [{ handle }], { ...limits, asRecords: false, line: output.line, tell });
+  const printOutcome = (_id: string, outcome: JobOutcome): void => void ends.push(outcome);
+  const code = await follow(client, [{ handle }], { ...limits, asRecords: false, line: output.line, printOutcome });
   const [outcome] = ends;
   if (outcome === undefined) return code;
   // Wait until the job has stopped, because it may still print. Only a further interrupt ends this wait.

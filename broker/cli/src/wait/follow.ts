@@ -31,7 +31,7 @@ export interface FollowOptions {
   readonly cancels?: boolean;
   readonly waitLimit?: WaitLimit | undefined;
   /** Prints the end of a single job, in place of its bare result. */
-  readonly tell?: ((id: string, outcome: JobOutcome) => void) | undefined;
+  readonly printOutcome?: ((id: string, outcome: JobOutcome) => void) | undefined;
   /** Names a job that has failed. Never rejects. */
   readonly nameOf?: (id: string, outcome: JobOutcome) => Promise<string | undefined>;
   readonly line?: ProgressLine;
@@ -43,7 +43,7 @@ export async function follow(
   jobs: readonly FollowedJob[],
   options: FollowOptions,
 ): Promise<number> {
-  const { asRecords, interrupt, cancels, waitLimit, tell, nameOf } = options;
+  const { asRecords, interrupt, cancels, waitLimit, printOutcome, nameOf } = options;
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
   const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
@@ -57,7 +57,7 @@ export async function follow(
   const printer = new EndPrinter((at, outcome) => {
     const { handle, line, lineText } = jobs[at] as FollowedJob;
     bar.clear();
-    if (only !== undefined && tell !== undefined) tell(handle.jobId, outcome);
+    if (only !== undefined && printOutcome !== undefined) printOutcome(handle.jobId, outcome);
     else printEnd({ ...endOf(handle.jobId, outcome), line, lineText, what: ends[at]?.what }, asRecords);
   });
   let ended = 0;

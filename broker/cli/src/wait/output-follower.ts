@@ -52,7 +52,7 @@ class EarlyLine extends ProgressLine {
   constructor(
     name: string,
     hint: string,
-    private readonly tell: (text: string) => void,
+    private readonly notify: (text: string) => void,
   ) {
     super(name, hint);
   }
@@ -67,7 +67,7 @@ class EarlyLine extends ProgressLine {
     this.#isSuspended = stage === 'paused';
     if (!this.#isOver) super.show(percent, detail, stage, fields);
     else if (wasSuspended !== this.#isSuspended)
-      this.tell(wasSuspended ? 'the job continues' : `the job is suspended: ${detail}`);
+      this.notify(wasSuspended ? 'the job continues' : `the job is suspended: ${detail}`);
   }
 
   override note(sentence: string, kind: string): void {
